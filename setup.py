@@ -1,7 +1,8 @@
-"""The two optional extensions: the engine, and all other native code. The rest is pyproject.toml.
+"""The optional extensions: engine, native loop and all other C++. The rest is pyproject.toml.
 
 Where they cannot be built (no C++20 compiler, no Python headers) the installation goes on without
 them and the node runs the reference engine and the Python codec, which give the same bytes.
+The loop also needs Linux and OpenSSL 3's headers; without it, orders take the Python path.
 """
 
 from __future__ import annotations
@@ -23,10 +24,10 @@ from setuptools.errors import CompileError, LinkError
 
 sys.path.insert(0, str(Path(__file__).parent))
 
-from exchange.native.built_from import sources_id
+from exchange.native.built_from import LOOP_SOURCES, sources_id
 
 SANITIZE = os.environ.get("LOCKSTEP_SANITIZE", "") == "1"
-ONLY = os.environ.get("LOCKSTEP_BUILD_ONLY", "")  # `_core` or `_auxiliary`
+ONLY = os.environ.get("LOCKSTEP_BUILD_ONLY", "")  # `_core`, `_loop` or `_auxiliary`
 OPTIMIZE = "-O" + os.environ.get("LOCKSTEP_OPTIMIZE", "3")
 FLAGS = ["-std=c++20", OPTIMIZE, "-g0", "-fvisibility=hidden", "-Wno-all"]  # see `make warnings`
 BY_MOVES = "unrolled_loop:1024:noalign,libcall:-1:noalign"
@@ -136,10 +137,10 @@ class BuildWithProtos(build_py):
             self.copy_tree("proto", str(Path(self.build_lib, "exchange/api/proto")))
 
 
-def extension(name: str, own: str) -> Extension:
-    """The module of a folder below `exchange/`, each .cpp file of which is a translation unit."""
-    identity = sources_id([own, "include"])
-    folders = [Path("exchange", own), Path("exchange/include")]
+def extension(name: str, *sources: str) -> Extension:
+    """The module of folders below `exchange/`. Each .cpp file of the first one is compiled."""
+    identity = sources_id(sources)
+    folders = [Path("exchange", one) for one in sources]
     return Extension(
         name,
         sources=sorted(str(path) for path in folders[0].rglob("*.cpp")),
@@ -156,10 +157,12 @@ def extension(name: str, own: str) -> Extension:
     )
 
 
-ENGINE = extension("exchange.engine.native._core", "engine/native/src")
-AUXILIARY = extension("exchange.native._auxiliary", "native/src")
+ENGINE = extension("exchange.engine.native._core", "engine/native/src", "include")
+AUXILIARY = extension("exchange.native._auxiliary", "native/src", "include")
+LOOP = extension("exchange.native._loop", *LOOP_SOURCES)
+LOOP.libraries = ["ssl", "crypto"]
 
 setup(
     cmdclass={"build_ext": BuildTuned, "build_py": BuildWithProtos},
-    ext_modules=[one for one in (ENGINE, AUXILIARY) if one.name.endswith(ONLY)],
+    ext_modules=[one for one in (ENGINE, AUXILIARY, LOOP) if one.name.endswith(ONLY)],
 )

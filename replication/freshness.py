@@ -33,6 +33,6 @@ class Freshness:
         while ahead and ahead[0][1] <= reached:
             self.since_ns = max(self.since_ns, ahead.popleft()[0])
         if committed <= reached:
-            self.since_ns = now_ns
+            self.since_ns = max(self.since_ns, now_ns)
         elif not ahead or now_ns - ahead[-1][0] >= APART_NS:
             ahead.append((now_ns, committed))

@@ -51,11 +51,11 @@ class GuardedReplica(PublishedLog):
         self._snapshots = snapshots
         self._hooks = hooks
         self._lock = threading.Lock()
+        self._reshaping = threading.Lock()  # keeps pruning apart from truncation and install
         self._todo: deque[fx.Effect] = deque()
         self._outbox: deque[fx.Send] = deque()
         self._sending = threading.Lock()
         self._is_held_back = False  # by a barrier at the log's writer, or for good by a fault
-        self._is_attended = False  # the current caller will call `on_pause` afterwards
         self._view_no = 0
         self._answers: dict[int, Future[tuple[bool, str]]] = {}
         self._requests = 0
@@ -113,12 +113,12 @@ class GuardedReplica(PublishedLog):
         if type(effect) is fx.Send:
             self._outbox.append(effect)
         elif type(effect) is fx.Append:
-            self._writer.put(effect, is_attended=self._is_attended)
+            self._writer.put(effect)
         elif type(effect) is fx.Committed:
             self.committed_index = effect.index
             if not self._lease_until_ns and self.view.role == PRIMARY:
                 self._renew_lease()  # the lease starts with a leadership's first commit
-            self._tell_commit(may_lend=self._is_attended)
+            self._tell_commit()
         else:
             self._perform_rare(effect)
 
@@ -184,8 +184,12 @@ class GuardedReplica(PublishedLog):
         self.is_cut_off = self._replica.is_cut_off
 
     def _barrier(self, work: Callable[[], None]) -> None:
+        def alone() -> None:
+            with self._reshaping:
+                work()
+
         self._is_held_back = True
-        self._writer.put(work)
+        self._writer.put(alone)
 
     # --- what other threads do ------------------------------------------------------------------
 

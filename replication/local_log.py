@@ -10,7 +10,13 @@ import math
 import threading
 from collections.abc import Callable, Iterator, Sequence
 
+from replication.lent_log import LentLog
 from replication.log_view import PRIMARY, STOPPED, EntryJournal, LogView
+from replication.native_port import Loop
+from replication.protocol.grant import Grant
+from storage.journal import LmdbJournal
+
+_FOR_EVER_NS = (1 << 64) - 1
 
 
 class LocalLog:
@@ -26,6 +32,8 @@ class LocalLog:
         self._journal = journal
         self._view = LogView(PRIMARY, epoch, node_name, epoch)
         self.is_read = False
+        self.why_no_grant = ""
+        self._lent: LentLog | None = None
         self._writing = threading.Lock()
         self._on_change: Callable[[], None] = _nobody
 
@@ -79,8 +87,37 @@ class LocalLog:
         """Newest entry."""
         return self._journal.last_index
 
-    def send_ahead(self, entries: Sequence[tuple[int, bytes]]) -> None:
-        """There is nobody to send to."""
+    @property
+    def is_granted(self) -> bool:
+        """Whether the native loop writes the log."""
+        return self._lent is not None
+
+    def grant(self, loop: Loop) -> Callable[[], None] | None:
+        """Lend the log to a loop, and return what runs it; None if not now."""
+        journal = self._journal
+        if not isinstance(journal, LmdbJournal):
+            return None
+        self._writing.acquire()
+        last, digest = journal.last_index, journal.last_chain_digest
+        alone = Grant(True, b"", [], [], last, digest, last)  # noqa: FBT003 - it leads
+        self._lent = lent = LentLog(loop, journal).begin(alone, [])
+        lent.renew(_FOR_EVER_NS, 0, 0)
+        if self.why_no_grant:  # after `_lent` is set: either this or `_recall` sees the other
+            lent.end(self.why_no_grant)
+
+        def run() -> None:
+            try:
+                lent.finish(lent.run())
+            finally:
+                self._lent = None
+                self._writing.release()
+
+        return run
+
+    def catch_up(self) -> None:
+        """Adopt what the native loop has logged."""
+        if lent := self._lent:
+            lent.take()
 
     def append(self, entries: Sequence[tuple[int, bytes]]) -> bool:
         """Write entries; durable and committed on return. False after `stop`."""
@@ -92,8 +129,14 @@ class LocalLog:
 
     def delete_prefix(self, before: int) -> None:
         """Drop the entries below `before`; durable on return."""
+        journal = self._journal
+        if self._lent and isinstance(journal, LmdbJournal) and before <= journal.checkpointed_index:
+            journal.delete_prefix(before)
+            return
+        self._recall("pruning")
         with self._writing:
-            self._journal.delete_prefix(before)
+            self.why_no_grant = ""
+            journal.delete_prefix(before)
 
     def read(self, index: int) -> bytes:
         """One entry."""
@@ -111,14 +154,20 @@ class LocalLog:
             finally:
                 self._writing.release()
 
-    def listen(self, on_change: Callable[[], None], lend: Callable[[], None] | None = None) -> None:
+    def listen(self, on_change: Callable[[], None]) -> None:
         """Call `on_change` when `stop` was called; entries are committed when `append` returns."""
         self._on_change = on_change
 
     def stop(self) -> None:
         """Take no more entries."""
         self._view = LogView(STOPPED, self._view.epoch, "")
+        self._recall("stopping")
         self._on_change()
+
+    def _recall(self, why: str) -> None:
+        self.why_no_grant = why
+        if lent := self._lent:
+            lent.end(why)
 
 
 def _nobody() -> None:

@@ -3,15 +3,11 @@
 A primary writes its own entries on another thread, which excludes this writer with `hold`. Queued
 appends are merged into one flush. A fault is reported once and ends the writer, so nothing is
 written after a failed flush.
-
-When the writer is idle, the receiving thread writes small appends itself (`attend`), which saves a
-thread switch before the acknowledgement.
 """
 
 from __future__ import annotations
 
 import threading
-import time
 from collections import deque
 from collections.abc import Callable
 from typing import Final
@@ -21,12 +17,6 @@ from replication.protocol.effects import Append
 
 JOIN_BYTES_MAX: Final = 8 << 20
 """Entries written in one transaction, bytes; bounds how long others wait for it."""
-
-HERE_BYTES_MAX: Final = 32 << 10
-"""Most bytes written inline. Above this, overlapping receiving with writing gains more."""
-
-HERE_S_MAX: Final = 0.05
-"""After a slower flush the next is not inline, so a slow disk does not delay heartbeats."""
 
 RECHECK_S: Final = 0.02
 """How often `hold` rechecks `is_wanted` while it waits."""
@@ -59,8 +49,6 @@ class LogWriter:
         self._busy = False
         self._is_held = False
         self._holders = 0  # threads waiting in `hold`
-        self._here_since = 0.0
-        self._is_slow = False
         self._last_at_tick = self._noted = journal.last_chain_digest
         self._open = True
         self._thread = threading.Thread(target=self._run, name="log-writer", daemon=True)
@@ -77,41 +65,11 @@ class LogWriter:
         if self._thread.ident is not None and self._thread is not threading.current_thread():
             self._thread.join()
 
-    def put(self, work: Work, *, is_attended: bool = False) -> None:
-        """Queue entries, or something else that changes the log; any thread.
-
-        `is_attended`: the caller calls `attend` next, so the writer's thread need not wake up.
-        """
+    def put(self, work: Work) -> None:
+        """Queue entries, or something else that changes the log; any thread."""
         with self._lock:
             self._queue.append(work)
-            if not is_attended:
-                self._wake.notify_all()
-
-    def attend(self) -> None:
-        """Write small queued appends inline, or else wake the writer thread.
-
-        The caller must be free to block on the disk.
-        """
-        if not self._queue:
-            return
-        with self._lock:
-            if self._busy or self._is_held or not self._open or not self._queue:
-                return  # the current writer or holder rechecks the queue
-            size = 0
-            for work in self._queue:
-                if isinstance(work, Append):
-                    size += work.size
-                if self._is_slow or size > HERE_BYTES_MAX or not isinstance(work, Append):
-                    self._wake.notify_all()
-                    return
-            work = self._take()
-            self._here_since = time.monotonic()
-        try:
-            self._do(work)
-        except BaseException as error:  # outermost: a failed write stops the node
-            self._end(error)
-        finally:
-            self._here_since = 0.0
+            self._wake.notify_all()
 
     def on_tick(self) -> None:
         """Mark the last entry as durable if none arrived since the previous tick. One thread.
@@ -125,10 +83,9 @@ class LogWriter:
         self._last_at_tick = last
 
     @property
-    def waits_here_s(self) -> float:
-        """Seconds that the current inline write has taken so far; 0 if there is none."""
-        since = self._here_since
-        return time.monotonic() - since if since else 0.0
+    def has_queued(self) -> bool:
+        """Whether work waits behind that which is being done."""
+        return bool(self._queue)
 
     @property
     def is_waited_for(self) -> bool:
@@ -173,9 +130,7 @@ class LogWriter:
 
     def _do(self, work: Work) -> None:
         if isinstance(work, Append):
-            began = time.monotonic()
             self._journal.append(work.entries, committed=work.committed)
-            self._is_slow = time.monotonic() - began > HERE_S_MAX
             self._on_durable(self._journal.last_index, self._journal.last_chain_digest)
         else:
             work()

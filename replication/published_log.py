@@ -2,7 +2,7 @@
 
 The listener learns of a commit:
 
-- on a primary, at once. A link thread first handles its remaining frames, then calls `lend`.
+- on a primary, at once.
 - on a follower, at the next tick if it has subscribers, otherwise after APPLY_AFTER_NS.
 - on a follower whose primary is gone or handing over, at once, since it may soon lead.
 
@@ -33,6 +33,8 @@ class PublishedLog:
         is_held: sequencing is suspended for a planned switch.
         pause: why commits are paused for lack of a second copy, or "".
         is_read: set by the consumer while this node has subscribers to its events.
+        is_granted: the native loop writes the log.
+        why_no_grant: what stood against that at the last tick, or "".
     """
 
     def __init__(self, view: LogView, committed_index: int, clock_ns: Callable[[], int]) -> None:
@@ -41,14 +43,13 @@ class PublishedLog:
         self.is_cut_off = False
         self.is_held = False
         self.pause = ""
-        self.is_read = False
+        self.is_read = self.is_granted = False
+        self.why_no_grant = "starting"
         self._clock_ns = clock_ns
         self._fresh = Freshness(clock_ns())
         self._lease_until_ns = 0
         self._untold_ns = 0  # time of the oldest commit not yet notified; 0 = none
-        self._is_lending = False  # a thread that will call `_lend_if_due` brought a commit
         self._on_change: Callable[[], None] = _nobody
-        self._lend: Callable[[], None] = _nobody
 
     @property
     def may_serve(self) -> bool:
@@ -68,29 +69,16 @@ class PublishedLog:
         since_ns = min(since_ns, self._untold_ns or since_ns)
         return 0 if now_ns < self._lease_until_ns else max(now_ns - since_ns, 0)
 
-    def listen(self, on_change: Callable[[], None], lend: Callable[[], None] | None = None) -> None:
+    def listen(self, on_change: Callable[[], None]) -> None:
         """Call `on_change` after changes of view, committed index or hold; see the port."""
         self._on_change = on_change
-        self._lend = lend or on_change
 
-    # `committed_index` has risen. `may_lend`: this thread calls `_lend_if_due` soon.
-    def _tell_commit(self, *, may_lend: bool) -> None:
+    # `committed_index` has risen.
+    def _tell_commit(self) -> None:
         if self.view.role != PRIMARY:
             self._untold_ns = self._untold_ns or self._clock_ns()
-        elif may_lend:
-            self._is_lending = True
         else:
             self._on_change()
-
-    # Record the primary's commit index. Called without the lock.
-    def _heard(self, committed: int) -> None:
-        self._fresh.heard(self._clock_ns(), committed, self.committed_index)
-
-    # Run `lend` if the frames just handled brought a commit. Called without the lock.
-    def _lend_if_due(self) -> None:
-        if self._is_lending:
-            self._is_lending = False
-            self._lend()
 
     # Send a follower's deferred commit notification now. Called without the lock.
     def _tell_if_due(self) -> None:

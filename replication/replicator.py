@@ -5,10 +5,12 @@ performs the effects. It implements `ReplicatedLog` (`exchange/sequencer/ports.p
 as `local_log.py` does for a single node.
 
     link threads, ticker, register ──▶ GuardedReplica
-    event loop: send_ahead ─▶ propose; reads the acknowledgement ──▶ GuardedReplica
-    committer thread: append ─▶ propose, unless sent ahead; flush here ─▶ durable ──▶ GuardedReplica
+    committer thread: append ─▶ propose; flush here ─▶ durable ──▶ GuardedReplica
 
-Threads: one thread at a time may call `send_ahead` and `append`. Everything else is thread-safe.
+Under a grant, the thread that would write the log runs the native loop instead: a committer's on a
+primary, the log writer's on a follower.
+
+Threads: one thread at a time may call `append` and `grant`. Everything else is thread-safe.
 """
 
 from __future__ import annotations
@@ -16,35 +18,41 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
-from typing import Final
+from functools import partial
+from typing import Final, NamedTuple
 
 from replication.guarded_replica import GuardedReplica
 from replication.hooks import Hooks, LinkRefused
 from replication.identity import ClusterPlan
-from replication.links.loan import Loan
+from replication.lent_log import LentLog
 from replication.links.port import Links
 from replication.log_view import PRIMARY, EntryJournal, LogView
+from replication.native_port import Loop, Wire
 from replication.protocol import messages as m
 from replication.protocol.digest_watch import DIGEST_EVERY
+from replication.protocol.grant import Grant
 from replication.protocol.remote_copy import LossBound
 from replication.protocol.replica import NotPrimaryError, Replica
 from replication.protocol.replica_status import ReplicaStatus
 from replication.protocol.timing import NS_PER_S
 from replication.register import ConsensusRegister
 from replication.snapshot_port import SnapshotPort
+from storage.journal import LmdbJournal
 from storage.platform import monotonic_ns
 
 TICK_S: Final = 0.025
 """Tick interval. Each tick costs about 0.2 ms of CPU, and two per heartbeat are enough."""
 
-HERE_PATIENCE_S: Final = 0.1
-"""Ticks stop while a link thread's inline flush takes longer than this.
-
-That link is not read meanwhile, so the gap must count as a local pause and not as peer silence.
-"""
-
 OFFERED_RECHECK_S: Final = 0.002
 """Polling interval for an entry that waits for a planned switch to finish."""
+
+
+class Lendable(NamedTuple):
+    """What grants need: the journal, a peer's wire by link generation, and a follower's loops."""
+
+    journal: LmdbJournal
+    wire: Callable[[str, int], Wire | None]
+    new_loop: Callable[[], Loop]
 
 
 class Replicator(GuardedReplica):
@@ -58,7 +66,7 @@ class Replicator(GuardedReplica):
         snapshots: the store for snapshots to send and receive.
         hooks: callbacks into the node.
         clock_ns: a monotonic clock that keeps running during system suspend.
-        loan: lets the event loop that calls `send_ahead` read `links`.
+        lendable: None = this node gives no grants.
     """
 
     def __init__(
@@ -71,14 +79,14 @@ class Replicator(GuardedReplica):
         *,
         hooks: Hooks,
         clock_ns: Callable[[], int] = monotonic_ns,
-        loan: Loan | None = None,
+        lendable: Lendable | None = None,
     ) -> None:
         super().__init__(
             replica, journal, links, register, snapshots, hooks=hooks, clock_ns=clock_ns
         )
         self._journal = journal
-        self._loan = loan
-        self._is_sent_ahead = False
+        self._lendable = lendable
+        self._is_pruning = False
         self._applied = (0, b"")
         self._told_applied = 0
         self._stopping = threading.Event()
@@ -96,21 +104,27 @@ class Replicator(GuardedReplica):
         """Newest entry that is durable here."""
         return self._journal.last_index
 
-    def send_ahead(self, entries: Sequence[tuple[int, bytes]]) -> None:
-        """Send entries to the followers if that needs no wait; `append` must follow with them."""
-        view = self.view
-        if view.role != PRIMARY or not self._writer.hold(lambda: False):
-            return
-        try:
-            self._is_sent_ahead = self._propose(view, entries)
-        except NotPrimaryError:
-            pass  # `append` reports it
-        finally:
-            if not self._is_sent_ahead:
+    def grant(self, loop: Loop) -> Callable[[], None] | None:
+        """As primary: lend the log to a loop, and return what runs it; None if not now."""
+        if not self._writer.hold(lambda: False):
+            return None
+        lent = self._give(loop, leads=True)
+        if lent is None:
+            self._writer.let_go()
+            return None
+
+        def run() -> None:
+            try:
+                self._serve(lent)
+            finally:
                 self._writer.let_go()
-        self._send()
-        if self._loan is not None:
-            self._loan.renew()
+
+        return run
+
+    def catch_up(self) -> None:
+        """Adopt what the native loop has logged."""
+        if self.is_granted:
+            self._step(self._replica.catch_up)
 
     def append(self, entries: Sequence[tuple[int, bytes]]) -> bool:
         """As primary: send entries to the followers and write them here; durable on return.
@@ -119,11 +133,10 @@ class Replicator(GuardedReplica):
             False: this node does not lead (any more); nothing was written or sent.
         """
         view = self.view
-        is_sent, self._is_sent_ahead = self._is_sent_ahead, False
-        if not (is_sent or (view.role == PRIMARY and self._writer.hold(lambda: self.view is view))):
+        if not (view.role == PRIMARY and self._writer.hold(lambda: self.view is view)):
             return False
         try:
-            while not (is_sent or self._propose(view, entries)):
+            while not self._propose(view, entries):
                 self._stopping.wait(OFFERED_RECHECK_S)
             self._send()
             self._journal.append(entries, committed=self.committed_index)
@@ -156,14 +169,20 @@ class Replicator(GuardedReplica):
 
         Does nothing during a truncation, a snapshot install or shutdown; retry later.
         """
-        if not self._writer.hold(lambda: not (self._is_held_back or self._stopping.is_set())):
+        lendable = self._lendable
+        if self.is_granted and lendable and before <= lendable.journal.checkpointed_index:
+            self._prune(before)
             return
+        self._is_pruning = True
         try:
-            with self._lock:  # replica first, so that it requests no pruned entry
-                before = self._replica.release_prefix(before)
-            self._journal.delete_prefix(before)
+            self._step(partial(self._replica.recall, why="pruning"))
+            if self._writer.hold(lambda: not (self._is_held_back or self._stopping.is_set())):
+                try:
+                    self._prune(before)
+                finally:
+                    self._writer.let_go()
         finally:
-            self._writer.let_go()
+            self._is_pruning = False
 
     def applied(self, log_index: int, events_digest: bytes) -> None:
         """Record an applied entry. The replica learns of it at a digest checkpoint or tick."""
@@ -192,12 +211,15 @@ class Replicator(GuardedReplica):
         self._attention.set()
         if self._ticker.ident is not None:
             self._ticker.join()
+        with self._lock:
+            self._replica.grantor.recall("stopping")
         self._links.stop()
         self._errands.stop()
         self._writer.stop()
 
     def status(self) -> ReplicaStatus:
         """This node's replication status, for operators."""
+        self.catch_up()
         with self._lock:
             return self._replica.status(self._clock_ns())
 
@@ -208,6 +230,7 @@ class Replicator(GuardedReplica):
 
     def loss_bound(self) -> LossBound:
         """What a promotion of this DR node would lose."""
+        self.catch_up()
         with self._lock:
             return self._replica.loss_bound(self._clock_ns())
 
@@ -222,6 +245,7 @@ class Replicator(GuardedReplica):
 
     def why_not_promoted(self) -> str:
         """Why `promote_dr` would be refused now, "" if it would not."""
+        self.catch_up()
         with self._lock:
             return self._replica.why_not_promoted(self._clock_ns())
 
@@ -269,43 +293,83 @@ class Replicator(GuardedReplica):
             envelope = m.decode(frame)
         except m.ProtocolError as error:
             raise LinkRefused(str(error)) from error
-        with self._lock:
-            self._is_attended = True
-            try:
-                now_ns = self._clock_ns()
-                self._take(self._replica.on_message(now_ns, peer, generation, envelope))
-            finally:
-                self._is_attended = False
-        self._send()
         body = envelope.body
-        if isinstance(body, (m.Append, m.Heartbeat)) and peer == self.view.primary:
-            self._heard(body.committed)
-        elif type(body) is m.TransferOffer:
+        with self._lock:
+            now_ns = self._clock_ns()
+            self._take(self._replica.on_message(now_ns, peer, generation, envelope))
+            if isinstance(body, (m.Append, m.Heartbeat)) and peer == self.view.primary:
+                self._fresh.heard(now_ns, body.committed, self.committed_index)
+        self._send()
+        if type(body) is m.TransferOffer:
             self._tell_if_due()
         if self._refused and (peer, generation) in self._refused:
             self._refused.discard((peer, generation))
             raise LinkRefused(f"{peer} was refused")
 
-    def on_pause(self, peer: str, generation: int) -> None:
-        """After a batch of frames, write or apply small amounts of work on this thread.
-
-        Larger work is left to the log writer and the committer's workers.
-        """
-        self._writer.attend()
-        self._lend_if_due()
-
     def on_down(self, peer: str, generation: int, why: str) -> None:
         """A link is gone."""
-        self.on_pause(peer, generation)
         self._step(lambda now_ns: self._replica.on_link_down(now_ns, peer, generation))
         self._attention.set()
         self._tell_if_due()
 
-    # A follower's frames may wait for the disk, which the event loop must not.
-    def _follow(self, view: LogView) -> None:
-        if self._loan is not None:
-            self._loan.end()
-        super()._follow(view)
+    # --- grants ---------------------------------------------------------------------------------
+
+    # On the thread that may write the log.
+    def _give(self, loop: Loop, *, leads: bool) -> LentLog | None:
+        if (lendable := self._lendable) is None:
+            return None
+        lent = LentLog(loop, lendable.journal)
+
+        def start(grant: Grant) -> LentLog:
+            return lent.begin(grant, [lendable.wire(*link) for link in grant.links])
+
+        with self._lock:
+            is_busy = self._is_held_back or self._is_pruning or self._writer.has_queued
+            if is_busy or self._stopping.is_set() or leads != (self._replica.role.role == PRIMARY):
+                return None
+            self.is_granted = self._replica.grant(self._clock_ns(), start)
+            return lent if self.is_granted else None
+
+    def _serve(self, lent: LentLog) -> None:
+        unwritten = lent.run()
+        with self._lock:
+            self._take(self._replica.catch_up(self._clock_ns()))
+            self.is_granted, self.why_no_grant = False, self._replica.grantor.why_not()
+        self._send()
+        lent.finish(unwritten)
+        self._flushed(self._journal.last_index, self._journal.last_chain_digest)
+
+    # Under load, a follower's log is at rest only just after a flush.
+    def _flushed(self, index: int, digest: bytes) -> None:
+        super()._flushed(index, digest)
+        self._offer_to_follow()
+
+    def _offer_to_follow(self) -> None:
+        is_busy = self.is_granted or self.why_no_grant or self._writer.has_queued
+        if self._lendable and not is_busy and self.view.role != PRIMARY:
+            self._writer.put(partial(self._follow_natively, self._lendable))
+
+    def _follow_natively(self, lendable: Lendable) -> None:
+        try:
+            loop = lendable.new_loop()
+        except OSError:
+            self.why_no_grant = "no free file descriptor"
+            return
+        if lent := self._give(loop, leads=False):
+            self._serve(lent)
+
+    # At a tick, under the lock.
+    def _review_grant(self) -> None:
+        grantor, was_open = self._replica.grantor, not self.why_no_grant
+        self.why_no_grant = grantor.why_not()
+        if grantor.fresh:
+            self._fresh.heard(*grantor.fresh, self.committed_index)
+            grantor.fresh = None
+        if not self.is_granted:
+            self._writer.on_tick()
+            self._offer_to_follow()
+            if was_open == bool(self.why_no_grant):
+                self._on_change()
 
     # --- inputs of the machine ------------------------------------------------------------------
 
@@ -317,6 +381,16 @@ class Replicator(GuardedReplica):
             for index, entry in entries:
                 self._take(self._replica.propose(self._clock_ns(), view.since, index, entry))
         return True
+
+    def _prune(self, before: int) -> None:
+        if not self._reshaping.acquire(blocking=False):
+            return
+        try:
+            with self._lock:  # replica first, so that it requests no pruned entry
+                before = self._replica.release_prefix(before)
+            self._journal.delete_prefix(before)
+        finally:
+            self._reshaping.release()
 
     def _tell_applied(self) -> None:
         with self._lock:
@@ -333,9 +407,6 @@ class Replicator(GuardedReplica):
                 if self._attention.wait(max(rest_s, TICK_S)):
                     self._attention.clear()
                 self._tell_applied()
-                if self._writer.waits_here_s > HERE_PATIENCE_S:
-                    continue
-                self._writer.on_tick()
                 register = self._register.status()
                 if register.problem != problem:
                     problem = register.problem
@@ -347,6 +418,7 @@ class Replicator(GuardedReplica):
                     self._take(effects)
                     self._renew_lease()
                     self.pause = self._replica.pause
+                    self._review_grant()
                     rest_s = self._replica.rest_ns() / NS_PER_S
                 self._send()
                 if self._tell_in_time(now_ns):

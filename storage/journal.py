@@ -21,7 +21,8 @@ Invariants
 
 Threads: only the writer thread may call `append`, `truncate_suffix`, `delete_prefix`, `begin_after`
 and `close`; any thread may read. The checkpoint thread only writes to LMDB. The writer collects its
-result before reusing that half of the WAL; a disk fault fails the next append.
+result before reusing that half of the WAL; a disk fault fails the next append. While the writer
+lends the WAL to the native loop, any one thread at a time may `adopt` what that has written.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ import struct
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Final, TypeVar, TypeVarTuple
+from typing import Final, NamedTuple, TypeVar, TypeVarTuple
 
 from storage.env import LmdbEnv
 from storage.errors import StorageError
@@ -51,6 +52,22 @@ SHORT_BYTES: Final = LAP_BYTES // 4
 _INDEX_MAX: Final = (1 << 64) - 1
 _COMMITTED = struct.Struct("<Q")
 _RECORD = struct.Struct("<QI")
+
+Written = tuple[int, int, int, list[bytes], bytes, int]
+"""Lap, frames and end of the WAL after some records; those; their chain digest and commit index."""
+
+
+class WalLoan(NamedTuple):
+    """What another writer needs to continue the WAL. The key is empty without encryption."""
+
+    fd: int
+    lap: int
+    frames: int
+    end: int
+    salt: bytes
+    entries: int
+    key_name: bytes
+    key: bytes
 
 
 class LmdbJournal(LogTable):
@@ -82,7 +99,7 @@ class LmdbJournal(LogTable):
             self._take(records, digest, committed)
         self._wal: WriteAheadLog | None = None
         if not env.readonly:
-            self._wal = self._on_disk(WriteAheadLog, path, lap)
+            self._wal = self.on_disk(WriteAheadLog, path, lap)
             if records and lap.before:
                 self.settle()  # the next lap will overwrite the previous one
 
@@ -107,11 +124,11 @@ class LmdbJournal(LogTable):
         if len(records) > LAP_ENTRIES or size > SHORT_BYTES:
             self._settle(records, digest, committed)
             return
-        in_lap = len(self._waiting) - len(self._moving)
-        if in_lap + len(records) > LAP_ENTRIES or not self._log.has_room(size):
+        if self._in_lap + len(records) > LAP_ENTRIES or not self._log.has_room(size):
             self._move()
+            self._log.begin_anew()
         self._env.refuse_after_fault()
-        self._on_disk(self._log.append, encode_append(records, committed))
+        self.on_disk(self._log.append, encode_append(records, committed))
         self._take(records, digest, committed)
 
     def note_durable(self) -> None:
@@ -120,7 +137,36 @@ class LmdbJournal(LogTable):
         The writer calls this off the latency path; the next append has the same effect. Raises
         DiskFaultError.
         """
-        self._on_disk(self._log.note_durable)
+        self.on_disk(self._log.note_durable)
+
+    def lend(self) -> WalLoan:
+        """Let another writer append. It may begin only laps that `after_checkpoint` has freed."""
+        self._env.refuse_after_fault()
+        cipher = self._env.cipher
+        key = cipher.new_message_key() if cipher else (b"", b"")
+        return WalLoan(*self._log.place(), self._in_lap, *key)
+
+    def adopt(self, written: Written) -> bool:
+        """Take records that the borrower has flushed, without I/O; True if they begin a lap."""
+        lap, frames, end, records, digest, committed = written
+        if is_new := lap != self._log.lap:
+            self._move()
+        self._log.move_to(lap, frames, end)
+        self._take(list(enumerate(records, self._last_index + 1)), digest, committed)
+        return is_new
+
+    def after_checkpoint(self, report: Callable[[int | None], None]) -> None:
+        """Report the next lap's number, on any thread, once it may begin; None after a fault."""
+        lap = self._log.lap + 1
+        if self._moved is None:
+            report(lap)
+        else:
+            self._moved.add_done_callback(lambda moved: report(None if moved.exception() else lap))
+
+    @property
+    def checkpointed_index(self) -> int:
+        """The entries up to this one are in LMDB, so deleting them does not touch the WAL."""
+        return self._stored
 
     def truncate_suffix(self, first_removed: int, quarantine_dir: Path, reason: str) -> Path | None:
         """Quarantine and remove the entries from `first_removed` on; return the file, if any.
@@ -130,7 +176,7 @@ class LmdbJournal(LogTable):
         """
         if max(self.first_index, self.committed_index + 1) <= first_removed <= self._last_index:
             self.settle()
-            self._on_disk(self._log.wipe)
+            self.on_disk(self._log.wipe)
         path = super().truncate_suffix(first_removed, quarantine_dir, reason)
         self._stored = min(self._stored, self._last_index)
         return path
@@ -165,6 +211,10 @@ class LmdbJournal(LogTable):
             self._wal.close()
 
     @property
+    def _in_lap(self) -> int:
+        return len(self._waiting) - len(self._moving)
+
+    @property
     def _log(self) -> WriteAheadLog:
         if self._wal is None:
             raise StorageError(f"{self._env.path} is open for reading only")
@@ -177,7 +227,6 @@ class LmdbJournal(LogTable):
         if self._waiting:
             self._moving = list(self._waiting.items())
             self._moved = self._mover.submit(self._put, self._moving, self.committed_index)
-        self._log.begin_anew()
 
     # Wait for the checkpoint. Concurrent readers always find an entry because of the order: commit
     # to LMDB, advance `_stored`, then remove it from `_waiting`.
@@ -219,7 +268,8 @@ class LmdbJournal(LogTable):
             return super()._slice(start, min(end, stored + 1))
         return [(index, waiting[index]) for index in range(start, end) if index in waiting]
 
-    def _on_disk(self, write: Callable[[*Ts], T], *arguments: *Ts) -> T:
+    def on_disk(self, write: Callable[[*Ts], T], *arguments: *Ts) -> T:
+        """Call a function that writes the WAL; its OSError becomes a DiskFaultError."""
         try:
             return write(*arguments)
         except OSError as error:

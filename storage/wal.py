@@ -227,6 +227,19 @@ class WriteAheadLog:
             flush_data(self._fd)
             self.note_durable()
 
+    @property
+    def lap(self) -> int:
+        """The number of the present lap."""
+        return self._lap
+
+    def place(self) -> tuple[int, int, int, int, bytes]:
+        """For another writer: the descriptor, the lap, its frames, their end, and the salt."""
+        return self._fd, self._lap, self._frames, self._end, self._salt
+
+    def move_to(self, lap: int, frames: int, end: int) -> None:
+        """Continue behind the frames that another writer has flushed."""
+        self._lap, self._frames, self._end, self._noted = lap, frames, end, 0
+
     def has_room(self, size: int) -> bool:
         """Whether a body of so many bytes fits into what is left of this lap."""
         return self._end + _FRAME.size + size + _NOTE.size <= HALF_BYTES

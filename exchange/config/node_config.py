@@ -197,7 +197,7 @@ class OuchConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Attributes:
         listen: HOST:PORT; "" = off. "auto" = loopback, 200 above the API's port or any free one.
         cancel_on_disconnect: cancel the orders of a connection when it ends, also by failover.
-        inline_commit: an idle single node writes and matches on the thread that read the order.
+        inline_commit: obsolete, and ignored.
         connections: maximum number of sessions; as many again may be waiting to log in.
         strict: reject a request with a field that cannot be applied, instead of ignoring it.
         day_events: send System Events. This and `strict` apply from a login's next session, and
@@ -266,6 +266,8 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         cluster_id: must match the data directory; "" = use the stored id, or generate one.
         engine: "auto" (the native engine where it is built), "reference" or "native".
         codec: the order session codec: "auto" (native where it is built), "python" or "native".
+        order_path: "auto" (the native path where it is built), "python", or "native", with which
+            a node that lacks it does not start.
         durability: with "sync", an acknowledged entry survives power loss. The obsolete value
             "metasync_off" is treated as "sync", with a warning.
         log_map_bytes: maximum size of the log file; by default only the disk limits it.
@@ -303,6 +305,7 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tracing: TracingConfig = TracingConfig()
     expected_services: tuple[str, ...] = ()
     edition: str | float = ""
+    order_path: Literal["auto", "python", "native"] = "auto"
 
     def first_edition(self) -> str:
         """`edition` in its usual spelling. Raises OperatorFault for an unknown one."""

@@ -168,7 +168,7 @@ class GatewayServer:
                 self._server,
                 service,
                 _NeverAsked() if is_refused else servicers[audience][service.name],
-                guard=_open if audience is Audience.ANYONE else core.refuse_reads,
+                guard=partial(self._before_call, core, is_open=audience is Audience.ANYONE),
                 policies=policies,
             )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
@@ -176,6 +176,12 @@ class GatewayServer:
             reflection_pb2_grpc.add_ServerReflectionServicer_to_server(
                 ReflectionService([*self._audiences, health.SERVICE_NAME], callers), self._server
             )
+
+    def _before_call(self, core: StatusCore, *, is_open: bool) -> None:
+        if not is_open:
+            core.refuse_reads()
+        if self._market is not None:
+            self._market.catch_up()
 
     def _market_servicers(
         self, core: Core, heartbeat_s: float
@@ -318,12 +324,8 @@ def _is_of_concern(record: logging.LogRecord) -> bool:
     return not record.getMessage().startswith(OF_CLIENTS)
 
 
-def _open() -> None:
-    """ClusterService tells how a node is, whatever its state."""
-
-
 class _NeverAsked:
     """A service of the market on a node without one: the guard of each call refuses it."""
 
     def __getattr__(self, name: str) -> Callable[..., None]:
-        return lambda *_: _open()
+        return lambda *_: None

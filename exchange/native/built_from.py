@@ -18,6 +18,8 @@ ROOT = Path(__file__).parent.parent
 OLD = "before identities"
 """Identity of an extension that has none: it was built before there were any."""
 
+LOOP_SOURCES = ("native/loop_src", "native/src", "include")
+
 
 def sources_id(folders: Iterable[str]) -> str:
     """Identity of the C++ sources in folders below `exchange/`, "" where there are none."""

@@ -167,6 +167,41 @@ class Orders(NamedTuple):
     arrived_ns: int
 
 
+class LentSession(Protocol):
+    """An OUCH connection as the native path sees it; see `gateway/ouch/loan.py`."""
+
+    session_id: int
+    session: Any
+    wire: Any
+    origin: Any
+
+    def sent(self, packets: int) -> None:
+        """The loop has sent sequenced packets."""
+
+    def returned(self) -> None:
+        """Python reads and reports again, from the next entry on."""
+
+    def settled(self, error: ExchangeError | None) -> None:
+        """The last commands that the loop submitted are answered, or never will be."""
+
+
+class Borrower(Protocol):
+    """The native path as an OUCH connection sees it."""
+
+    @property
+    def is_serving(self) -> bool:
+        """Whether sessions can be lent."""
+
+    def catch_up(self) -> None:
+        """Deliver all that the loop has answered."""
+
+    def lend(self, one: LentSession) -> bool:
+        """Hand over a session that has nothing in flight, just after `catch_up`."""
+
+    def recall(self, one: LentSession) -> None:
+        """Have a session returned soon, if it is lent."""
+
+
 class Core(StatusCore, Protocol):
     """The node as the gateway sees it. All calls are made on the event loop thread."""
 
@@ -219,25 +254,23 @@ class Core(StatusCore, Protocol):
         failed: Callable[[ExchangeError], None],
         *,
         owner: int = 0,
-        inline: bool = False,
     ) -> None:
-        """As `submit`, but one of two functions is told: once, soon, on the event loop thread.
-
-        `inline`, on a single node only, lets that thread write and apply the entry itself.
-        """
+        """As `submit`, but one of two functions is told: once, soon, on the event loop thread."""
 
     def submit_together(
         self,
         orders: Orders,
         done: Callable[[Outcome], None],
         failed: Callable[[ExchangeError], None],
-        *,
-        inline: bool = False,
     ) -> bool:
         """As `submit_to` for several callers. False: nothing was done; submit each alone."""
 
-    def commit_now(self) -> None:
-        """Start the entry of what was submitted in this turn of the loop; no more will come."""
+    def catch_up(self) -> None:
+        """Deliver what the native loop has answered, so that its clients read their writes."""
+
+    @property
+    def native(self) -> Borrower | None:
+        """The native path, if this node has one."""
 
     @property
     def may_tell(self) -> bool:

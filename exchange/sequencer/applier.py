@@ -1,8 +1,8 @@
 """Apply committed entries to the engine and deliver their events, with backpressure.
 
-Threads: one thread at a time calls `apply` or `apply_claimed`, without the committer's lock, which
+Threads: one thread at a time calls `apply`, without the committer's lock, which
 preserves log order. Any other thread may call `query`. All other calls need the committer's lock.
-The lock order is engine, then committer; `claim` reverses it and therefore never blocks.
+The lock order is engine, then committer.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from typing import TypeVar
 
 import msgspec
@@ -45,6 +46,7 @@ class Applier:
 
     Args:
         deliver: takes every entry with its events; must not block.
+        engine_lock: the native loop's, if the node has one.
 
     Attributes:
         applied_index: newest entry applied.
@@ -59,11 +61,12 @@ class Applier:
         log: ReplicatedLog,
         lock: threading.Lock,
         deliver: Callable[[Applied], None],
+        engine_lock: AbstractContextManager[object] | None = None,
     ) -> None:
         self.applied_index = engine.applied_index
         self.timer_ns = engine.next_timer_ns()
         self._engine = engine
-        self._engine_lock = threading.Lock()
+        self._engine_lock = engine_lock or threading.Lock()
         self._log = log
         self._lock = lock
         self._deliver = deliver
@@ -94,12 +97,14 @@ class Applier:
         self._waits = False
         self._released.notify_all()
 
-    def claim(self) -> bool:
-        """Try to lock the engine for `apply_claimed`; False if it is busy or backlogged."""
-        if self._is_full() or not self._engine_lock.acquire(blocking=False):
-            return False
-        self._undelivered += 1
-        return True
+    def count(self, run: Sequence[Applied]) -> None:
+        """Add entries that the native loop has applied to the backpressure counts."""
+        self._undelivered += len(run)
+        self._undelivered_bytes += sum(len(applied.batch.raw) for applied in run)
+
+    def resume(self) -> None:
+        """Continue where the native loop has left the engine; only while nobody applies."""
+        self.applied_index, self.timer_ns = self._engine.applied_index, self._engine.next_timer_ns()
 
     def _is_full(self) -> bool:
         return (
@@ -114,21 +119,15 @@ class Applier:
                     self._released.wait()
                 run = drafts[: max(UNDELIVERED_ENTRIES - self._undelivered, 1)]
                 self._undelivered += len(run)
-            self._engine_lock.acquire()
-            self.apply_claimed(run)
+            self._apply_run(run)
             drafts = drafts[len(run) :]
 
-    def apply_claimed(self, drafts: Sequence[Draft]) -> None:
-        """Apply and deliver entries, then release the engine lock that the caller acquired.
-
-        Delivering under the lock means that no query sees a state ahead of the delivered events.
-        """
-        try:
+    # Delivering under the lock means that no query sees a state ahead of the delivered events.
+    def _apply_run(self, drafts: Sequence[Draft]) -> None:
+        with self._engine_lock:
             run = list(map(self._feed, drafts))
             for applied in run:
                 self._deliver(applied)
-        finally:
-            self._engine_lock.release()
         for applied in run:
             self._log.applied(applied.draft.log_index, applied.events_digest)
 

@@ -5,9 +5,8 @@ duties, writing (`writer.py`) and applying (`applier.py`). Each belongs to one t
 which preserves log order while the disk writes one entry and the engine applies another.
 
 Two workers share the duties. The one that wrote an entry also applies it if the engine is free, so
-low load needs no thread switch and high load keeps both disk and engine busy. A replication thread
-that learns of a commit may apply a short entry itself (`_lend`). In a cluster that is the event
-loop, which also drafts and sends entries (`send_inline`) and leaves only the flush to a worker.
+low load needs no thread switch and high load keeps both disk and engine busy. Under a grant, one
+worker holds both duties and runs the native loop (`granted.py`).
 
 One lock guards the state of all three modules: duty owners, queue, in-flight window, role and
 applied index. It is never held during a wait, `log.append`, `engine.apply` or `deliver`.
@@ -20,13 +19,15 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from typing import NamedTuple, TypeVar
 
 from exchange.engine.port import Engine
 from exchange.errors import ExchangeError, NotServing
 from exchange.model.wire.codec import decode_entry_head
 from exchange.sequencer.applier import Applied, Applier
+from exchange.sequencer.granted import Granted, NativeSide
 from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
 from exchange.sequencer.sequencer import Draft, Sequencer
 from exchange.sequencer.submission import Submission
@@ -38,17 +39,14 @@ T = TypeVar("T")
 WORKERS = 2
 """One that writes and one that applies."""
 
-LENT_COMMANDS = 256
-"""Most commands that a replication thread applies inline; more would delay replication."""
+BULK_BYTES, BULK_S = 48 << 10, 1.0
+"""So many pending bytes keep the native loop off for so long.
 
-INLINE_WRITE_NS = 2_000_000
-"""After a slower write the next one is left to a worker, so that the event loop does not wait."""
-
-GATHER_NS = 5_000_000
-"""How long a small batch may wait for the entry in flight to commit.
-
-Batching pays because each entry costs every node as much as a dozen orders.
+Large entries hide Python's cost per entry, and two workers overlap the disk and the engine.
 """
+
+RETRY_S = 0.1
+"""After a grant, or an attempt at one."""
 
 RUN_COMMANDS = 64
 """Entries read from the log are delivered in runs of about this many commands.
@@ -61,9 +59,6 @@ STOP_GRACE_S = 3.0
 
 NOBODY = 0
 """Owner of a free duty; no thread has this id."""
-
-ANY_WORKER = -1
-"""Owner of the write duty while an entry sent by the event loop waits for a worker."""
 
 
 class Handover(NamedTuple):
@@ -91,6 +86,7 @@ class Committer:
     Args:
         to: callbacks for results, role changes and faults.
         first_of_epoch: builds the first submission of a new leadership.
+        native: None = the Python path always serves.
     """
 
     def __init__(
@@ -102,24 +98,25 @@ class Committer:
         clock: Clock,
         to: Handover,
         first_of_epoch: Callable[[int], Submission] | None = None,
+        native: NativeSide | None = None,
     ) -> None:
         self._sequencer = sequencer
         self._log = log
         self._to = to
         self._lock = lock = threading.Lock()
         self._workers = Workers("committer", WORKERS, self._work, lock)
-        self._applier = Applier(engine, log, lock, to.deliver)
+        self._applier = Applier(engine, log, lock, to.deliver, native.market if native else None)
         self._writer = Writer(
             sequencer, log, clock, lock, abandon=to.abandon, first_of_epoch=first_of_epoch
         )
         self._writing = self._applying = NOBODY  # identity of the thread that has the duty
-        self._sent_ahead: Draft | None = None
-        self._sender = NOBODY  # the thread that calls `send_inline`
+        self._native, self._clock = native, clock
+        self._granted: Granted | None = None
+        self._python_until_s, self._python_because = 0.0, ""
         self._is_open = True
         self._has_failed = False
-        self._has_timer_lapsed = False  # a worker rests without a timeout, relying on the writer
         self._stop_by = 0.0
-        log.listen(self._look_again, self._lend)
+        log.listen(self.look_again)
         if self._writer.view.role == PRIMARY:
             self._writer.lead(applied_index=engine.applied_index, now_ns=engine.now_ns)
 
@@ -127,8 +124,8 @@ class Committer:
         """Begin to write and apply entries."""
         self._workers.start()
 
-    def submit(self, submission: Submission, *, wake: bool = True) -> None:
-        """Queue a submission; any thread. Without `wake`, `commit_inline` or `send_inline` follows.
+    def submit(self, submission: Submission) -> None:
+        """Queue a submission; any thread.
 
         Raises as `Sequencer.admit`; NotLeader on a node that does not lead, NotServing if closed.
         """
@@ -136,64 +133,26 @@ class Committer:
             if not self._is_open:
                 raise NotServing("STOPPING", "this node is stopping and takes no more commands")
             self._writer.admit(submission)
-            if wake and not self._writing:
+            if self._sequencer.pending_bytes > BULK_BYTES:
+                self._stay_in_python("large batches", BULK_S)
+            if self._granted is not None:
+                self._granted.hand(self._sequencer.take_waiting())
+            elif not self._writing:
                 self._workers.call_one()
 
-    def commit_inline(self) -> None:
-        """Write and apply a short entry on this thread if all is idle, else wake a worker.
+    def why_no_grant(self) -> str:
+        """What keeps a primary on the Python path, apart from entries in flight."""
+        if self._native is None or not self._is_open:
+            return "stopping"
+        own = self._python_because if time.monotonic() < self._python_until_s else ""
+        return self._native.closed_gate or self._log.why_no_grant or own
 
-        Only for a log whose `append` waits for nothing but the local disk.
-        """
-        me, writer = threading.get_ident(), self._writer
-        try:
-            with self._lock:
-                is_idle = (
-                    self._is_open
-                    and not (self._writing or self._applying)
-                    and self._log.view is writer.view
-                    and self._sequencer.pending_commands <= LENT_COMMANDS
-                    and writer.last_write_ns < INLINE_WRITE_NS
-                )
-                draft = writer.draft(self._applier.timer_ns)[0] if is_idle else None
-                if draft is None:
-                    self._workers.call_one()
-                    return
-                self._writing = me
-            writer.write(draft)
-        except BaseException as error:  # outermost: any error stops the node
-            self._fail(error)
-            return
+    def count(self, run: Sequence[Applied]) -> None:
+        """Take note of entries from the native loop's ring; `release` follows. Thread-safe."""
         with self._lock:
-            self._lay_down(me)
-            if self._has_timer_lapsed:
-                self._has_timer_lapsed = False
-                self._workers.call_one()
-        self._lend()
-
-    def send_inline(self) -> None:
-        """Draft the next entry and send it to the followers on this thread; a worker flushes it.
-
-        That flush overlaps the round trip, and this thread never waits for a disk. It must call
-        again after each entry that is delivered while commands wait.
-        """
-        writer = self._writer
-        try:
-            with self._lock:
-                if self._writing or self._is_gathering():
-                    return  # the queue is rechecked after that write or commit
-                is_ready = self._is_open and self._log.view is writer.view
-                draft = writer.draft(self._applier.timer_ns)[0] if is_ready else None
-                if draft is None:
-                    self._workers.call_one()
-                    return
-                self._writing, self._sender = ANY_WORKER, threading.get_ident()
-            self._log.send_ahead([(draft.log_index, draft.entry)])
-        except BaseException as error:  # outermost: any error stops the node
-            self._fail(error)
-            return
-        with self._lock:
-            self._sent_ahead = draft
-            self._workers.call_one()
+            self._applier.count(run)
+        for applied in run:
+            self._log.applied(applied.draft.log_index, applied.events_digest)
 
     def release(self, applied: Applied) -> None:
         """Free the queue capacity of a delivered entry. Thread-safe."""
@@ -221,24 +180,18 @@ class Committer:
     def _work(self) -> None:
         try:
             while (work := self._next()) is not None:
-                if isinstance(work, Draft):
-                    self._writer.write(work)
-                else:
-                    self._apply_up_to(work)
+                work()
         except BaseException as error:  # outermost: whatever it is, the node must stop
             self._fail(error)
 
-    # Wait for the next job: an index to apply up to, or a draft to write. Returns None once stopped
-    # and drained. Applying committed entries has priority over drafting new ones.
-    def _next(self) -> int | Draft | None:
+    # Wait for the next job; None once stopped and drained. Applying committed entries has priority
+    # over drafting new ones. For a grant, drafting pauses until nothing is in flight.
+    def _next(self) -> Callable[[], None] | None:
         me = threading.get_ident()
         writer, applier, workers = self._writer, self._applier, self._workers
         with self._lock:
             self._lay_down(me)
             while not self._has_failed:
-                if (sent := self._sent_ahead) is not None:
-                    self._sent_ahead, self._writing = None, me
-                    return sent
                 committed = self._log.committed_index
                 view = self._log.view  # after the index: see ReplicatedLog
                 if view is not writer.view:
@@ -251,14 +204,18 @@ class Committer:
                 if committed > applier.applied_index and not self._applying:
                     self._applying = me
                     self._call_writer()
-                    return committed
+                    return partial(self._apply_up_to, committed)
                 draft, timeout_s = None, None
-                self._has_timer_lapsed = bool(self._writing)
-                if not self._writing:
-                    draft, timeout_s = writer.draft(applier.timer_ns, gathers=self._is_gathering())
+                if self._writing:
+                    pass
+                elif view.role != PRIMARY or self._native is None or self.why_no_grant():
+                    draft, timeout_s = writer.draft(applier.timer_ns)
+                elif writer.oldest is None and not self._applying:
+                    self._writing = self._applying = me
+                    return partial(self._serve, self._native)
                 if draft is not None:
                     self._writing = me
-                    return draft
+                    return partial(writer.write, draft)
                 if not self._is_open and not (self._writing or self._applying):
                     left_s = self._stop_by - time.monotonic()
                     is_drained = writer.oldest is None and self._sequencer.delays.due_ns is None
@@ -269,15 +226,44 @@ class Committer:
                 workers.rest(timeout_s)
         return None
 
+    # With both duties.
+    def _serve(self, native: NativeSide) -> None:
+        sequencer, applier = self._sequencer, self._applier
+        try:
+            loop = native.new_loop()
+        except OSError:
+            with self._lock:
+                self._stay_in_python("no free file descriptor", RETRY_S)
+            return
+        loop.lead(native.market, sequencer.epoch, sequencer.last_ts_ns)
+        run = self._log.grant(loop)
+        with self._lock:
+            if run is None:
+                self._stay_in_python("the log is busy", RETRY_S)
+                return
+            self._granted = granted = Granted(loop, self._clock)
+            granted.hand(sequencer.take_waiting())
+            native.begun(granted)
+            if why := self.why_no_grant():
+                loop.end(why)
+        run()
+        with self._lock:
+            self._granted = None
+            native.ended(granted)
+            in_flight, waiting, ts_ns = granted.take_back(native)
+            applier.resume()
+            next_index = applier.applied_index + 1 + (in_flight is not None)
+            sequencer.resume(next_index=next_index, last_ts_ns=ts_ns, waiting=waiting)
+            if in_flight is not None:
+                self._writer.track(in_flight)
+            self._stay_in_python("a grant has just ended", RETRY_S)
+
     # With the lock.
-    def _is_gathering(self) -> bool:
-        return (
-            self._sender != NOBODY
-            and (oldest := self._writer.oldest) is not None
-            and self._is_open
-            and self._sequencer.pending_commands <= LENT_COMMANDS
-            and time.monotonic_ns() < oldest.times.sequenced + GATHER_NS
-        )
+    def _stay_in_python(self, why: str, seconds: float) -> None:
+        if (until_s := time.monotonic() + seconds) > self._python_until_s:
+            self._python_until_s, self._python_because = until_s, why
+        if self._granted is not None:
+            self._granted.loop.end(why)
 
     # With the lock: release this thread's duty.
     def _lay_down(self, me: int) -> None:
@@ -309,46 +295,10 @@ class Committer:
             for run in _runs(self._log.scan(index, stop)):
                 applier.apply(run)
 
-    # Log listener, on any thread. The writing thread needs no wake-up: it rechecks after its write.
-    def _look_again(self) -> None:
+    def look_again(self) -> None:
+        """Wake a worker; any thread. One that is writing rechecks by itself afterwards."""
         with self._lock:
-            if threading.get_ident() != self._writing:
-                self._workers.call_one()
-
-    # Called by the thread that learned of a commit. Applying a short entry of our own here saves
-    # waking a worker. This must not block, because the caller also serves replication.
-    def _lend(self) -> None:
-        me = threading.get_ident()
-        writer, applier = self._writer, self._applier
-        with self._lock:
-            committed = self._log.committed_index
-            own = writer.oldest
-            if (
-                own is None
-                or self._applying
-                or not self._is_open
-                or self._log.view is not writer.view
-                or not own.log_index == applier.applied_index + 1 == committed
-                or own.command_count > LENT_COMMANDS
-                or not applier.claim()
-            ):
-                self._workers.call_one()
-                return
-            self._applying = me
-            writer.take_oldest()
-            if me != self._sender:
-                self._call_writer()
-            timer_ns = applier.timer_ns
-        try:
-            applier.apply_claimed((own,))
-        except BaseException as error:  # outermost: any error stops the node
-            self._fail(error)
-            return
-        with self._lock:
-            self._lay_down(me)
-            is_quiet = committed == self._log.committed_index and self._log.view is writer.view
-            is_left = self._sequencer.is_waiting and me != self._sender
-            if not is_quiet or is_left or timer_ns != applier.timer_ns:
+            if threading.get_ident() != self._writing and self._granted is None:
                 self._workers.call_one()
 
     def _fail(self, error: BaseException) -> None:
@@ -362,6 +312,7 @@ class Committer:
     # With the lock.
     def _close(self) -> None:
         self._is_open = False
+        self._stay_in_python("stopping", RETRY_S)
         self._applier.hurry()
         self._workers.call_all()
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 import time
 from bisect import bisect_left
 from collections import defaultdict
+from collections.abc import Iterable
 from itertools import accumulate
+from operator import add
 
 from exchange.sequencer.sequencer import Draft
 
@@ -57,6 +59,13 @@ class Latencies:
         """Forget the delays of members, which are comparable only under the same settings."""
         self.members_since_ns = time.time_ns()
         self.members: defaultdict[int, Histogram] = defaultdict(Histogram)
+
+    def merge(self, rows: Iterable[tuple[int, list[int], int, int, int]]) -> None:
+        """Add the native loop's histograms: of a member, or of a stage counted from the end."""
+        for key, counts, sum_ns, min_ns, max_ns in rows:
+            own = self.stages[STAGES[key]] if key < 0 else self.members[key]
+            own.counts, own.sum_ns = list(map(add, own.counts, counts)), own.sum_ns + sum_ns
+            own.min_ns, own.max_ns = min(own.min_ns, min_ns), max(own.max_ns, max_ns)
 
     def record(self, draft: Draft) -> None:
         """Add the orders, replaces and cancels of an entry that has been answered."""

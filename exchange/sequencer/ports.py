@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from exchange.native._loop import Loop
 
 
 class Clock(Protocol):
@@ -104,8 +107,23 @@ class ReplicatedLog(Journal, Protocol):
         On a follower, the time since it was last known to be up to date with the primary.
         """
 
-    def send_ahead(self, entries: Sequence[tuple[int, bytes]]) -> None:
-        """Send entries to the followers if that needs no wait; `append` must follow with them."""
+    @property
+    def is_granted(self) -> bool:
+        """Whether the native loop writes the log. The indexes here then lag until `catch_up`."""
+
+    @property
+    def why_no_grant(self) -> str:
+        """What stands against a grant, apart from entries in flight; "" if nothing does."""
+
+    def grant(self, loop: Loop) -> Callable[[], None] | None:
+        """Lend the primary's log to a loop, in place of `append`; None if that cannot be now.
+
+        The caller must call the result. It returns once the grant is over and its entries are
+        durable here, and raises as `append`.
+        """
+
+    def catch_up(self) -> None:
+        """Adopt what the native loop has logged. Any thread."""
 
     def append(self, entries: Sequence[tuple[int, bytes]]) -> bool:
         """Write entries as the primary: to the followers and here; durable here on return.
@@ -126,12 +144,9 @@ class ReplicatedLog(Journal, Protocol):
     def applied(self, log_index: int, events_digest: bytes) -> None:
         """Report the events digest after an entry, for comparison between nodes. Cheap."""
 
-    def listen(self, on_change: Callable[[], None], lend: Callable[[], None] | None = None) -> None:
+    def listen(self, on_change: Callable[[], None]) -> None:
         """Call `on_change` after every change of `view`, `committed_index` or `is_held`.
 
         A follower coalesces commits for up to 0.1 s, or less while `is_read`. There is one
         listener. It may run on any thread and must neither block nor call the log.
-
-        A thread with time to spare calls `lend` instead, if given. That callback may apply a short
-        entry inline and must not raise.
         """

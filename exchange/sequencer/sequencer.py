@@ -120,14 +120,13 @@ class Sequencer:
         return bool(self._waiting) or self.delays.due_ns is not None
 
     def is_roomy(self, commands: int, size: int) -> bool:
-        """Whether a batch this size needs no fairness delay and cannot exceed a queue share."""
+        """Whether a batch this size cannot exceed a queue share."""
         bounds = self._bounds
         return (
             commands <= bounds.entry_commands
             and size <= bounds.entry_bytes
             and 4 * (self.pending_commands + commands) <= bounds.pending_commands
             and 4 * (self.pending_bytes + size) <= bounds.pending_bytes
-            and not self.delays.is_on
         )
 
     def lead(
@@ -145,11 +144,21 @@ class Sequencer:
         if first is not None:
             self._queue(first)
 
+    def take_waiting(self) -> list[Submission]:
+        """Empty the queue, for the native loop to draft. They still count against the bounds."""
+        waiting = list(self._waiting)
+        self._waiting.clear()
+        return waiting
+
+    def resume(self, *, next_index: int, last_ts_ns: int, waiting: list[Submission]) -> None:
+        """Draft again after the native loop, first the submissions that it did not get to."""
+        self._next_index, self._last_ts_ns = next_index, last_ts_ns
+        self._waiting.extendleft(reversed(waiting))
+
     def drop(self) -> list[Submission]:
         """Remove and return all queued submissions, none of which has been written."""
         self.end_delays(math.inf)
-        dropped = list(self._waiting)
-        self._waiting.clear()
+        dropped = self.take_waiting()
         for submission in dropped:
             self._free(submission)
         return dropped

@@ -47,7 +47,6 @@ class Writer:
         first_of_epoch: Callable[[int], Submission] | None,
     ) -> None:
         self.view = log.view
-        self.last_write_ns = 0
         self._sequencer = sequencer
         self._log = log
         self._clock = clock
@@ -64,14 +63,11 @@ class Writer:
             raise _not_leader(view)
         self._sequencer.admit(submission)
 
-    def draft(
-        self, timer_ns: int | None, *, gathers: bool = False
-    ) -> tuple[Draft | None, float | None]:
+    def draft(self, timer_ns: int | None) -> tuple[Draft | None, float | None]:
         """The next entry if one may be written now, or how many seconds a timer is away.
 
         Args:
             timer_ns: when the engine's next timer falls due.
-            gathers: commands wait for the entry in flight; only a timer that is due does not.
         """
         if self.view.role != PRIMARY or not self._has_room() or self._log.is_held:
             return None, None
@@ -80,12 +76,10 @@ class Writer:
         steady_ns = time.monotonic_ns()
         self._sequencer.end_delays(steady_ns)
         now_ns = self._clock.now_ns()
-        waits = gathers and (timer_ns is None or timer_ns > now_ns)
-        draft = None if waits else self._sequencer.draft(now_ns, timer_ns)
+        draft = self._sequencer.draft(now_ns, timer_ns)
         if draft is not None:
             # Noted before it is written: it may be committed, by the others, while it is written.
-            self._in_flight.append(draft)
-            self._in_flight_bytes += len(draft.entry)
+            self.track(draft)
             draft.times.sequenced = steady_ns
             return draft, None
         if (due_ns := self._sequencer.delays.due_ns) is not None:
@@ -95,6 +89,11 @@ class Writer:
             return None, None
         return None, min(max(timer_ns - now_ns, 0) / 1e9, CLOCK_RECHECK_S)
 
+    def track(self, draft: Draft) -> None:
+        """Count an entry as in flight."""
+        self._in_flight.append(draft)
+        self._in_flight_bytes += len(draft.entry)
+
     def _has_room(self) -> bool:
         return len(self._in_flight) < WINDOW_ENTRIES and self._in_flight_bytes < WINDOW_BYTES
 
@@ -102,7 +101,6 @@ class Writer:
         """Durably append a draft. The caller holds the write duty but not the lock."""
         if self._log.append([(draft.log_index, draft.entry)]):
             draft.times.written = time.monotonic_ns()
-            self.last_write_ns = draft.times.written - draft.times.sequenced
             return
         with self._lock:
             self._in_flight.pop()

@@ -39,6 +39,8 @@ class ChannelClosed(Exception):
 class Channel:
     """A connected socket that carries bytes, encrypted unless `identity` is None."""
 
+    wire: None = None  # the native loop cannot share it
+
     def __init__(
         self,
         sock: socket.socket,
@@ -106,13 +108,9 @@ class Channel:
         self._writer = threading.Thread(target=self._write_on, name=name, daemon=True)
         self._writer.start()
 
-    def fileno(self) -> int:
-        """The socket's descriptor."""
-        return self._sock.fileno()
-
-    def receive(self, *, waits: bool = True) -> bytes:
+    def receive(self) -> bytes:
         """Read and decrypt; one reader at a time. Raises ChannelClosed or OSError."""
-        size = self._sock.recv_into(self._received, 0, 0 if waits else _DONT_WAIT)
+        size = self._sock.recv_into(self._received)
         if not size:
             raise ChannelClosed(self._closed or "closed by the peer")
         self.received_ns = time.monotonic_ns()

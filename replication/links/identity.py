@@ -13,8 +13,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from replication.links.port import LinkError
+from replication.native_port import Wire
 
 NODE_URI: Final = "node:"
+
+WiresOf = Callable[[Path, Path, Path], Callable[..., Wire]]
+"""Loads certificate, key and CA for native connections, as `exchange.native.loop.Wires`."""
 
 
 class LinkIdentity:
@@ -25,15 +29,19 @@ class LinkIdentity:
     Attributes:
         server: context for accepted connections.
         client: context for dialed connections; trusts the cluster's CAs.
+        wires: makes connections that the native loop can share; None = Python's `ssl` serves.
         why_refused: returns why a peer's DER certificate is no longer accepted, or "". Called
             repeatedly, from any thread, while a link is open.
     """
 
-    def __init__(self, certificate: Path, key: Path, ca: Path) -> None:
+    def __init__(
+        self, certificate: Path, key: Path, ca: Path, wires_of: WiresOf | None = None
+    ) -> None:
         self.why_refused: Callable[[bytes], str] = lambda _certificate: ""
         try:
             self.server = _context(ssl.PROTOCOL_TLS_SERVER, certificate, key, ca)
             self.client = _context(ssl.PROTOCOL_TLS_CLIENT, certificate, key, ca)
+            self.wires = wires_of(certificate, key, ca) if wires_of else None
         except (OSError, ssl.SSLError) as error:
             raise LinkError(
                 f"the identity in {certificate}, {key}, {ca} cannot be used: {error}; "
@@ -42,7 +50,7 @@ class LinkIdentity:
 
     def become(self, other: LinkIdentity) -> None:
         """Use the contexts of `other` for new connections; open ones stay. Thread-safe."""
-        self.server, self.client = other.server, other.client
+        self.server, self.client, self.wires = other.server, other.client, other.wires
 
     def session(
         self, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, *, server_side: bool

@@ -251,7 +251,6 @@ class MemoryNetwork:
             self.frames_delivered += 1
             generation = connection.generations[receiver]
             handler.on_frame(sender, generation, frame)
-            handler.on_pause(sender, generation)
 
     def _end(self, pair: Pair, why: str) -> None:
         connection = self._connections[pair]

@@ -14,8 +14,11 @@ from typing import Final
 
 from replication.links.channel import Channel, ChannelClosed
 from replication.links.frames import DATA, PING, FrameError, FrameReader, pack_frame
-from replication.links.loan import LentChannel, Loan
+from replication.links.native_channel import NativeChannel
 from replication.links.port import LinkHandler, LinkState
+from replication.native_port import Wire
+
+AnyChannel = Channel | NativeChannel
 
 SUCCESSION_S: Final = 5.0
 """How long a new connection waits for the old one's handler to return."""
@@ -39,14 +42,13 @@ class PeerLink:
         self.endpoint = endpoint
         self.dials = dials
         self.handler: LinkHandler | None = None
-        self.loan: Loan | None = None
         self.problem = "not connected yet" if dials else "waiting for the peer to dial"
         self._frame_bytes_max = frame_bytes_max
         self._silence_ns = silence_ns
         self._turn = threading.Lock()  # one connection at a time gets to `_take_over`
         self._free = threading.Event()
         self._free.set()
-        self._channel: Channel | None = None
+        self._channel: AnyChannel | None = None
         self._boot = 0
         self._generation = 0
         self._in_handler = False
@@ -62,23 +64,29 @@ class PeerLink:
         self._sent_bytes += len(frame)
         return True
 
+    def wire(self, generation: int) -> Wire | None:
+        """The connection of that generation, if it is the live one and native."""
+        channel = self._channel
+        return channel.wire if channel and generation == self._generation else None
+
     def state(self) -> LinkState:
         """The link's current status and counters."""
         channel = self._channel
+        sent, received = self._bytes_with(channel)
         return LinkState(
             connected=channel is not None,
             generation=self._generation,
             endpoint=self.endpoint,
             queued_bytes=0 if channel is None else channel.queued_bytes,
-            sent_bytes=self._sent_bytes,
-            received_bytes=self._received_bytes,
+            sent_bytes=sent,
+            received_bytes=received,
             last_received_ns=self._last_received_ns if channel is None else channel.received_ns,
             problem="" if channel is not None else self.problem,
         )
 
     def carry(
         self,
-        channel: Channel,
+        channel: AnyChannel,
         boot: int,
         reader: FrameReader,
         welcome: bytes,
@@ -125,6 +133,7 @@ class PeerLink:
             self.problem = channel.closed
             self._last_received_ns = channel.received_ns
             self._channel = None
+            self._sent_bytes, self._received_bytes = self._bytes_with(channel)
             try:
                 if is_up:
                     handler.on_down(self.peer, generation, channel.closed)
@@ -163,6 +172,10 @@ class PeerLink:
         """Wait until no connection is left."""
         return self._free.wait(seconds)
 
+    def _bytes_with(self, channel: AnyChannel | None) -> tuple[int, int]:
+        sent, received = channel.wire.loop_bytes() if channel and channel.wire else (0, 0)
+        return self._sent_bytes + sent, self._received_bytes + received
+
     def _take_over(self, boot: int) -> None:
         old = self._channel
         if old is not None:
@@ -177,9 +190,10 @@ class PeerLink:
             raise Busy("the old connection is still being closed")
 
     def _read(
-        self, channel: Channel, reader: FrameReader, handler: LinkHandler, generation: int
+        self, channel: AnyChannel, reader: FrameReader, handler: LinkHandler, generation: int
     ) -> None:
-        def handle(data: bytes) -> None:
+        data = b""
+        while True:
             for kind, body in reader.feed(data):
                 if kind == DATA:
                     self._received_bytes += len(body)
@@ -187,12 +201,5 @@ class PeerLink:
                     handler.on_frame(self.peer, generation, body)
                 elif kind != PING:
                     raise FrameError(f"frame of kind {kind} after the greeting")
-            if self._in_handler:
-                handler.on_pause(self.peer, generation)
-                self._in_handler = False
-
-        handle(b"")
-        while True:
-            handle(channel.receive())
-            if self.loan is not None and self.loan.left_s > 0:
-                LentChannel(self.loan, channel, handle).wait()
+            self._in_handler = False
+            data = channel.receive()

@@ -57,16 +57,13 @@ class LinkState(msgspec.Struct, frozen=True):
 
 
 class LinkHandler(Protocol):
-    """Link callbacks. They run on link threads, or on a loop that borrows the link (`loan.py`)."""
+    """Link callbacks. They run on link threads."""
 
     def on_up(self, peer: str, generation: int) -> None:
         """A connection to `peer` lives; `send` works from now on."""
 
     def on_frame(self, peer: str, generation: int, frame: bytes) -> None:
         """One frame of `peer`, as it was given to `send` there."""
-
-    def on_pause(self, peer: str, generation: int) -> None:
-        """All frames of one read have been delivered; do any batched work now."""
 
     def on_down(self, peer: str, generation: int, why: str) -> None:
         """The connection ended; frames not yet delivered are lost."""

@@ -47,8 +47,8 @@ from replication.links.frames import (
     unpack_welcome,
 )
 from replication.links.identity import LinkIdentity
-from replication.links.loan import Loan
-from replication.links.peer import RETIRED, Busy, PeerLink
+from replication.links.native_channel import NativeChannel
+from replication.links.peer import RETIRED, AnyChannel, Busy, PeerLink
 from replication.links.port import (
     FRAME_BYTES_MAX,
     QUEUE_BYTES_MAX,
@@ -56,6 +56,7 @@ from replication.links.port import (
     LinkHandler,
     LinkState,
 )
+from replication.native_port import Wire
 
 GREETING_MAX: Final = 16
 """Most concurrent handshakes, which bounds the resources of unauthenticated clients."""
@@ -124,7 +125,6 @@ class TlsLinks:
         self, endpoint: TlsEndpoint, purpose: str, peers: Iterable[str], settings: LinkSettings
     ) -> None:
         self.purpose = purpose
-        self.loan: Loan | None = None  # set before `start`
         self._endpoint = endpoint
         self._settings = settings
         # Never shrinks: link generations must keep rising if a removed peer is added again.
@@ -163,6 +163,10 @@ class TlsLinks:
         """Queue a frame without blocking; False if disconnected or over a size limit."""
         return self._peers[peer].send(frame)
 
+    def wire(self, peer: str, generation: int) -> Wire | None:
+        """A peer's connection for the native loop; None if it is gone."""
+        return self._peers[peer].wire(generation)
+
     def start(self, handler: LinkHandler) -> None:
         """Register the handler and start dialing. Call once."""
         self._handler = handler
@@ -187,7 +191,7 @@ class TlsLinks:
         """The state of each peer's link."""
         return {peer: link.state() for peer, link in self._peers.items()}
 
-    def accept(self, channel: Channel, hello: Hello, reader: FrameReader) -> None:
+    def accept(self, channel: AnyChannel, hello: Hello, reader: FrameReader) -> None:
         """Serve an incoming connection until it ends. Raises Refused."""
         link = self._peers.get(hello.node)
         if link is None or self._stopping.is_set():
@@ -212,7 +216,7 @@ class TlsLinks:
             link.watch(now_ns, int(self._settings.ping_s * 1e9))
 
     def _start(self, link: PeerLink) -> None:
-        link.handler, link.loan = self._handler, self.loan
+        link.handler = self._handler
         if link.dials:
             name = f"link-{self.purpose}-{link.peer}"
             thread = threading.Thread(target=self._dial_on, args=(link,), name=name, daemon=True)
@@ -277,7 +281,7 @@ class TlsEndpoint:
         self._links: dict[str, TlsLinks] = {}
         self._stopping = threading.Event()
         self._greeting = threading.Semaphore(GREETING_MAX)
-        self._open: set[Channel] = set()
+        self._open: set[AnyChannel] = set()
         self._open_lock = threading.Lock()
         self._listener = socket.create_server(settings.listen, backlog=GREETING_MAX)
         self._threads = [
@@ -333,9 +337,13 @@ class TlsEndpoint:
             if thread.ident is not None:
                 thread.join()
 
-    def channel(self, sock: socket.socket, *, server_side: bool) -> Channel:
+    def channel(self, sock: socket.socket, *, server_side: bool) -> AnyChannel:
         """A connection on a connected socket."""
         settings = self._settings
+        if (identity := settings.identity) and identity.wires:
+            limit = settings.queue_bytes_max
+            wire = identity.wires(sock, server_side=server_side, queue_bytes=limit)
+            return NativeChannel(wire, identity)
         return Channel(
             sock,
             settings.identity,
@@ -409,7 +417,7 @@ class TlsEndpoint:
         return links
 
     # The refusal must arrive before the connection is reset.
-    def _linger(self, channel: Channel) -> None:
+    def _linger(self, channel: AnyChannel) -> None:
         deadline = time.monotonic() + self._settings.retry_s
         with contextlib.suppress(OSError, ChannelClosed):
             while time.monotonic() < deadline:
@@ -426,7 +434,7 @@ class TlsEndpoint:
                 links.watch(now, stood_still=stood_still)
 
 
-def _first_frame(channel: Channel, reader: FrameReader, deadline: float, *kinds: int) -> bytes:
+def _first_frame(channel: AnyChannel, reader: FrameReader, deadline: float, *kinds: int) -> bytes:
     while True:
         for kind, body in reader.feed(channel.receive_before(deadline)):
             if kind == REFUSE:
@@ -436,7 +444,7 @@ def _first_frame(channel: Channel, reader: FrameReader, deadline: float, *kinds:
             return body
 
 
-def _welcomed(channel: Channel, reader: FrameReader, deadline: float, peer: str) -> int:
+def _welcomed(channel: AnyChannel, reader: FrameReader, deadline: float, peer: str) -> int:
     try:
         welcome = unpack_welcome(_first_frame(channel, reader, deadline, WELCOME))
     except Refused as refused:

@@ -27,7 +27,7 @@ class Follower:
         self.sync_id = 0  # 0 = not synced with the primary
         self.heard_ns = state.now_ns
         self.granted_ns = state.now_ns - state.timing.grace
-        self._echo_ns = 0
+        self.echo_ns = 0
         self.led_ns: int | None = None  # last heartbeat of a primary with a register quorum
         self.committed_known = state.committed
         self.why_lost = ""
@@ -40,7 +40,7 @@ class Follower:
         state = self._state
         if primary != state.primary:
             self.sync_id = 0
-            self._echo_ns = 0
+            self.echo_ns = 0
         state.primary, state.epoch = primary, epoch
         self.heard_ns = state.now_ns
 
@@ -58,7 +58,7 @@ class Follower:
     def leave(self) -> None:
         """Invalidate the current sync, so that appends are ignored until the next one."""
         self.sync_id = 0
-        self._echo_ns = 0
+        self.echo_ns = 0
 
     def deposed(self) -> None:
         """Become a follower after leading, with no lease granted and no sync."""
@@ -138,7 +138,7 @@ class Follower:
 
     def on_heartbeat(self, beat: Heartbeat, *, is_taking_snapshot: bool) -> None:
         """Check for lost messages, then acknowledge the heartbeat, which renews the lease."""
-        self._echo_ns = beat.sent_ns
+        self.echo_ns = beat.sent_ns
         state = self._state
         if beat.register_version:
             self.led_ns = state.now_ns
@@ -172,7 +172,7 @@ class Follower:
                 self.sync_id,
                 tail.durable_index,
                 tail.durable_digest,
-                self._echo_ns,
+                self.echo_ns,
                 state.applied_index,
             ),
         )

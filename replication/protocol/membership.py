@@ -132,6 +132,8 @@ class Membership:
                 return
 
     def _propose(self, what: str, in_sync: dict[str, int]) -> None:
+        if self._state.recall("the cluster is changing"):
+            return  # more may have been committed than a joiner holds; the next tick decides again
         accepted = self._state.register.single_copy_accepted and len(in_sync) == 1
         self._state.propose(what, in_sync=in_sync, single_copy_accepted=accepted)
 

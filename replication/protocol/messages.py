@@ -302,6 +302,11 @@ def encode(envelope: Envelope) -> bytes:
     return _encoder.encode(envelope)
 
 
+def encode_head(cluster: int, generation: int, epoch: int, primary: str) -> bytes:
+    """The bytes that precede the body in every frame under this authority."""
+    return _encoder.encode((cluster, generation, epoch, primary, None))[:-1]
+
+
 def decode(frame: bytes) -> Envelope:
     """The envelope in a frame. Raises ProtocolError."""
     if len(frame) > FRAME_BYTES_MAX:

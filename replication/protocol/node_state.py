@@ -99,6 +99,7 @@ class NodeState:
         self.last_heard: dict[str, int] = {}
         self.alarms: dict[str, str] = {}
         self.out: list[Effect] = []
+        self.recall: Callable[[str], bool] = never  # `Grantor.recall`
         self.is_halted = False
         self.is_clock_wrong = self.is_clock_unchecked = False
         # The primary and epoch as this node knows them.
@@ -159,12 +160,14 @@ class NodeState:
 
     def promise(self, epoch: int) -> None:
         """Promise to reject lower epochs. The promise is durable before any later effect."""
+        self.recall("a new epoch")
         if epoch > self.promised:
             self.promised = epoch
             self.out.append(Promise(epoch))
 
     def propose(self, what: str, **fields: object) -> None:
         """Propose a change to the last known register value, including the commit index."""
+        self.recall("the cluster is changing")
         fields["committed"] = max(self.committed, self.register.committed)
         self.out.append(self.change.propose(self.register, self.now_ns, what, **fields))
 

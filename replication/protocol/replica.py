@@ -11,12 +11,15 @@ Every input takes `now_ns`, a monotonic time, and returns the effects it causes,
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import msgspec
 
 from replication.identity import ARBITER, ClusterPlan, Identity, newest_rules
 from replication.protocol import messages as m
 from replication.protocol.digest_watch import DIGEST_EVERY, DigestWatch
 from replication.protocol.effects import Effect, ReadChunk, ReadEntries, Role
+from replication.protocol.grant import Grant, Grantor, Machine
 from replication.protocol.greeting import GENERATION_OLD
 from replication.protocol.log_stream import SNAPSHOT_GAP_ENTRIES, SnapshotFacts
 from replication.protocol.node_state import Chance, Link, NodeState, StoredFacts, never
@@ -74,6 +77,8 @@ class Replica:
         )
         state.epoch = stored.promised
         self._roles = Roles(state, DigestWatch(state, digest_every), snapshot_gap)
+        self.grantor = Grantor(state, self._roles)
+        state.recall = self.grantor.recall
         self._last_tick_ns = now_ns
 
     @property
@@ -191,17 +196,19 @@ class Replica:
 
     def on_message(self, now_ns: int, peer: str, link: int, envelope: m.Envelope) -> list[Effect]:
         """A message came over a link."""
-        state = self._at(now_ns)
+        state = self._beside_grant(now_ns)
         known = state.links.get(peer)
         if known is None or known.generation != link or state.is_halted:
             return self._effects()
+        if self.grantor.is_granted and not self.grantor.is_routine(peer, envelope):
+            self.grantor.recall("a peer's message")
         self._roles.on_message(peer, link, envelope)
         self._roles.requests.progressed(self._roles.primary)
         return self._effects()
 
     def on_register(self, now_ns: int, value: RegisterValue) -> list[Effect]:
         """The newest committed value; repeats and older ones are ignored."""
-        state = self._at(now_ns)
+        state = self._beside_grant(now_ns)
         if value.generation > state.me.generation:
             state.halt(GENERATION_OLD, OLD_GENERATION.format(value.generation))
             return self._effects()
@@ -210,12 +217,13 @@ class Replica:
         if value.generation == state.me.generation and (
             first or value.version > state.register.version
         ):
+            self.grantor.recall("the cluster is changing")
             self._roles.register_changed(value)
         return self._effects()
 
     def on_register_health(self, now_ns: int, *, healthy: bool) -> list[Effect]:
         """Whether the register answers here: a quorum was heard lately."""
-        state = self._at(now_ns)
+        state = self._beside_grant(now_ns)
         state.register_healthy = healthy
         if self._roles.primary is not None:
             text = "" if healthy else "the register has no quorum here; nothing new is served"
@@ -224,7 +232,7 @@ class Replica:
 
     def on_clock(self, now_ns: int, *, is_wrong: bool, is_unchecked: bool) -> list[Effect]:
         """What the comparison of the voters' wall clocks says of this node's (rule 14)."""
-        state = self._at(now_ns)
+        state = self._beside_grant(now_ns)
         state.is_clock_wrong, state.is_clock_unchecked = is_wrong, is_unchecked
         return self._effects()
 
@@ -271,7 +279,7 @@ class Replica:
 
     def on_applied(self, now_ns: int, index: int, events_digest: bytes) -> list[Effect]:
         """The engine applied an entry; also for each entry of a replay at the start."""
-        state = self._at(now_ns)
+        state = self._beside_grant(now_ns)
         state.applied_index = index
         report = self._roles.digests.on_applied(index, events_digest)
         if report is not None and self._roles.primary is None and self._roles.follower.sync_id:
@@ -282,7 +290,7 @@ class Replica:
 
     def on_entries_read(self, now_ns: int, read: ReadEntries, entries: list[bytes]) -> list[Effect]:
         """Handle the result of ReadEntries: entries from `read.first`, or none if pruned."""
-        self._at(now_ns)
+        self._beside_grant(now_ns)
         if self._roles.primary is not None:
             progress = self._roles.primary.peers.get(read.peer)
             if progress is not None and progress.link == read.link:
@@ -291,7 +299,7 @@ class Replica:
 
     def on_chunk_read(self, now_ns: int, read: ReadChunk, data: bytes | None) -> list[Effect]:
         """ReadChunk was performed; no data = that snapshot is no longer there."""
-        self._at(now_ns)
+        self._beside_grant(now_ns)
         if self._roles.primary is not None:
             progress = self._roles.primary.peers.get(read.peer)
             if progress is not None and progress.link == read.link:
@@ -300,7 +308,7 @@ class Replica:
 
     def on_snapshot(self, now_ns: int, snapshot: SnapshotFacts) -> list[Effect]:
         """A snapshot was stored here, which may be given to a follower; the log may be shorter."""
-        state = self._at(now_ns)
+        state = self._beside_grant(now_ns)
         self._roles.snapshot = snapshot
         state.tail.prefix_dropped()
         if self._roles.primary is not None:
@@ -346,7 +354,7 @@ class Replica:
 
     def on_tick(self, now_ns: int, *, write_waits: bool = False) -> list[Effect]:
         """Run timers. Call at least twice per heartbeat interval, or after `rest_ns`."""
-        state = self._at(now_ns)
+        state = self._beside_grant(now_ns)
         if state.is_halted:
             return self._effects()
         still_ns = state.now_ns - self._last_tick_ns
@@ -399,7 +407,8 @@ class Replica:
             return "this node is just about to lead"
         if self._roles.intake.is_installing:
             return "a snapshot is being installed, which has more than the log here: ask again"
-        return why_not_promoted(self._at(now_ns), self._roles.heard_primary_ns)
+        self._state.now_ns = max(now_ns, self._state.now_ns)
+        return why_not_promoted(self._state, self._roles.heard_primary_ns)
 
     def promote_dr(self, now_ns: int, number: int) -> list[Effect]:
         """Begin a new generation on this DR node, unless the primary is heard."""
@@ -414,13 +423,40 @@ class Replica:
             answer(number, ok=True, text=f"generation {state.me.generation} begins")
         return self._effects()
 
-    def _at(self, now_ns: int) -> NodeState:
+    def grant(self, now_ns: int, start: Callable[[Grant], Machine]) -> bool:
+        """Lend the steady state to the machine that `start` makes; False if that cannot be now.
+
+        The shell must have performed all effects, and the log's writer must be idle.
+        """
         self._state.now_ns = max(now_ns, self._state.now_ns)
+        return self.grantor.give(start)
+
+    def catch_up(self, now_ns: int) -> list[Effect]:
+        """Adopt what has happened under the grant, if there is one."""
+        self._beside_grant(now_ns)
+        return self._effects()
+
+    def recall(self, now_ns: int, why: str) -> list[Effect]:
+        """End the grant, if there is one."""
+        self._at(now_ns, why)
+        return self._effects()
+
+    # Begin an input that needs the log to stand still.
+    def _at(self, now_ns: int, why: str = "the cluster is changing") -> NodeState:
+        self._state.now_ns = max(now_ns, self._state.now_ns)
+        self.grantor.recall(why)
+        return self._state
+
+    # Begin an input during which the native machine may go on.
+    def _beside_grant(self, now_ns: int) -> NodeState:
+        self._state.now_ns = max(now_ns, self._state.now_ns)
+        self.grantor.adopt()
         return self._state
 
     # Finish an input: request a new sync if needed, announce any role change, return the effects.
     def _effects(self) -> list[Effect]:
         state = self._state
+        self.grantor.review()
         if self._roles.follower.why_lost:
             why, self._roles.follower.why_lost = self._roles.follower.why_lost, ""
             self._roles.follower.leave()

@@ -8,6 +8,7 @@ one that a truncation has made stale is ignored.
 from __future__ import annotations
 
 from collections import deque
+from itertools import accumulate, count
 from typing import Final, Protocol
 
 import msgspec
@@ -83,6 +84,22 @@ class Tail:
         self._shed()
         return chained
 
+    def extend(self, entries: list[bytes], digests: list[bytes]) -> None:
+        """Take the next entries, with their chain digests."""
+        if not entries:
+            return
+        _, *totals = accumulate(map(len, entries), initial=self.total_bytes)
+        self._recent.extend(map(TailEntry, count(self.last_index + 1), digests, entries, totals))
+        self._bytes += totals[-1] - self.total_bytes
+        self.total_bytes, self.last_digest = totals[-1], digests[-1]
+        self.last_index += len(entries)
+        self._shed()
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether the disk has exactly this log."""
+        return self.durable_index == self.last_index and not self._cuts
+
     def flushed(self, index: int, digest: bytes) -> bool:
         """Advance the flushed index; False if the report is stale or a truncation is pending."""
         if (
@@ -123,12 +140,12 @@ class Tail:
 
     def bytes_about(self, first: int, last: int) -> int:
         """Estimate the size of the flushed entries first..last from at most SAMPLES reads."""
-        count = last - first + 1
-        if count <= 0:
+        span = last - first + 1
+        if span <= 0:
             return 0
-        samples = min(count, SAMPLES)
-        indexes = [first + count * number // samples for number in range(samples)]
-        return sum(len(self._log.read(index)) for index in indexes) * count // samples
+        samples = min(span, SAMPLES)
+        indexes = [first + span * number // samples for number in range(samples)]
+        return sum(len(self._log.read(index)) for index in indexes) * span // samples
 
     def total_at(self, index: int) -> int | None:
         """Sum of bytes up to an entry; None when it is older than what is in memory."""

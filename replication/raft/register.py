@@ -241,9 +241,6 @@ class RaftRegister:
         """Queue a frame for the register's thread, or drop it if the inbox is full."""
         self._put(lambda: self._core.on_frame(peer, frame), is_droppable=True)
 
-    def on_pause(self, peer: str, generation: int) -> None:
-        """No-op: the register's thread does its own batching."""
-
     def on_down(self, peer: str, generation: int, why: str) -> None:
         """Queue a disconnect event for the register's thread."""
         self._put(lambda: self._core.on_down(peer), is_droppable=False)

@@ -91,10 +91,18 @@ class Cipher:
         except InvalidTag:
             return None
 
-    def _new_salt(self) -> tuple[bytes, AESGCM, Iterator[int]]:
+    def new_message_key(self) -> tuple[bytes, bytes]:
+        """Key id and a new salt, and their message key, for a writer with its own counter."""
         prefix = self.wrapped[-1][:ID_BYTES] + os.urandom(_SALT_END - ID_BYTES)
-        self._writer = writer = prefix, self._derive(prefix), itertools.count()
+        return prefix, self._key_of(prefix)
+
+    def _new_salt(self) -> tuple[bytes, AESGCM, Iterator[int]]:
+        prefix, key = self.new_message_key()
+        self._writer = writer = prefix, AESGCM(key), itertools.count()
         return writer
 
     def _derive(self, prefix: bytes) -> AESGCM:
-        return AESGCM(hmac.digest(self._keys[prefix[:ID_BYTES]], prefix, "sha256"))
+        return AESGCM(self._key_of(prefix))
+
+    def _key_of(self, prefix: bytes) -> bytes:
+        return hmac.digest(self._keys[prefix[:ID_BYTES]], prefix, "sha256")

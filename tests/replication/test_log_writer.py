@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from unittest import mock
 
-from replication.log_writer import HERE_BYTES_MAX, HERE_S_MAX, LogWriter
+from replication.log_writer import LogWriter
 from replication.protocol.effects import Append
 from storage.errors import DiskFaultError
 from storage.memory import MemoryJournal
@@ -129,35 +129,6 @@ def _raise(error: BaseException) -> None:
     raise error
 
 
-def _attended() -> tuple[GatedJournal, LogWriter, list[tuple[int, str]]]:
-    """An open journal, its writer, and who flushed up to what."""
-    journal = GatedJournal()
-    journal.gate.set()
-    told: list[tuple[int, str]] = []
-    writer = LogWriter(
-        journal, lambda index, _: told.append((index, threading.current_thread().name)), _raise
-    )
-    writer.start()
-    return journal, writer, told
-
-
-def test_small_appends_are_written_inline_in_one_flush() -> None:
-    journal, writer, told = _attended()
-    here = threading.current_thread().name
-    for index in (1, 2, 3):
-        writer.put(_one(index), is_attended=True)
-    threading.Event().wait(0.05)
-    assert not journal.writes, "nobody was woken for what is attended"
-    writer.attend()
-    assert journal.writes == [[1, 2, 3]]
-    assert told == [(3, here)]
-    assert writer.hold(lambda: True), "nothing is left to wait for"
-    writer.let_go()
-    writer.attend()
-    writer.stop()
-    assert journal.writes == [[1, 2, 3]]
-
-
 def test_an_entry_is_noted_as_durable_once_when_no_other_follows() -> None:
     """The marker costs as much as all other work between the flush and the acknowledgement."""
     trail: list[str] = []
@@ -167,8 +138,8 @@ def test_an_entry_is_noted_as_durable_once_when_no_other_follows() -> None:
         note.side_effect = lambda: trail.append("noted")
         writer.start()
         for index in (1, 2):
-            writer.put(_one(index), is_attended=True)
-            writer.attend()
+            writer.put(_one(index))
+            until(lambda count=index: len(trail) == count, "the flush")
             writer.on_tick()
         for _ in range(3):
             writer.on_tick()
@@ -177,61 +148,16 @@ def test_an_entry_is_noted_as_durable_once_when_no_other_follows() -> None:
 
 
 def test_hold_can_be_used_as_a_try_lock() -> None:
-    _, writer, _ = _attended()
+    journal = GatedJournal()
+    writer = LogWriter(journal, lambda _, __: None, _raise)
+    writer.start()
     assert writer.hold(lambda: False)
     assert not writer.hold(lambda: False)
     writer.let_go()
-    writer.put(_one(1), is_attended=True)
-    assert not writer.hold(lambda: False)
-    writer.attend()
-    assert writer.hold(lambda: False)
-    writer.let_go()
-    writer.stop()
-    assert not writer.hold(lambda: False)
-
-
-def test_large_appends_and_other_work_go_to_the_writer_thread() -> None:
-    journal, writer, told = _attended()
-    writer.put(Append([(1, bytes(HERE_BYTES_MAX + 1))], 0), is_attended=True)
-    writer.attend()
-    until(lambda: len(told) == 1, "a long append")
-    trail: list[str] = []
-    writer.put(_one(2), is_attended=True)
-    writer.put(lambda: trail.append(threading.current_thread().name))
-    writer.attend()
-    writer.stop()
-    assert journal.last_index == 2
-    assert {name for _, name in told} | set(trail) == {"log-writer"}
-
-
-def test_a_slow_disk_is_left_to_the_writers_thread_until_it_is_quick_again() -> None:
-    journal, writer, told = _attended()
-    here = threading.current_thread().name
-    journal.gate.clear()
-    threading.Timer(3 * HERE_S_MAX, journal.gate.set).start()
-    for index in (1, 2, 3):
-        writer.put(_one(index), is_attended=True)
-        writer.attend()
-        assert writer.hold(lambda: True), "its flush is done"
-        writer.let_go()
-    writer.stop()
-    assert told == [(1, here), (2, "log-writer"), (3, here)]
-
-
-def test_appends_queued_during_an_inline_write_stay_in_order() -> None:
-    journal, writer, told = _attended()
-    journal.gate.clear()
-    writer.put(_one(1), is_attended=True)
-    receiving = threading.Thread(target=writer.attend, name="receiving")
-    receiving.start()
-    until(lambda: writer.waits_here_s > 0, "the receiving thread to write")
-    writer.put(_one(2))  # wakes the writer's thread, which must not go first
-    writer.put(_one(3), is_attended=True)
-    writer.attend()
+    writer.put(_one(1))
     assert not writer.hold(lambda: False)
     journal.gate.set()
-    receiving.join(TIMEOUT_S)
+    assert writer.hold(lambda: True)
+    writer.let_go()
     writer.stop()
-    assert [index for write in journal.writes for index in write] == [1, 2, 3]
-    assert told[0] == (1, "receiving")
-    assert writer.waits_here_s == 0
+    assert not writer.hold(lambda: False)

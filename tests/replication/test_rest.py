@@ -76,9 +76,9 @@ def test_appends_reduce_heartbeats_without_losing_the_lease() -> None:
     lab = level()
     beats = 0
     for _ in range(60):  # 600 ms, an entry every 10 ms
-        before = lab["b"].replica._roles.follower._echo_ns  # noqa: SLF001  # seen nowhere else
+        before = lab["b"].replica._roles.follower.echo_ns  # noqa: SLF001  # seen nowhere else
         lab.write(1)
         lab.run(10)
-        beats += lab["b"].replica._roles.follower._echo_ns != before  # noqa: SLF001  # as above
+        beats += lab["b"].replica._roles.follower.echo_ns != before  # noqa: SLF001  # as above
         assert lab["a"].replica.may_serve(lab.now)
     assert 3 <= beats <= 5

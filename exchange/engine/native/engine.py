@@ -94,6 +94,7 @@ class NativeEngine:
     def __init__(self, fork_from_orders: int = FORK_FROM_ORDERS) -> None:
         self._core = _core.Core()
         self.apply_directly = self._core.apply_directly  # for native callers: no Python frame
+        self.port = self._core.port  # for native callers without the interpreter
         self._fork_from_orders = fork_from_orders
 
     @property

@@ -2,7 +2,8 @@
 
 Orders go from `data_received` through the intake to the sequencer, and events from the fan-out to
 the socket, without a task in between. Whatever has to wait is a step of the connection's one task,
-during which the socket is not read; so messages take effect in the order sent.
+during which the socket is not read; so messages take effect in the order sent. A loan to the native
+loop is such a step too.
 """
 
 from __future__ import annotations
@@ -21,12 +22,14 @@ from exchange.feeds.readers import soupbintcp as soup
 from exchange.gateway.ouch.changes import conversion_of, is_valid_size, refusal_of, repeats
 from exchange.gateway.ouch.fanout import Fanout
 from exchange.gateway.ouch.intake import Intake
+from exchange.gateway.ouch.loan import Loan
 from exchange.gateway.ouch.logins import Proof
 from exchange.gateway.ouch.messages import TOKEN_BYTES, Port
 from exchange.gateway.ouch.open_orders import note_open_orders
 from exchange.gateway.ouch.reports import Reports
 from exchange.gateway.ouch.requests import Requests, has_time_to_live
 from exchange.gateway.ouch.stream import Stream
+from exchange.gateway.ouch.wire_transport import WireTransport
 from exchange.gateway.session.logged_session import close_session, open_session
 from exchange.model.batches.batch import Outcome
 from exchange.model.orders.terms import NOTHING_CHANGED
@@ -71,9 +74,12 @@ class Listener(Protocol):
     shutdown: Shutdown
     is_native: bool
     is_open: bool
-    commits_inline: bool
     intake: Intake
     fanout: Fanout
+
+    @property
+    def session_count(self) -> int:
+        """Connections with a login."""
 
     def add(self, connection: Connection) -> None:
         """Take a new connection."""
@@ -107,6 +113,7 @@ class Connection(asyncio.Protocol):
         self._is_full = False
         self._proof: Proof | None = None
         self._stream: Stream | None = None
+        self._loan: Loan | None = None
         self._opening: asyncio.Task[tuple[int, Outcome]] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
         self._ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
@@ -148,14 +155,6 @@ class Connection(asyncio.Protocol):
             return
         self._has_heard = True
         try:
-            is_clear = self._is_reading_orders and not (self._buffer or self.is_waiting)
-            if is_clear and self.in_flight < IN_FLIGHT_MAX:
-                size, body, count = self._requests.orders(data, self._run_max)
-                if count:
-                    self._intake.add(self, body, count)
-                    if size == len(data):
-                        return
-                    data = data[size:]
             self._buffer += data
             self._read()
         except ExchangeError as error:
@@ -205,9 +204,13 @@ class Connection(asyncio.Protocol):
         """Take no more messages. The first reason counts."""
         if not self._ended.done():
             self._ended.set_result(reason)
+            if self._loan:
+                self._loan.recall()
 
     def _read(self) -> None:
         buffer = self._buffer
+        if self._loan and self._loan.is_due and not (self.is_waiting or self._ended.done()):
+            self._wait(partial(self._lend, self._loan))
         for _ in range(RUN):
             if not buffer or self.is_waiting or self._ended.done():
                 return
@@ -282,9 +285,8 @@ class Connection(asyncio.Protocol):
             self.failed(error)
 
         ORIGIN.set(self.origin)
-        owner, inline = self.member_id, self._listener.commits_inline
         done = partial(self._count_answered, count)
-        self._core.submit_to(body, count, done, lost, owner=owner, inline=inline)
+        self._core.submit_to(body, count, done, lost, owner=self.member_id)
         self.in_flight += count
 
     def _count_answered(self, count: int, _: Outcome | None = None) -> None:
@@ -342,11 +344,13 @@ class Connection(asyncio.Protocol):
             except NotServing:  # heartbeats must not keep a client on a deposed primary
                 if now - leased_at > NO_LEASE_S or not self._core.may_tell:
                     raise
-            if self._has_heard or (self.is_waiting and self._writable.is_set()):
+            is_unread = self.is_waiting and self._writable.is_set()
+            loan = self._loan
+            if self._has_heard or (loan.has_heard() if loan and loan.is_lent else is_unread):
                 self._has_heard = False
                 list(self._soup.receive(_HEARTBEAT, now))  # orders bypass the session's framer
             self._write(self._soup.tick(now))
-            period_s = len(self._listener.fanout) / CHECKPOINTS_PER_S
+            period_s = self._listener.session_count / CHECKPOINTS_PER_S
             if self._stream and self._stream.is_checkpoint_due(period_s):
                 self._spawn(self._checkpoint)
 
@@ -355,6 +359,11 @@ class Connection(asyncio.Protocol):
             self._answered.clear()
             self.is_draining = True
             await self._answered.wait()
+
+    async def _lend(self, loan: Loan) -> None:
+        await self._drain()
+        if not self._ended.done():
+            await loan.run()
 
     async def _submit_later(self, body: bytes, count: int) -> None:
         while True:
@@ -411,17 +420,30 @@ class Connection(asyncio.Protocol):
             port = self._authenticate(login)
             code, self.member_id = soup.SESSION_NOT_AVAILABLE, port.member_id
             await self._listener.take_port(self, port)
-            await self._replay(await self._open(port, login), login.sequence)
+            stream = await self._open(port, login)
+            await self._replay(stream, login.sequence)
         except ExchangeError as error:
             if not self._soup.is_accepted:
                 self.origin.record("refusal", f"username {login.username!r}: {error}")
                 self._write(self._soup.reject(code))
             raise
         self._is_reading_orders = True
+        if self._core.native and isinstance(self._transport, WireTransport):
+            self._loan = Loan(
+                self,
+                self._transport,
+                self._buffer,
+                borrower=self._core.native,
+                fanout=self._listener.fanout,
+                requests=self._requests,
+                reports=self._reports,
+                stream=stream,
+            )
 
     def _authenticate(self, login: soup.Login) -> Port:
         listener, tls = self._listener, self._transport.get_extra_info("ssl_object")
-        certificate = tls.getpeercert(binary_form=True) if tls else None
+        shown = self._transport.get_extra_info("certificate")
+        certificate = tls.getpeercert(binary_form=True) if tls else shown
         proof = Proof(
             listener.credentials, login, self.origin.address, certificate, is_open=listener.is_open
         )

@@ -43,11 +43,10 @@ class Intake:
 
     Args:
         commands_max: of one submission.
-        inline: as in `Core.submit_to`.
     """
 
-    def __init__(self, core: Core, commands_max: int, *, inline: bool) -> None:
-        self._core, self._commands_max, self._inline = core, commands_max, inline
+    def __init__(self, core: Core, commands_max: int) -> None:
+        self._core, self._commands_max = core, commands_max
         self._call_soon = asyncio.get_running_loop().call_soon
         self._senders: list[Sender] = []
         self._bodies: list[bytes] = []
@@ -76,7 +75,7 @@ class Intake:
         owners, origins = [one.member_id for one in senders], [one.origin for one in senders]
         orders = Orders(bodies, counts, owners, origins, self._arrived_ns)
         done, lost = partial(_answered, senders, counts), partial(_lost, senders, counts)
-        if not self._core.submit_together(orders, done, lost, inline=self._inline):
+        if not self._core.submit_together(orders, done, lost):
             for sender, body, count in zip(senders, bodies, counts, strict=True):
                 sender.submit_alone(body, count)
             _answered(senders, counts)
@@ -84,11 +83,7 @@ class Intake:
     def _begin(self) -> None:
         self.flush()
         self._room, self._arrived_ns = self._commands_max, time.monotonic_ns()
-        self._call_soon(self._end_turn)
-
-    def _end_turn(self) -> None:
-        self.flush()
-        self._core.commit_now()
+        self._call_soon(self.flush)
 
 
 def _answered(senders: list[Sender], counts: list[int], _: Outcome | None = None) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from functools import partial
 
 from exchange.config.address import is_loopback, join_address, parse_address
@@ -12,9 +13,9 @@ from exchange.gateway.ouch.connection import RUN, Connection
 from exchange.gateway.ouch.fanout import Fanout
 from exchange.gateway.ouch.intake import Intake
 from exchange.gateway.ouch.messages import Port
+from exchange.gateway.ouch.reports import NAMES
+from exchange.gateway.ouch.wire_transport import HANDSHAKE_S, WireAcceptor
 from exchange.model.batches.batch import EventBatch
-from exchange.model.batches.event_scan import kinds_of
-from exchange.model.event import AccountChanged, InstrumentChanged
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.tls_context import renewing_context
 from exchange.rpc.ports import Core
@@ -22,8 +23,6 @@ from exchange.rpc.shutdown import Shutdown
 
 PORT_MAX = 65_535
 MEMBER_SESSIONS_MAX = 32
-HANDSHAKE_S = 5.0
-_NAMES = kinds_of(InstrumentChanged, AccountChanged)
 
 
 class OuchListener:
@@ -40,9 +39,8 @@ class OuchListener:
     ) -> None:
         self.core, self.config, self.credentials = core, config, credentials
         self.shutdown, self.is_native = shutdown, native
-        self.commits_inline = config.ouch.inline_commit
         commands_max = min(RUN, config.limits.session_commands)
-        self.intake = Intake(core, commands_max, inline=self.commits_inline)
+        self.intake = Intake(core, commands_max)
         self.fanout = Fanout(core.directory, native=native)
         self.endpoint = ""
         self.is_open = False
@@ -60,10 +58,16 @@ class OuchListener:
             host, port = parse_address("ouch.listen", listen)
             ports = [port]
         self.is_open = is_loopback(host) and self.credentials.authenticator.mode == "open"
+        accept: Callable[[], asyncio.Protocol] = partial(Connection, self)
+        if self.core.native is not None:
+            try:
+                accept, tls = WireAcceptor(self.config.tls, accept), None
+            except OSError as error:
+                raise OperatorFault(f"[tls]: OUCH cannot use these files: {error}") from error
         while self._server is None:
             try:
                 self._server = await asyncio.get_running_loop().create_server(
-                    partial(Connection, self),
+                    accept,
                     host,
                     ports.pop(0),
                     ssl=tls,
@@ -75,6 +79,11 @@ class OuchListener:
                     raise OperatorFault(f"{message}; choose another address") from error
         self.endpoint = join_address(host, self._server.sockets[0].getsockname()[1])
         self.core.on_batch = self._on_batch
+
+    @property
+    def session_count(self) -> int:
+        """Connections with a login."""
+        return len(self._connections) - len(self._anonymous)
 
     def stop(self) -> None:
         """End all connections; `shutdown` waits until their sessions are closed."""
@@ -115,7 +124,7 @@ class OuchListener:
             del self._sessions[port.member_id][port]
 
     def _on_batch(self, batch: EventBatch) -> None:
-        if batch.kinds & _NAMES.mask:
+        if batch.kinds & NAMES.mask:
             for connection in self._connections:
                 connection.forget_names()
         self.fanout.on_batch(batch)

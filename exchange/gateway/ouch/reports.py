@@ -8,15 +8,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from functools import lru_cache
-from typing import Any
+from typing import Any, get_args
 
 from msgspec.structs import replace
 
 from exchange.feeds.readers.soupbintcp import SEQUENCED
 from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch import messages as m
-from exchange.gateway.ouch.requests import TEMPLATES
+from exchange.gateway.ouch.templates import Templates
 from exchange.gateway.ouch.tokens import Adopted, Replaced
 from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch
@@ -39,6 +38,10 @@ _REDUCTION = re.compile(r"[CM][0-9a-f]{8}")
 _REFUSED_REPLACE = re.compile(r"J[A-Z]")
 _Execution = e.Trade | TradeBusted | TradeCorrected
 _Change = e.Accepted | e.Rejected | e.Canceled | e.Expired | e.Replaced | e.Restated
+REPORTED = kinds_of(*get_args(_Execution | _Change), e.CancelRejected)
+NAMES = kinds_of(e.InstrumentChanged, e.AccountChanged)
+"""Events after which templates are out of date."""
+
 Report = tuple[Any, ...]
 """Message type, token and the other fields."""
 
@@ -59,7 +62,7 @@ class Reports:
         self.port, self._directory = port, directory
         self.renamed: dict[bytes, str] = {}
         self.replaced, self.adopted = Replaced(), Adopted([], 0, [])
-        self.template = lru_cache(TEMPLATES)(self._template)
+        self.template = Templates(self._template)
         self.is_strict, self.days_since = False, 0
         self._native, self._seq = CODEC.ouch_reports if native else None, 0
 
@@ -230,6 +233,10 @@ class Reports:
 
 
 CANCEL_CODES = b"".join(m.CANCEL_CODES.get(reason, b"Z") for reason in range(256))
+REJECT_CODES = b"".join(
+    b"\0" if reason in _IGNORED else m.REJECT_CODES.get(reason, b"O")
+    for reason in range(max(R) + 1)
+)
 
 
 def _execution(event: _Execution, order: e.OrderState, token: bytes) -> Report:

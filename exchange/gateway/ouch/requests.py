@@ -6,10 +6,8 @@ comes from the log, and any node can replay it.
 
 from __future__ import annotations
 
-import itertools
 import zlib
 from collections.abc import Callable
-from functools import lru_cache
 from typing import NamedTuple
 
 from exchange.errors import ClientFault
@@ -17,6 +15,7 @@ from exchange.feeds.readers.soupbintcp import SoupError
 from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch import messages as m
 from exchange.gateway.ouch.changes import Refusal, Shape, shape_of, time_in_force
+from exchange.gateway.ouch.templates import Templates
 from exchange.model.command import (
     CancelOrder,
     NewOrder,
@@ -34,7 +33,6 @@ from exchange.native.topics import CODEC
 UNSUPPORTED = int(OrderFlag.TRIGGER_ON_MARK | OrderFlag.TRIGGER_ON_INDEX)
 """Flags that every rules version rejects, so that an unknown display gets a numbered answer."""
 
-TEMPLATES = 4096
 _UNUSUAL: Shape = (0, 0)
 """No Replace repeats this shape, so each is compared with its order."""
 
@@ -58,6 +56,7 @@ class Requests:
         template: the record of an Enter Order; clear it when reference data changes.
         is_strict: as `ouch.strict`; set it before the first message.
         shapes: of the orders that it has translated and that may rest.
+        cancels: so far; it numbers their request ids.
     """
 
     def __init__(
@@ -71,12 +70,12 @@ class Requests:
         on_wrong_shard: Callable[[str], None] = lambda _: None,
     ) -> None:
         self._on_wrong_shard = on_wrong_shard
-        self._port, self._session_id, self._directory = port, session_id, directory
+        self._port, self.session_id, self._directory = port, session_id, directory
         self._renamed = renamed
         self.is_strict = False
         self.shapes: set[Shape] = set()
-        self._cancels = itertools.count(1)
-        self.template = lru_cache(TEMPLATES)(self._template)
+        self.cancels = 0
+        self.template = Templates(self._template)
         self._native = CODEC.ouch_orders if native else None
 
     def orders(self, data: bytes | bytearray, limit: int) -> tuple[int, bytes, int]:
@@ -97,7 +96,7 @@ class Requests:
         `order_id` names an order that another interface has renamed. `changed` is what a
         Replace changes besides shares and price.
         """
-        kind, port, session_id = message[:1], self._port, self._session_id
+        kind, port, session_id = message[:1], self._port, self.session_id
         if kind not in m.SIZES:
             raise SoupError(f"unknown OUCH 4.2 message type {kind!r}; expected O, U, X or M")
         if len(message) not in m.SIZES[kind]:
@@ -119,7 +118,8 @@ class Requests:
         token, *_, shares = (m.CANCEL if kind == b"X" else m.MODIFY).unpack(message)
         if shares:
             return Reduction(token, shares, "C" if kind == b"X" else "M")
-        request_id = f"ouch-{session_id}-{next(self._cancels)}"
+        self.cancels += 1
+        request_id = f"ouch-{session_id}-{self.cancels}"
         return encode_command(CancelOrder(port.member_id, order_id, request_id, target), session_id)
 
     def present_id(self, token: bytes) -> str:
@@ -131,7 +131,7 @@ class Requests:
         port, target = self._port, self.present_id(wanted.token)
         new_id = port.reduced_id(wanted.token, wanted.reply, order_qty)
         change = ReplaceOrder(port.member_id, order_id, wanted.shares, 0, new_id, target)
-        return encode_command(change, self._session_id)
+        return encode_command(change, self.session_id)
 
     def refuse(self, message: bytes, refusal: Refusal, order_id: int = 0) -> bytes:
         """The record of a replace that the engine rejects, and whose id says what to answer."""
@@ -141,10 +141,10 @@ class Requests:
         else:
             new_id = port.reduced_id(token, "I", zlib.crc32(message))
         change = ReplaceOrder(port.member_id, order_id, -1, 0, new_id, self.present_id(token))
-        return encode_command(change, self._session_id)
+        return encode_command(change, self.session_id)
 
     def _template(self, message: bytes) -> bytes:
-        return encode_command(self._enter(message, 0), self._session_id)
+        return encode_command(self._enter(message, 0), self.session_id)
 
     def _enter(self, message: bytes, now_ns: int) -> NewOrder | NewOrderWithTerms:
         fields = m.ENTER.unpack_from(message)

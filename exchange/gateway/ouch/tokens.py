@@ -40,6 +40,11 @@ class Replaced:
         self._doubtful.update(tokens)
         self._present.difference_update(tokens)
 
+    def doubt_all(self) -> None:
+        """Note that any token may have been replaced."""
+        self._is_complete = False
+        self._present.clear()
+
     def doubt_unseen(self) -> None:
         """Note that there is an order whose earlier tokens are not known."""
         self._is_complete, self.has_unseen = False, True

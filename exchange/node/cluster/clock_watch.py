@@ -82,9 +82,6 @@ class ClockWatch:
             reading = Reading(time_ns - (now_ns - error_ns), step_ns, error_ns, now_ns)
             self._loop.call_soon_threadsafe(self._take, peer, reading)
 
-    def on_pause(self, peer: str, generation: int) -> None:
-        """Nothing is batched."""
-
     def on_down(self, peer: str, generation: int, why: str) -> None:
         """The last reading stays: a dead primary's clock still breaks a tie."""
 

@@ -16,7 +16,7 @@ from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
 from exchange.rpc.access.certificate_expiry import EXPIRY_ALARM_S, certificate_seen, not_after_s
 from exchange.rpc.access.served_certificates import read_pem
-from replication.links.identity import LinkIdentity, names_of
+from replication.links.identity import LinkIdentity, WiresOf, names_of
 from replication.links.port import LinkError
 
 if TYPE_CHECKING:
@@ -31,6 +31,7 @@ class LinkCertificates:
     Args:
         tls: names the files.
         name: of the node.
+        wires_of: as `LinkIdentity` takes it.
 
     Raises:
         LinkError: the files cannot be used.
@@ -40,11 +41,11 @@ class LinkCertificates:
         identity: for the links.
     """
 
-    def __init__(self, tls: ClusterTls, name: str) -> None:
-        self._tls = tls
+    def __init__(self, tls: ClusterTls, name: str, wires_of: WiresOf | None = None) -> None:
+        self._tls, self._wires_of = tls, wires_of
         self._name = name
         self._files = WatchedFiles(tls.cert, tls.key, tls.ca)
-        self.identity = _read(tls, name)
+        self.identity = _read(tls, name, wires_of)
         self._ends_s = identity_end_s(self.identity)
         self._lists: RevocationLists | None = None
         if tls.crl:
@@ -87,7 +88,7 @@ class LinkCertificates:
 
     def _take_over(self) -> None:
         certificate = read_pem("cluster.tls.cert", self._tls.cert)
-        found = _read(self._tls, self._name)
+        found = _read(self._tls, self._name, self._wires_of)
         ends_s = identity_end_s(found)
         if not ends_s:
             raise OperatorFault(
@@ -128,8 +129,8 @@ def expiry_alarm(ends_s: float, now_s: float) -> str:
     )
 
 
-def _read(tls: ClusterTls, name: str) -> LinkIdentity:
-    identity = LinkIdentity(Path(tls.cert), Path(tls.key), Path(tls.ca))
+def _read(tls: ClusterTls, name: str, wires_of: WiresOf | None) -> LinkIdentity:
+    identity = LinkIdentity(Path(tls.cert), Path(tls.key), Path(tls.ca), wires_of)
     named = names_of(certificate_seen(identity.server, identity.client))
     if named and name not in named:
         raise OperatorFault(

@@ -14,6 +14,7 @@ import logging
 import secrets
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -26,6 +27,7 @@ from exchange.errors import InvariantViolation, OperatorFault
 from exchange.model.versions.engine_version import ENGINE_VERSION
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.model.wire.codec import decode_entry_head
+from exchange.native.loop import Wires, new_loop
 from exchange.node.cluster.clock_guard import ClockGuard
 from exchange.node.cluster.clock_watch import ClockWatch
 from exchange.node.cluster.link_certificates import LinkCertificates
@@ -41,12 +43,12 @@ from exchange.node.data.superseded import refuse_given_up, refuse_superseded, su
 from exchange.node.market.core import MarketCore
 from exchange.node.market.engine_recovery import known_committed
 from exchange.node.market.host import MarketHost, Surroundings
+from exchange.node.market.path_choice import why_python_only
 from exchange.node.process.fail_stop import fail_stop
 from exchange.sequencer.clock import monotonic_ns
 from replication.absent_register import AbsentRegister
 from replication.hooks import Hooks, ReplicationHalt
 from replication.identity import DATA, Identity, with_newest_rules
-from replication.links.loan import Loan
 from replication.links.port import LinkError, Links
 from replication.links.tls import TlsEndpoint
 from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
@@ -62,7 +64,7 @@ from replication.register import (
     RegisterValue,
     SingleRegister,
 )
-from replication.replicator import Replicator
+from replication.replicator import Lendable, Replicator
 from storage.data_directory import DataDirectory
 
 log = logging.getLogger("lockstep.node")
@@ -91,6 +93,7 @@ class ClusterNode:
         self._on_fault = on_fault or fail_stop(
             config.node_name, Path(config.data_dir), self._standing
         )
+        self._is_native = not why_python_only(config)
         self._data: DataDirectory | None = None
         self._facts: NodeFacts | None = None
         self._endpoint: TlsEndpoint | None = None
@@ -152,7 +155,8 @@ class ClusterNode:
             self._facts = facts = NodeFacts(data.meta, self._cluster.generation, is_dr=is_dr)
             if facts.is_promoted:
                 refuse_given_up(facts.generation, self._cluster.given_up)
-            certificates = LinkCertificates(self._cluster.tls, self.config.node_name)
+            wires_of = Wires if self._is_native else None
+            certificates = LinkCertificates(self._cluster.tls, self.config.node_name, wires_of)
             self._endpoint = TlsEndpoint(link_settings(self.config, certificates.identity))
             self._register = register = self._make_register(data, facts)
             self._replicator = replicator = self._make_replicator(data, facts, register)
@@ -280,7 +284,8 @@ class ClusterNode:
             snapshot_gap=SNAPSHOT_GAP_ENTRIES,
         )
         self._endpoint_links = self.links_endpoint.links(LOG_PURPOSE, self._log_peers())
-        self._endpoint_links.loan = loan = Loan(self._loop)
+        loops = partial(new_loop, self.config.cpu.busy_poll_us)
+        lendable = Lendable(data.journal, self._endpoint_links.wire, loops)
         return Replicator(
             replica,
             data.journal,
@@ -297,7 +302,7 @@ class ClusterNode:
                 fault=self._on_replication_fault,
             ),
             clock_ns=monotonic_ns,
-            loan=loan,
+            lendable=lendable if self._is_native else None,
         )
 
     # Any thread.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 
 from exchange.redaction import redact
 
@@ -20,6 +21,7 @@ class Alarms:
 
     def __init__(self) -> None:
         self._texts: dict[str, str] = {}
+        self.on_raised: Callable[[], None] | None = None
 
     def set(self, name: str, text: str) -> None:
         """Raise an alarm, change its text, or end it with ""; told to the log once each."""
@@ -29,6 +31,8 @@ class Alarms:
         if text:
             self._texts[name] = text
             log.warning("alarm %s: %s", name, text)
+            if self.on_raised:
+                self.on_raised()
         else:
             del self._texts[name]
             log.warning("alarm %s is over", name)

@@ -6,12 +6,12 @@ Joins sequencer, engine and feeds on two threads, and is what the gateway calls 
       submit ─────────────────▶ queue ───▶ log.append ─▶ committed ─▶ engine.apply
       Outcome ◀── deliver: directory, books, history, executions, trades ◀──┘
 
-On a follower the entries come from the log alone; the rest is the same.
+On a follower the entries come from the log alone; the rest is the same. Under a grant they come
+from the native loop's ring (`native_path.py`).
 
 `deliver` runs on the event loop thread, once an entry, in log order: names, then answers, then
 everything else that is folded from events (`deferred_feeds.py`), at the latest when somebody looks
-at
-it, so that whoever gets an answer finds its effect in every query.
+at it, so that whoever gets an answer finds its effect in every query.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from exchange.engine.capture import Captured, SnapshotBytes
 from exchange.engine.port import Engine
-from exchange.errors import ClientFault, ExchangeError, NotLeader, NotServing, Overloaded
+from exchange.errors import ClientFault, ExchangeError, NotLeader, NotServing
 from exchange.feeds.index.history import History
 from exchange.feeds.index.history_range import range_digest
 from exchange.feeds.projections import Projections
@@ -35,7 +35,7 @@ from exchange.gateway.services.cluster.latency_servicer import fairness_of
 from exchange.ledger.ledger import Ledger
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.batches.event_scan import kinds_of
-from exchange.model.command import LOWERS_RISK, Command, EpochStarted, Halt
+from exchange.model.command import Command, EpochStarted, Halt
 from exchange.model.event import TradingDayChanged
 from exchange.model.money.risk_event import EmergencyClosed
 from exchange.model.store.histories import Fork
@@ -43,18 +43,19 @@ from exchange.model.store.namespaces import SELF
 from exchange.model.store.record_store import ANY_VERSION, PutRecord, RecordChanged
 from exchange.model.store.shards import HALTED_KEY
 from exchange.model.versions.rules_version import RULES_9, RULES_10
-from exchange.model.wire.codec import command_kinds, decode_entry_head, encode_command
+from exchange.model.wire.codec import decode_entry_head, encode_command
 from exchange.node.market.active_rules import ActiveRules
-from exchange.node.market.alarms import DISK, FAIRNESS, Alarms
+from exchange.node.market.alarms import FAIRNESS, Alarms
 from exchange.node.market.answers import Answers
 from exchange.node.market.busy_poll import BusyPoll
 from exchange.node.market.deferred_feeds import LateFold, Totals
 from exchange.node.market.entry_traces import EntryTraces
+from exchange.node.market.gates import Gates, lowers_risk
 from exchange.node.market.inbox import Inbox
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates, metered
 from exchange.node.market.memory_gate import MemoryGate
-from exchange.node.market.risk_reducing import passes_disk_reserve
+from exchange.node.market.native_path import CoreCalls, MarketSettings, NativePath
 from exchange.node.market.session_ends import SessionEnds
 from exchange.node.market.snapshot_pace import SnapshotPace
 from exchange.node.market.snapshot_taker import SnapshotTaker
@@ -79,12 +80,6 @@ _DAY_END = kinds_of(TradingDayChanged)
 CLOCK_CORRECTION_NS = 5_000_000_000
 """A clock that is set back by less is waited for without a word."""
 
-NO_ROOM = (
-    "the primary's free disk space is below the reserve (limits.disk_reserve_bytes), and only "
-    "cancels, halts, kill switches, restrictions and revocations are accepted"
-)
-"""What members read too; the alarm tells operators where and what to do."""
-
 
 class Identity(NamedTuple):
     """Who this node is; `endpoint_of` gives HOST:PORT of a node's API by its name."""
@@ -98,6 +93,7 @@ class Parts(NamedTuple):
     """What the composition root has built; the engine stands at what is known to be committed.
 
     `member_rate`: commands a second that one member may send; 0 = any number.
+    `why_python_only`: "" = the native path serves whenever it can.
     """
 
     engine: Engine
@@ -110,7 +106,7 @@ class Parts(NamedTuple):
     rules: ActiveRules | None = None
     busy_poll_us: int = 0
     first_commands: FirstCommands = lambda started, *_: [started]
-    is_replicated: bool = False
+    why_python_only: str = "it was not asked for"
 
 
 class MarketCore:
@@ -129,6 +125,8 @@ class MarketCore:
         events_digest: running digest over all events up to there.
         leadership: what this node may answer now.
         on_batch: gets every batch in log order, before answers and feeds.
+        native: the native path, if this node has one.
+        commands_by_path: those that this node has sequenced, under "native" and "python".
     """
 
     def __init__(
@@ -157,7 +155,7 @@ class MarketCore:
             on_fault=on_fault,
         )
         self.alarms = parts.alarms
-        self.memory = MemoryGate()
+        self.memory = MemoryGate(self._review)
         self.rules = parts.rules or ActiveRules(parts.engine.rules_version)
         self._feeds = Projections(parts.engine, parts.history)
         self.directory = self._feeds.directory
@@ -173,7 +171,6 @@ class MarketCore:
         self._loop = asyncio.get_running_loop()
         self._late = LateFold(self._fold, on_fault)
         self._answers = Answers(lambda: self.feeds.retired, on_fault)
-        self._rates = MemberRates(parts.member_rate, self.directory)
         self._queries = ThreadPoolExecutor(2, "query")
         self._clock = parts.clock
         self._sequencer = sequencer = Sequencer(
@@ -187,12 +184,26 @@ class MarketCore:
         self._statistics.load(parts.engine)
         self._totals = Totals(self._ledger, self._statistics, self._latencies, on_fault)
         self.traces: EntryTraces | None = None
-        self._follow_fairness()
         self.on_batch: Callable[[EventBatch], None] | None = None
         self._busy_poll = BusyPoll(parts.busy_poll_us) if parts.busy_poll_us else None
-        self._is_commit_due = False
-        self._is_replicated = parts.is_replicated
         self._inbox = Inbox()
+        self._gates = Gates(
+            leadership=self.leadership,
+            memory=self.memory,
+            alarms=self.alarms,
+            directory=self.directory,
+            history=parts.history,
+            delays=sequencer.delays,
+            is_traced=lambda: self.traces is not None,
+        )
+        self.commands_by_path = {"native": 0, "python": 0}
+        self._native_ts_ns = 0
+        self._why_python_only = parts.why_python_only
+        self.native = native = None if parts.why_python_only else self._native_path(parts)
+        charge = native.market.charge if native else None
+        self._rates = MemberRates(parts.member_rate, self.directory, charge)
+        self.alarms.on_raised = self._review
+        self._follow_fairness()
         self._committer = Committer(
             sequencer=sequencer,
             log=parts.log,
@@ -200,7 +211,28 @@ class MarketCore:
             clock=parts.clock,
             to=Handover(self._hand_over, self._abandon, self._follow, on_fault),
             first_of_epoch=self._first_of_epoch,
+            native=native,
         )
+
+    def _native_path(self, parts: Parts) -> NativePath:
+        bounds, rate = parts.bounds, parts.member_rate
+        settings = MarketSettings(bounds.entry_commands, bounds.entry_bytes, rate and 1 / rate)
+        calls = CoreCalls(
+            deliver=self._deliver_native,
+            closed_gate=self._gates.closed,
+            has_subscribers=lambda: self._feeds.subscriber_count > 0,
+            look_again=self._consider_grant,
+            on_fault=self._on_fault,
+        )
+        return NativePath(parts.engine, settings, self._inbox, calls, parts.busy_poll_us)
+
+    @property
+    def why_python_path(self) -> str:
+        """Why the Python path serves now; "" while the native one does."""
+        if self._why_python_only or self._log.is_granted:
+            return self._why_python_only
+        why = self._committer.why_no_grant() if self.role == PRIMARY else self._log.why_no_grant
+        return why or "entries are in flight"
 
     @property
     def epoch(self) -> int:
@@ -227,7 +259,7 @@ class MarketCore:
 
         It does where this node leads and its clock is behind by more than a correction.
         """
-        last_ns = self._sequencer.last_ts_ns
+        last_ns = max(self._sequencer.last_ts_ns, self._native_ts_ns)
         is_behind = last_ns - self._clock.now_ns() > CLOCK_CORRECTION_NS
         return last_ns if is_behind and self.leadership.view.role == PRIMARY else 0
 
@@ -254,6 +286,8 @@ class MarketCore:
         """What this node has measured as primary."""
         self._late.settle()
         self._totals.settle()
+        if self.native is not None:
+            self._latencies.merge(self.native.market.take_latencies())
         return self._latencies
 
     @property
@@ -283,6 +317,9 @@ class MarketCore:
         """Take no more commands, answer those admitted, end the feeds, store what waits."""
         await asyncio.to_thread(self._committer.stop)
         await asyncio.sleep(0)  # what the committer handed over last is delivered now
+        self.alarms.on_raised = None
+        if self.native is not None:
+            self.native.close()
         await self._answers.finish()
         self.feeds.close()
         self._totals.settle()
@@ -310,7 +347,6 @@ class MarketCore:
         *,
         owner: int = 0,
         account: int = 0,
-        inline: bool = False,
     ) -> None:
         """Put `count` command records into one entry; one of the two is told what became of them.
 
@@ -324,20 +360,12 @@ class MarketCore:
             NotServing: the node is stopping, or does not hear from the others.
         """
         now_ns = time.monotonic_ns()
-        self.leadership.refuse_commands()
+        self._gates.admit(owner, body, count)
         self.rules.admit(body)
-        self.memory.admit(owner, body, count)
-        if self.alarms.text_of(DISK) and not passes_disk_reserve(body, self.directory.records):
-            raise Overloaded("DISK_NEARLY_FULL", NO_ROOM, retry_after_ms=5000)
-        if (why := self.alarms.text_of(FAIRNESS)) and owner and not _lowers_risk(body):
-            raise Overloaded("FAIRNESS_UNREADABLE", why, retry_after_ms=5000)
-        # What lowers risk has the room behind that bound: 64 MiB of events (`applier.py`).
-        if not (self._history.is_behind and _lowers_risk(body)):
-            self._history.refuse_when_behind()
         weight = metered(body, count)
-        self._rates.take(owner, weight, self._loop.time(), lambda: _lowers_risk(body), account)
+        self._rates.take(owner, weight, self._loop.time(), lambda: lowers_risk(body), account)
         submission = Submission(body, count, with_origin(done, count), failed, owner, now_ns)
-        self._queue(submission, inline=inline)
+        self._queue(submission)
         if self.traces is not None and submission.is_order_entry:
             self.traces.admitted(submission, self.directory)
 
@@ -346,24 +374,13 @@ class MarketCore:
         orders: Orders,
         done: Callable[[Outcome], None],
         failed: Callable[[ExchangeError], None],
-        *,
-        inline: bool = False,
     ) -> bool:
         """As `submit_to` for the orders of several callers, with one admission for all.
 
         False, and nothing is done, where callers could get different answers: submit each alone.
         """
         body, count = b"".join(orders.bodies), sum(orders.counts)
-        if (
-            not self._log.may_serve
-            or self._log.pause
-            or self.memory.is_closed
-            or self.alarms.text_of(DISK)
-            or self.alarms.text_of(FAIRNESS)
-            or self._history.is_behind
-            or self.traces is not None
-            or not self._sequencer.is_roomy(count, len(body))
-        ):
+        if self._gates.closed() or not self._sequencer.is_roomy(count, len(body)):
             return False
         try:
             self.rules.admit(body)
@@ -372,39 +389,26 @@ class MarketCore:
             done = with_origins(done, orders.origins, orders.counts)
             parts = orders.owners, orders.counts
             one = Submission(body, count, done, failed, 0, orders.arrived_ns, parts)
-            self._queue(one, inline=inline)
+            self._queue(one)
         except (ClientFault, NotServing):
             return False
         return True
 
-    # All sockets that are readable in this turn of the loop share one entry.
-    def _queue(self, submission: Submission, *, inline: bool) -> None:
-        inline = inline or self._is_replicated
-        self._committer.submit(submission, wake=not inline)
-        if inline:
-            self._commit_soon()
+    def _queue(self, submission: Submission) -> None:
+        self._committer.submit(submission)
         if self._busy_poll:
             self._busy_poll.extend(submission.arrived_ns)
 
-    def _commit_soon(self, turns: int = 1) -> None:
-        if turns > 1:
-            self._loop.call_soon(self._commit_soon, turns - 1)
-        elif not self._is_commit_due and self._sequencer.is_waiting:
-            self._is_commit_due = True
-            self._loop.call_soon(self.commit_now)
-
-    def commit_now(self) -> None:
-        """Start the entry of what was submitted inline, without waiting for the turn's end."""
-        if self._is_commit_due:
-            self._is_commit_due = False
-            if self._is_replicated:
-                self._committer.send_inline()
-            else:
-                self._committer.commit_inline()
+    def catch_up(self) -> None:
+        """Deliver what the native loop has answered, so that its clients read their writes."""
+        if self.native is not None:
+            self.native.catch_up()
 
     async def query(self, read: Callable[[Engine], T]) -> T:
         """Run `read` on the engine between two entries, on a thread of its own."""
-        return await self._loop.run_in_executor(self._queries, self._committer.query, read)
+        found = await self._loop.run_in_executor(self._queries, self._committer.query, read)
+        self.catch_up()
+        return found
 
     def status(self) -> list[NodeStatus]:
         """This node."""
@@ -462,11 +466,29 @@ class MarketCore:
         """Stop the node (fail-stop)."""
         self._on_fault(error)
 
-    # One thread at a time: a committer's, a link's, or the event loop's.
+    def _review(self) -> None:
+        if self.native is not None:
+            self.native.review()
+
+    def _consider_grant(self) -> None:
+        if self.role == PRIMARY and not self._committer.why_no_grant():
+            self._committer.look_again()
+
+    def _deliver_native(self, run: list[Applied]) -> None:
+        self._native_ts_ns = run[-1].draft.ts_ns
+        self.commands_by_path["native"] += sum(applied.draft.command_count for applied in run)
+        self._log.catch_up()
+        self._committer.count(run)
+        for applied in run:
+            self._deliver(applied)
+
+    # One of the committer's threads at a time.
     def _hand_over(self, applied: Applied) -> None:
         if len(applied.batch.raw) >= Totals.BYTES:
             _ = applied.batch.overview  # its bytes are in this cache, and the event loop goes on
-        self._inbox.put(self._deliver, applied, at_once=True)
+        if applied.draft.submissions:
+            self.commands_by_path["python"] += applied.draft.command_count
+        self._inbox.put(self._deliver, applied)
 
     def _abandon(self, submissions: list[Submission], error: ExchangeError) -> None:
         if isinstance(error, NotLeader):
@@ -512,8 +534,6 @@ class MarketCore:
                 self.on_batch(applied.batch)
             self._answers.answer(applied)
             applied.draft.times.answered = time.monotonic_ns()
-            if self._is_replicated and self._sequencer.is_waiting:
-                self._commit_soon(turns=3)  # the sockets are read first: answers bring new orders
             self._late.put(applied)
         except BaseException as error:  # outermost: an answer that fails is a node that must stop
             self._on_fault(error)
@@ -527,6 +547,7 @@ class MarketCore:
         self.alarms.set(FAIRNESS, "")
         if settings != self._sequencer.delays.settings:
             self._sequencer.delays.settings = settings
+            self._review()
             self.latencies.restart_members()
 
     def _fold(self, applied: Applied) -> None:
@@ -538,6 +559,7 @@ class MarketCore:
         if not applied.draft.submissions and applied.draft.log_index == self.applied_index:
             self._log.is_read = self._feeds.subscriber_count > 0  # only followers go by it
         if self._history.is_behind:
+            self._review()
             self._loop.create_task(self._release_later(applied), name="release")
         else:
             self._committer.release(applied)
@@ -564,7 +586,3 @@ class MarketCore:
     async def _settle(self) -> None:
         self._late.settle()
         await self._history.settle()
-
-
-def _lowers_risk(body: bytes) -> bool:
-    return command_kinds(body) <= LOWERS_RISK

@@ -44,6 +44,7 @@ from exchange.node.market.capacity import CapacityWatch
 from exchange.node.market.core import Identity, MarketCore, Parts
 from exchange.node.market.engine_recovery import known_committed, recover_engine
 from exchange.node.market.entry_traces import EntryTraces
+from exchange.node.market.path_choice import why_python_only
 from exchange.node.market.perpetual_watch import PerpetualWatch
 from exchange.node.market.pruner import Pruner
 from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
@@ -162,6 +163,8 @@ class MarketHost:
         data, name = self._data, self.config.node_name
         if self.recovery is not None:
             make_room()
+        why_python = why_python_only(self.config)
+        log.info("order path: %s", f"python, because {why_python}" if why_python else "native")
         history = History(data.events, EventBatchRecord, self._around.on_fault)
         committed = max(self._log.committed_index, known_committed(data))
         engine, report = await asyncio.to_thread(
@@ -195,7 +198,7 @@ class MarketHost:
                 Forking(
                     partial(halt_below, data.meta), cluster.given_up if cluster else 0
                 ).first_commands,
-                is_replicated=cluster is not None,
+                why_python_only=why_python,
             ),
             store_snapshot=self._store_snapshot,
             on_fault=self._around.on_fault,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import threading
 from collections import deque
 from collections.abc import Callable
 from typing import Any, TypeVar
@@ -16,16 +15,13 @@ class Inbox:
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
-        self._thread = threading.get_ident()
         self._calls: deque[tuple[Callable[[Any], None], Any]] = deque()
         self._is_due = False
 
-    def put(self, call: Callable[[T], None], argument: T, *, at_once: bool = False) -> None:
-        """Have the loop make a call; any thread. `at_once`: now, if this is the loop's thread."""
+    def put(self, call: Callable[[T], None], argument: T) -> None:
+        """Have the loop make a call; any thread."""
         self._calls.append((call, argument))
-        if at_once and threading.get_ident() == self._thread:
-            self._run()
-        elif not self._is_due:
+        if not self._is_due:
             self._is_due = True
             self._loop.call_soon_threadsafe(self._run)
 

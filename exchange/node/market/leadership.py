@@ -107,6 +107,10 @@ class Leadership:
         self._open_since = since
         self._tell()
 
+    def refuses_commands(self) -> bool:
+        """Whether `refuse_commands` would raise. Any thread."""
+        return self._log.view.role != PRIMARY or bool(self._log.pause) or not self._log.may_serve
+
     def refuse_commands(self) -> None:
         """Raise NotLeader, or NotServing in a pause or without a lease; else do nothing."""
         view = self._log.view

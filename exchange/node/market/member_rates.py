@@ -32,19 +32,39 @@ def metered(body: bytes, count: int) -> int:
     return body[RECORD_HEAD_SIZE] if body[2:3] == _LIST else count
 
 
+class Meters:
+    """Until when each meter has paid for what it has sent."""
+
+    def __init__(self) -> None:
+        self._paid_until_s: dict[int, float] = {}
+
+    def charge(self, meter: int, now_s: float, cost_s: float) -> float:
+        """Add a cost; return how far the meter was ahead of the time."""
+        paid_until_s = max(self._paid_until_s.get(meter, now_s), now_s)
+        if cost_s:
+            self._paid_until_s[meter] = paid_until_s + cost_s
+        return paid_until_s - now_s
+
+
 class MemberRates:
     """Meters of all members. Not thread-safe.
 
     Args:
         rate: commands a second of one member; 0 = any number.
         directory: their names, for the operator who reads the log.
+        charge: the native loop's twin of `Meters.charge`, if the node has one.
     """
 
-    def __init__(self, rate: int, directory: Directory) -> None:
+    def __init__(
+        self,
+        rate: int,
+        directory: Directory,
+        charge: Callable[[int, float, float], float] | None = None,
+    ) -> None:
         self._rate = rate
         self._directory = directory
         self._warn_at_s: dict[int, float] = {}
-        self._paid_until_s: dict[int, float] = {}
+        self._charge = charge or Meters().charge
 
     def take(
         self,
@@ -72,8 +92,7 @@ class MemberRates:
         if not self._rate or not member_id:
             return
         meter = -account_id or member_id
-        paid_until_s = max(self._paid_until_s.get(meter, now_s), now_s)
-        ahead_s = paid_until_s - now_s
+        ahead_s = self._charge(meter, now_s, 0.0)
         room_s = 2 * BURST_S if ahead_s >= BURST_S and lowers_risk() else BURST_S
         if ahead_s >= room_s:
             self._warn(member_id, now_s)
@@ -84,19 +103,20 @@ class MemberRates:
                 "node takes of one (limits.member_rate); nothing was done, try again shortly",
                 retry_after_ms=ceil((ahead_s - room_s) * MS_PER_S) + 1,
             )
-        self._paid_until_s[meter] = paid_until_s + count / self._rate
+        self._charge(meter, now_s, count / self._rate)
 
     def take_all(self, member_ids: Sequence[int], counts: Sequence[int], now_s: float) -> bool:
         """Count the commands of several members; False, and nothing counted, if one is above."""
         if not self._rate:
             return True
-        paid: dict[int, float] = {}
+        costs_s: dict[int, float] = {}
         for member_id, count in zip(member_ids, counts, strict=True):
-            until_s = paid.get(member_id) or max(self._paid_until_s.get(member_id, now_s), now_s)
-            if until_s - now_s >= BURST_S:
+            cost_s = costs_s.get(member_id, 0.0)
+            if self._charge(member_id, now_s, 0.0) + cost_s >= BURST_S:
                 return False
-            paid[member_id] = until_s + count / self._rate
-        self._paid_until_s.update(paid)
+            costs_s[member_id] = cost_s + count / self._rate
+        for member_id, cost_s in costs_s.items():
+            self._charge(member_id, now_s, cost_s)
         return True
 
     def _warn(self, member_id: int, now_s: float) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 
 from exchange.errors import Overloaded
 from exchange.model.command import LOWERS_RISK, CommandKind
@@ -17,7 +18,8 @@ _ADMITTED = LOWERS_RISK | {CommandKind.SESSION_OPENED}
 class MemoryGate:
     """Open until the capacity watch closes it. Event loop thread."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_change: Callable[[], None] = lambda: None) -> None:
+        self._on_change = on_change
         self.is_closed = False
         self._allowance = 0
         self._taken: Counter[int] = Counter()
@@ -28,6 +30,7 @@ class MemoryGate:
             self.is_closed = closed
             self._allowance = orders + SPARE_COMMANDS
             self._taken.clear()
+            self._on_change()
 
     def admit(self, member_id: int, body: bytes, count: int) -> None:
         """Raise Overloaded for what a closed gate refuses; operators (0) always pass."""

@@ -6,10 +6,11 @@ Addresses are personal data, so they stay out of the replicated log.
 from __future__ import annotations
 
 import secrets
+import struct
 import time
 from bisect import bisect_right
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
 from typing import NamedTuple
 
@@ -57,6 +58,12 @@ class Origin(NamedTuple):
 ORIGIN: ContextVar[Origin | None] = ContextVar("origin", default=None)
 """The request that the current task serves. Commands that it submits are attributed to it."""
 
+_Row = tuple[Origin, int, int, int, int, int]
+"""With the entry's index and time, the time of arrival, the first command and the count."""
+
+_PACKED, _SESSION_WORD = struct.Struct("<QQQI4xII"), 6
+"""`Origin` in exchange/native/loop_src/orders/machine.hpp."""
+
 
 class _Commands(NamedTuple):
     """Consecutive commands of an entry: so many from each origin."""
@@ -67,6 +74,32 @@ class _Commands(NamedTuple):
     log_index: int
     first_command_no: int
     arrival_ts_ns: int
+
+    def rows(self, start: int, end: int) -> Iterator[_Row]:
+        first = self.first_command_no + sum(self.counts[:start])
+        for origin, count in zip(self.origins[start:end], self.counts[start:end], strict=True):
+            yield origin, self.log_index, self.ts_ns, self.arrival_ts_ns, first, count
+            first += count
+
+
+class _PackedCommands(NamedTuple):
+    """Rows of the native loop, and the origin of each session in them."""
+
+    packed: bytes
+    origins: dict[int, Origin]
+
+    def rows(self, start: int, end: int) -> Iterator[_Row]:
+        part = self.packed[start * _PACKED.size : end * _PACKED.size]
+        for index, ts_ns, arrival_ns, session_id, first, count in _PACKED.iter_unpack(part):
+            yield self.origins[session_id], index, ts_ns, arrival_ns, first, count
+
+
+def record_rows(packed: bytes, origin_of: Callable[[int], Origin]) -> None:
+    """Log where the commands of the native loop's sessions came from."""
+    if packed:
+        session_ids = memoryview(packed).cast("I")[_SESSION_WORD :: _PACKED.size // 4]
+        origins = {one: origin_of(one) for one in set(session_ids)}
+        origins[session_ids[0]].log.add(_PackedCommands(packed, origins), len(session_ids))
 
 
 def with_origin(done: Callable[[Outcome], None], count: int) -> Callable[[Outcome], None]:
@@ -97,10 +130,10 @@ class AccessLog:
         self.gateway = gateway
         self.log_id = secrets.token_hex(8)
         self.count = 0
-        self._items: deque[AccessEvent | _Commands] = deque(maxlen=EVENTS_MAX)
+        self._items: deque[AccessEvent | _Commands | _PackedCommands] = deque(maxlen=EVENTS_MAX)
         self._before: deque[int] = deque(maxlen=EVENTS_MAX)  # the number before each item
 
-    def add(self, item: AccessEvent | _Commands, events: int = 1) -> None:
+    def add(self, item: AccessEvent | _Commands | _PackedCommands, events: int = 1) -> None:
         """Append an event. Commands become events when read, since they are on the order path."""
         self._items.append(item)
         self._before.append(self.count)
@@ -129,10 +162,8 @@ class AccessLog:
                 event.log_id, event.number = self.log_id, number + 1
                 after, place = after + 1, place + 1
                 continue
-            origins, counts, ts_ns, log_index, first, arrival_ns = item
-            start, end = after - number, min(len(origins), last - number)
-            first += sum(counts[:start])
-            for origin, count in zip(origins[start:end], counts[start:end], strict=True):
+            rows = item.rows(after - number, last - number)
+            for origin, log_index, ts_ns, arrival_ns, first, count in rows:
                 if (known := origins_met.get(id(origin))) is None:
                     known = origins_met[id(origin)] = origin.event("command")
                     known.log_id = self.log_id
@@ -140,7 +171,6 @@ class AccessLog:
                 after += 1
                 event.ts_ns, event.log_index, event.arrival_ts_ns = ts_ns, log_index, arrival_ns
                 event.first_command_no, event.command_count, event.number = first, count, after
-                first += count
             place += 1
 
 

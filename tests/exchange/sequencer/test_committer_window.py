@@ -39,18 +39,13 @@ class HeldLog(MemoryJournal):
         self.is_held = self.is_read = False
         self.pause = ""
         self.reports: list[int] = []
-        self.sent_ahead: list[int] = []
         self.flushes = threading.Event()
         self.flushes.set()
         self.on_change: Callable[[], None] = lambda: None
-        self.lend = self.on_change
 
     @property
     def committed_index(self) -> int:
         return self.held_index
-
-    def send_ahead(self, entries):
-        self.sent_ahead += [index for index, _ in entries]
 
     def append(self, entries: object, *, committed: int = 0) -> bool:  # type: ignore[override]
         if self.refuses:
@@ -63,13 +58,12 @@ class HeldLog(MemoryJournal):
         assert len(events_digest) == 16
         self.reports.append(log_index)
 
-    def listen(self, on_change: Callable[[], None], lend: Callable[[], None] | None = None) -> None:
+    def listen(self, on_change: Callable[[], None]) -> None:
         self.on_change = on_change
-        self.lend = lend or on_change
 
-    def commit(self, index: int, *, lends: bool = False) -> None:
+    def commit(self, index: int) -> None:
         self.held_index = index
-        (self.lend if lends else self.on_change)()
+        self.on_change()
 
     def turn(self, role: str, epoch: int, primary: str = "", since: int = 0) -> None:
         self.view = log_view.LogView(role, epoch, primary, since)
@@ -89,7 +83,6 @@ class Rig:
         self.views: queue.Queue[LogView] = queue.Queue()
         self.faults: queue.Queue[BaseException] = queue.Queue()
         self.engine = build_engine("reference")
-        self.deliverers: list[str] = []
         self.committer = Committer(
             sequencer=Sequencer(next_index=1, last_ts_ns=0, epoch=0, bounds=Bounds()),
             log=self.log,
@@ -106,7 +99,6 @@ class Rig:
         self.committer.start()
 
     def _deliver(self, applied: Applied) -> None:
-        self.deliverers.append(threading.current_thread().name)
         self.delivered.put(applied)
 
     def submit(self, number: int) -> None:
@@ -150,38 +142,6 @@ def test_a_leadership_starts_with_an_epoch_entry_delivered_only_after_commit(
     assert rig.next_index() == 1
 
 
-def test_a_replication_thread_applies_a_short_entry_inline(rig: Rig) -> None:
-    here = threading.current_thread().name
-    rig.submit(1)
-    for index in (1, 2):
-        rig.until_written(index)
-        rig.log.commit(index, lends=True)
-        assert rig.next_index() == index
-    assert rig.deliverers == [here, here]
-    assert rig.log.reports == [1, 2]
-    rig.submit(2)
-    rig.until_written(3)
-    rig.log.commit(3)
-    assert rig.next_index() == 3
-    assert rig.deliverers[2] != here
-
-
-def test_several_entries_and_long_ones_are_left_to_the_workers(
-    rig: Rig, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for number in (1, 2):
-        rig.submit(number)
-        rig.until_written(number + 1)
-    rig.log.commit(3, lends=True)
-    assert [rig.next_index() for _ in range(3)] == [1, 2, 3]
-    monkeypatch.setattr(committer, "LENT_COMMANDS", 0)
-    rig.submit(3)
-    rig.until_written(4)
-    rig.log.commit(4, lends=True)
-    assert rig.next_index() == 4
-    assert threading.current_thread().name not in rig.deliverers
-
-
 def test_a_replication_thread_does_not_block_on_an_engine_query(rig: Rig) -> None:
     rig.until_written(1)
     reading, done = threading.Event(), threading.Event()
@@ -193,19 +153,19 @@ def test_a_replication_thread_does_not_block_on_an_engine_query(rig: Rig) -> Non
     reader = threading.Thread(target=rig.committer.query, args=(read,))
     reader.start()
     assert reading.wait(TIMEOUT_S)
-    rig.log.commit(1, lends=True)  # returns although the reader has the engine
+    rig.log.commit(1)  # returns although the reader has the engine
     assert rig.delivered.empty()
     done.set()
     reader.join(TIMEOUT_S)
     assert rig.next_index() == 1
 
 
-def test_an_inline_apply_fault_stops_the_node_without_raising_in_the_caller(
+def test_an_apply_fault_stops_the_node_without_raising_in_the_caller(
     rig: Rig, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     rig.until_written(1)
     monkeypatch.setattr(rig.engine, "apply", _raise)
-    rig.log.commit(1, lends=True)
+    rig.log.commit(1)
     assert isinstance(rig.faults.get(timeout=TIMEOUT_S), RuntimeError)
     with pytest.raises(NotServing):
         rig.submit(1)
@@ -362,45 +322,3 @@ def test_stopping_gives_up_on_what_is_never_committed(
     with pytest.raises(NotServing, match="stopping"):
         rig.submit(2)
     assert rig.faults.empty()
-
-
-def send_inline(rig, number):
-    rig.committer.submit(_submission(CreateMember(f"m{number}", f"r{number}", "op")), wake=False)
-    rig.committer.send_inline()
-
-
-def until_sent(rig):
-    """The index of an entry that this thread sent. A worker may be first, so it tries again."""
-    for number in range(1, 100):
-        rig.until_written(number)
-        rig.log.commit(number)
-        assert rig.next_index() == number
-        send_inline(rig, number)
-        if rig.log.sent_ahead:
-            return number + 1
-    raise AssertionError("no entry was sent inline")
-
-
-def test_the_sender_waits_for_no_flush(rig):
-    index = until_sent(rig)
-    rig.until_written(index)
-    rig.log.flushes.clear()
-    rig.log.commit(index)
-    assert rig.next_index() == index
-    send_inline(rig, 100)
-    assert rig.log.last_index == index
-    rig.log.flushes.set()
-    rig.until_written(index + 1)
-
-
-def test_commands_gather_behind_a_short_entry_until_it_is_committed(rig, monkeypatch):
-    monkeypatch.setattr(committer, "GATHER_NS", 10**15)
-    index = until_sent(rig)
-    rig.until_written(index)
-    for number in range(100, 105):
-        send_inline(rig, number)
-    rig.log.commit(index, lends=True)
-    assert rig.next_index() == index
-    rig.committer.send_inline()
-    rig.until_written(index + 1)
-    assert decode_entry_head(rig.log.read(index + 1)).command_count == 5

@@ -5,6 +5,7 @@
 #include "python/binding.hpp"
 
 #include "arithmetic.hpp"
+#include "engine_port.hpp"
 #include "snapshot/capture_object.hpp"
 #include "queries.hpp"
 
@@ -36,7 +37,7 @@ auto run(auto&& work, bool is_brief = false) {
   }
 }
 
-struct Core {
+struct Core final : lockstep::EnginePort {
   std::unique_ptr<Engine> engine = run([] { return std::make_unique<Engine>(); });
   lockstep::Out rows;
 
@@ -46,7 +47,23 @@ struct Core {
     run([&] { ask(Queries(state(), rows)); });
     return written_rows();
   }
+
+  Result apply(std::string_view entry) override {
+    std::string_view batch = engine->apply(data(entry), entry.size());
+    auto& digest = state().events_digest;
+    return {batch, {reinterpret_cast<const char*>(std::data(digest)), sizeof digest}, state().rules_version};
+  }
+  uint64_t next_timer_ns() override { return state().timers.empty() ? kNoTimer : state().timers.begin()->ts_ns; }
+  Named order_named(uint32_t member_id, std::string_view cl_ord_id) override {
+    uint64_t id = lockstep::resolve(state(), {member_id, cl_ord_id, 0}, 0);
+    const auto* order = id && id != lockstep::kAmbiguous ? lockstep::current(state(), id) : nullptr;
+    return order ? Named{order->cl_ord_id(), order->flags, order->ord_type, order->time_in_force} : Named{};
+  }
 };
+
+py::Ref port(Core& core) {
+  return py::Ref(PyCapsule_New(static_cast<lockstep::EnginePort*>(&core), Core::kCapsule, nullptr));
+}
 
 // Keeps the GIL up to kBrief bytes: the library has no other thread to let in between two commands.
 template <size_t kBrief>
@@ -87,8 +104,8 @@ py::Ref digest(Core& core) {
 py::Ref events_digest(Core& core) { return py::packed(std::span(core.state().events_digest)); }
 
 py::Ref next_timer_ns(Core& core) {
-  auto& timers = core.state().timers;
-  return timers.empty() ? py::none() : py::make(timers.begin()->ts_ns);
+  uint64_t due_ns = core.next_timer_ns();
+  return due_ns == Core::kNoTimer ? py::none() : py::make(due_ns);
 }
 
 py::Ref counters(Core& core) {
@@ -186,6 +203,7 @@ py::Ref day_trades(Core& core, uint32_t account_id) {
 PyMethodDef methods[] = {
     py::def<apply<0>>("apply", "Apply one entry; its event batch."),
     py::def<apply<256>>("apply_directly", "The same, keeping the GIL for a small entry."),
+    py::def<port>("port", "A capsule of its EnginePort, valid while this object lives."),
     py::def<snapshot>("snapshot", "The whole state, canonically encoded."),
     py::def<begin_snapshot>("begin_snapshot", "Have a child process write the snapshot; None with fewer ids of orders than that."),
     py::def<restore>("restore", "Replace the whole state; SnapshotError if it is none."),

@@ -1,0 +1,62 @@
+"""Load the native loop, an optional extension that needs Linux and OpenSSL 3."""
+
+from __future__ import annotations
+
+import os
+import socket
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from exchange.native.built_from import LOOP_SOURCES, load_fresh, why_absent
+
+__all__ = ["EXTENSION", "LOOP", "Wires", "new_loop", "why_unavailable"]
+
+EXTENSION = "exchange.native._loop"
+
+if TYPE_CHECKING:
+    from exchange.native import _loop as LOOP  # noqa: N812
+else:
+    LOOP = load_fresh(EXTENSION, LOOP_SOURCES)
+
+
+def why_unavailable() -> str:
+    """What to do to get the extension; "" if it is loaded."""
+    if bool(LOOP):
+        return ""
+    if not sys.platform.startswith("linux"):
+        return "the native path needs Linux"
+    if why_absent(EXTENSION):
+        return (
+            "the native path is not built: install a C++20 compiler and OpenSSL 3's headers "
+            "(libssl-dev or openssl-devel), then reinstall Lockstep"
+        )
+    return "the native path is built from other sources or cannot be loaded: run `make setup`"
+
+
+def new_loop(busy_poll_us: int) -> LOOP.Loop:
+    """The driver of one grant. Raises OSError if no descriptor is free."""
+    loop = LOOP.Loop()
+    loop.open(busy_poll_us * 1000)
+    return loop
+
+
+class Wires:
+    """Makes connections with one TLS identity, or without TLS. Raises OSError for bad files.
+
+    With `ca`, peers must show a certificate of it.
+    """
+
+    def __init__(
+        self, certificate: Path | str = "", key: Path | str = "", ca: Path | str = ""
+    ) -> None:
+        self._context = LOOP.TlsContext() if certificate else None
+        if self._context is not None:
+            self._context.open(*map(os.fsencode, (certificate, key, ca)))
+
+    def __call__(self, sock: socket.socket, *, server_side: bool, queue_bytes: int) -> LOOP.Wire:
+        """Take a connected socket over."""
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        wire = LOOP.Wire()
+        wire.open(sock.detach(), self._context, server_side, queue_bytes)
+        return wire

@@ -1,0 +1,92 @@
+"""The admission gates: one list for both order paths.
+
+While all are open, a command needs only its member's rate and room in the queue. Then orders are
+admitted together, and the native path may serve. A closed gate judges each submission.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from exchange.errors import Overloaded
+from exchange.feeds.index.history import History
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.command import LOWERS_RISK
+from exchange.model.wire.codec import command_kinds
+from exchange.node.market.alarms import DISK, FAIRNESS, Alarms
+from exchange.node.market.leadership import Leadership
+from exchange.node.market.memory_gate import MemoryGate
+from exchange.node.market.risk_reducing import passes_disk_reserve
+from exchange.sequencer.delay_line import DelayLine
+
+NO_ROOM = (
+    "the primary's free disk space is below the reserve (limits.disk_reserve_bytes), and only "
+    "cancels, halts, kill switches, restrictions and revocations are accepted"
+)
+"""What members read too; the alarm tells operators where and what to do."""
+
+
+class Gate(NamedTuple):
+    """`judge` gets the member, the commands and their count, and raises if it refuses them."""
+
+    name: str
+    is_closed: Callable[[], object]
+    judge: Callable[[int, bytes, int], None] = lambda *_: None
+
+
+class Gates:
+    """The gates of one market. `closed` may be called on any thread."""
+
+    def __init__(
+        self,
+        *,
+        leadership: Leadership,
+        memory: MemoryGate,
+        alarms: Alarms,
+        directory: Directory,
+        history: History[Any],
+        delays: DelayLine,
+        is_traced: Callable[[], bool],
+    ) -> None:
+        def disk(_: int, body: bytes, __: int) -> None:
+            if not passes_disk_reserve(body, directory.records):
+                raise Overloaded("DISK_NEARLY_FULL", NO_ROOM, retry_after_ms=5000)
+
+        def fairness(owner: int, body: bytes, _: int) -> None:
+            if owner and not lowers_risk(body):
+                why = alarms.text_of(FAIRNESS)
+                raise Overloaded("FAIRNESS_UNREADABLE", why, retry_after_ms=5000)
+
+        # What lowers risk has the room behind that bound: 64 MiB of events (`applier.py`).
+        def index(_: int, body: bytes, __: int) -> None:
+            if not lowers_risk(body):
+                history.refuse_when_behind()
+
+        self._all = (
+            Gate("no lease", leadership.refuses_commands, lambda *_: leadership.refuse_commands()),
+            Gate("memory is full", lambda: memory.is_closed, memory.admit),
+            Gate("the disk is nearly full", lambda: alarms.text_of(DISK), disk),
+            Gate("unreadable fairness settings", lambda: alarms.text_of(FAIRNESS), fairness),
+            Gate("the event index is behind", lambda: history.is_behind, index),
+            Gate("fairness delays", lambda: delays.is_on),
+            Gate("order tracing", is_traced),
+        )
+
+    def closed(self) -> str:
+        """The name of the first closed gate, or ""."""
+        for name, is_closed, _ in self._all:
+            if is_closed():
+                return name
+        return ""
+
+    def admit(self, owner: int, body: bytes, count: int) -> None:
+        """Raise Overloaded or NotServing if a gate refuses these commands."""
+        for _, is_closed, judge in self._all:
+            if is_closed():
+                judge(owner, body, count)
+
+
+def lowers_risk(body: bytes) -> bool:
+    """Whether these are only cancels, halts and the like."""
+    return command_kinds(body) <= LOWERS_RISK

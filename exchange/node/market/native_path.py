@@ -1,0 +1,207 @@
+"""The event loop's side of the native path: it empties the ring, and lends OUCH sessions.
+
+The ring is emptied at once if somebody here waits for an entry or the market was quiet, before each
+call of the API, and otherwise on a timer. Feeds thus cost one pass for many entries, while clients
+still read their own writes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import TYPE_CHECKING, NamedTuple
+
+from exchange.engine.port import Engine
+from exchange.errors import ExchangeError
+from exchange.gateway.ouch import reports
+from exchange.gateway.ouch.connection import RUN
+from exchange.model.batches.batch import EventBatch, Outcome
+from exchange.native.loop import LOOP, new_loop
+from exchange.node.market.inbox import Inbox
+from exchange.node.market.member_rates import BURST_S
+from exchange.rpc.access.access_log import Origin, record_rows
+from exchange.rpc.ports import LentSession
+from exchange.sequencer.applier import Applied
+from exchange.sequencer.granted import Granted
+from exchange.sequencer.latency import BOUNDS_NS
+from exchange.sequencer.submission import Submission
+
+if TYPE_CHECKING:
+    from exchange.native._loop import Page
+
+PAGE_S, SUBSCRIBED_PAGE_S = 0.025, 0.005
+"""How long entries wait in the ring under load, without and with subscribers to the feeds."""
+
+REVIEW_S = 0.25
+"""How often the loop's clock is set, or a grant is considered, when nothing else happens."""
+
+
+class MarketSettings(NamedTuple):
+    """The fields of `Market` in exchange/native/loop_src/orders/machine.hpp."""
+
+    entry_commands: int
+    entry_bytes: int
+    command_s: float
+    session_commands: int = RUN
+    burst_s: float = BURST_S
+    bounds_ns: tuple[int, ...] = BOUNDS_NS
+    cancel_codes: bytes = reports.CANCEL_CODES
+    reject_codes: bytes = reports.REJECT_CODES
+    reported_kinds: bytes = reports.REPORTED.flags
+    recalling_kinds: bytes = bytes(map(max, reports.NAMES.flags, reports.DAY_END.flags))
+
+
+class CoreCalls(NamedTuple):
+    """What the native path calls in the market.
+
+    Attributes:
+        deliver: consecutive entries of the ring.
+        look_again: has the committer consider a grant.
+    """
+
+    deliver: Callable[[list[Applied]], None]
+    closed_gate: Callable[[], str]
+    has_subscribers: Callable[[], bool]
+    look_again: Callable[[], None]
+    on_fault: Callable[[BaseException], None]
+
+
+class NativePath:
+    """Event loop thread, except for the committer's calls (`NativeSide`)."""
+
+    def __init__(
+        self, engine: Engine, settings: MarketSettings, inbox: Inbox, core: CoreCalls, poll_us: int
+    ) -> None:
+        self.market = LOOP.Market()
+        self.market.open(engine, settings)
+        self._inbox, self._core, self._poll_us = inbox, core, poll_us
+        self._loop = asyncio.get_running_loop()
+        self._granted: Granted | None = None
+        self._lent: dict[int, LentSession] = {}
+        self._awaiting: dict[int, LentSession] = {}  # returned with commands in the next entry
+        self._page_timer: asyncio.TimerHandle | None = None
+        self._review_timer = self._loop.call_later(REVIEW_S, self._review_on)
+        self._is_delivering = False
+
+    @property
+    def closed_gate(self) -> str:
+        """The first admission gate that is closed, or ""."""
+        return self._core.closed_gate()
+
+    def new_loop(self) -> LOOP.Loop:
+        """The driver of the next grant. Raises OSError."""
+        return new_loop(self._poll_us)
+
+    def begun(self, granted: Granted) -> None:
+        """Read its ring after the entries delivered so far."""
+        self._inbox.put(self._begin, granted)
+
+    def ended(self, granted: Granted) -> None:
+        """Read the rest of its ring before the entries that are delivered next."""
+        self._inbox.put(self._end, granted)
+
+    def stand_in(self, origins: bytes) -> Submission:
+        """An empty submission for the sessions that have commands in the entry in flight."""
+
+        def done(_: Outcome) -> None:
+            record_rows(origins, self._origin_of)
+            self._settle(None)
+
+        return Submission(b"", 0, done, self._settle)
+
+    @property
+    def is_serving(self) -> bool:
+        """Whether sessions can be lent."""
+        return self._granted is not None
+
+    def lend(self, one: LentSession) -> bool:
+        """Hand over a session that has nothing in flight, just after `catch_up`."""
+        if self._granted is None or not self._granted.loop.lend(one.session, one.wire):
+            return False
+        self._lent[one.session_id] = one
+        return True
+
+    def recall(self, one: LentSession) -> None:
+        """Have a session returned soon, if it is lent."""
+        if self._granted is not None:
+            self._granted.loop.recall(one.session_id)
+
+    def review(self) -> None:
+        """End the grant if a gate has closed."""
+        if self._granted is not None and (gate := self.closed_gate):
+            self._granted.loop.end(gate)
+
+    def catch_up(self) -> None:
+        """Deliver all that the loop has answered."""
+        granted = self._granted
+        if granted is None or self._is_delivering or not (page := granted.loop.take_page()):
+            return
+        self._is_delivering = True
+        try:
+            self._deliver(granted, page)
+        except BaseException as error:  # outermost: entries that are lost here stop the node
+            self._core.on_fault(error)
+        finally:
+            self._is_delivering = False
+        if self._page_timer is None:
+            wait_s = SUBSCRIBED_PAGE_S if self._core.has_subscribers() else PAGE_S
+            self._page_timer = self._loop.call_later(wait_s, self._on_page_timer)
+
+    def close(self) -> None:
+        """After the committer has stopped."""
+        self._review_timer.cancel()
+
+    def _begin(self, granted: Granted) -> None:
+        self._granted = granted
+        self._loop.add_reader(granted.loop.ring_fd(), self.catch_up)
+        self.review()
+
+    def _end(self, granted: Granted) -> None:
+        self.catch_up()
+        self._loop.remove_reader(granted.loop.ring_fd())
+        self._granted = None
+
+    def _on_page_timer(self) -> None:
+        self._page_timer = None
+        self.catch_up()
+
+    def _review_on(self) -> None:
+        self._review_timer = self._loop.call_later(REVIEW_S, self._review_on)
+        if self._granted is None:
+            self._core.look_again()
+        else:
+            self._granted.set_clock()
+            self.review()
+
+    def _deliver(self, granted: Granted, page: Page) -> None:
+        rows, returned, packets, origins = page
+        entries = [
+            Applied(granted.answered(draft), EventBatch(raw), digest, rules_version)
+            for draft, raw, digest, rules_version in rows
+        ]
+        record_rows(origins, self._origin_of)
+        for session_id, count in packets:
+            self._lent[session_id].sent(count)
+        start = 0
+        for place, session_id, in_flight in returned:
+            self._deliver_run(entries[start:place])
+            start, one = place, self._lent.pop(session_id)
+            one.returned()
+            if in_flight:
+                self._awaiting[session_id] = one
+            else:
+                one.settled(None)
+        self._deliver_run(entries[start:])
+
+    def _deliver_run(self, entries: list[Applied]) -> None:
+        if entries:
+            self._core.deliver(entries)
+            self._settle(None)
+
+    def _settle(self, error: ExchangeError | None) -> None:
+        while self._awaiting:
+            self._awaiting.popitem()[1].settled(error)
+
+    def _origin_of(self, session_id: int) -> Origin:
+        origin: Origin = (self._lent.get(session_id) or self._awaiting[session_id]).origin
+        return origin

@@ -1,0 +1,49 @@
+"""A journal whose write-ahead log the native loop writes, for the time of one grant."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Sequence
+
+from replication.native_port import Loop, Wire
+from replication.protocol.grant import Advance, Grant
+from storage.journal import LmdbJournal
+
+
+class LentLog:
+    """The replica's `Machine`. Only the journal's one writer may `begin` and `run` it."""
+
+    def __init__(self, loop: Loop, journal: LmdbJournal) -> None:
+        self.end, self.renew = loop.end, loop.renew
+        self._loop, self._journal = loop, journal
+        self._adopting = threading.Lock()
+
+    def begin(self, grant: Grant, wires: Sequence[Wire | None]) -> LentLog:
+        """Hand the log and the grant's links over. A link that is gone ends the grant at once."""
+        self._loop.begin(grant, list(wires), self._journal.lend())
+        self._journal.after_checkpoint(self._checkpointed)
+        return self
+
+    def take(self) -> Advance:
+        """Give the journal what was flushed, and return the progress. Any thread."""
+        with self._adopting:
+            advance, written = self._loop.take_progress()
+            for one in written:
+                if self._journal.adopt(one):
+                    self._journal.after_checkpoint(self._checkpointed)
+        return Advance(*advance)
+
+    def run(self) -> list[tuple[int, bytes]]:
+        """Serve until the grant ends; return the unwritten entries. Raises DiskFaultError."""
+        return self._journal.on_disk(self._loop.run)
+
+    def finish(self, unwritten: list[tuple[int, bytes]]) -> None:
+        """Make all entries of the grant durable, once the replica has adopted them."""
+        self.take()
+        self._journal.append(unwritten)
+
+    def _checkpointed(self, free_lap: int | None) -> None:
+        if free_lap is None:
+            self.end("a disk fault")  # the journal's next append raises it
+        else:
+            self._loop.free_lap(free_lap)
