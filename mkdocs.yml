@@ -120,6 +120,7 @@ nav:
       - CONTRIBUTING.md
       - internals/architecture.md
       - internals/replication.md
+      - internals/native-path.md
       - internals/storage.md
       - internals/formats.md
       - internals/web-extending.md

@@ -3,7 +3,7 @@ FROM python:3.11-bookworm AS build
 COPY . /src
 RUN python -m venv /opt/lockstep \
  && /opt/lockstep/bin/pip install --no-cache-dir -c /src/requirements.lock '/src[all]' \
- && /opt/lockstep/bin/python -I -c 'import exchange.engine.native._core, exchange.native._auxiliary'
+ && /opt/lockstep/bin/python -I -c 'import exchange.engine.native._core, exchange.native._auxiliary, exchange.native._loop'
 
 FROM python:3.11-slim-bookworm
 # curl runs the health probes, which need a client certificate. Backups need pg_dump, and

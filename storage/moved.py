@@ -229,6 +229,8 @@ MOVED = {
     "exchange.gateway.health_service": "exchange.rpc.health_service",
     "exchange.gateway.metrics": "exchange.rpc.metrics",
     "exchange.gateway.ouch.listener:AUTO_OFFSET": "exchange.config.node_config:OUCH_OFFSET",
+    "exchange.gateway.ouch.requests:TEMPLATES": ".templates",
+    "exchange.node.market.core:NO_ROOM": ".gates",
     "exchange.gateway.managed_records": "exchange.rpc.managed_records",
     "exchange.gateway.policies.account_scope": "exchange.rpc.account_scope",
     "exchange.gateway.policies.approvals:REQUEST_BYTES_MAX": "exchange.rpc.held_requests",

@@ -8,7 +8,7 @@ import re
 from tests.tidy_source import ROOT
 
 FOLDER = ROOT / "tests/conformance"
-TOOLS = {"curl", "g++", "git", "iproute2", "nftables", "openssl", "strace"}
+TOOLS = {"curl", "g++", "git", "iproute2", "libssl-dev", "nftables", "openssl", "strace"}
 """These only set tests up."""
 
 

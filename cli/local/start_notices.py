@@ -9,13 +9,17 @@ import click
 
 
 def warn_without_native_engine() -> None:
-    """Print one line on stderr if only the Python engine is installed. Loads neither engine."""
+    """Print one line on stderr if the native engine or path is missing. Loads neither engine."""
+    from exchange.native.loop import why_unavailable
+
     if importlib.util.find_spec("exchange.engine.native._core") is None:
         click.echo(
             "exchange: the native engine is not built, so the much slower Python engine runs; "
             "install a C++20 compiler and Python's headers, then rebuild and reinstall Lockstep",
             err=True,
         )
+    elif why := why_unavailable():
+        click.echo(f"exchange: orders take the slower Python path, because {why}", err=True)
 
 
 def warn_of_other_context(port: int) -> None:

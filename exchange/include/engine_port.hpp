@@ -19,6 +19,7 @@ struct EnginePort {
     std::string_view cl_ord_id;  // the present one; empty if there is no such order
     uint16_t flags;
     uint8_t ord_type, time_in_force;
+    bool is_open;
   };
 
   virtual Result apply(std::string_view entry) = 0;

@@ -60,6 +60,8 @@ class NodeStatus(NamedTuple):
     tls: bool = False
     encrypted: bool = False
     overrides: tuple[tuple[str, bool], ...] = ()
+    order_path: str = ""
+    order_path_reason: str = ""
 
 
 class EventRange(NamedTuple):

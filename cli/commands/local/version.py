@@ -27,6 +27,7 @@ def version(app: App) -> None:
     from exchange.client.cluster_view import rules_of
     from exchange.model.versions.rules_version import NEWEST_RULES
     from exchange.native.built_from import why_absent
+    from exchange.native.loop import why_unavailable
 
     view = app.drive(lambda: ask_all(app.connection))
     node = view.foremost
@@ -39,6 +40,7 @@ def version(app: App) -> None:
         "abi": sysconfig.get_config_var("SOABI"),
         "native_engine": why_absent("exchange.engine.native._core") or "built",
         "native_codec": why_absent("exchange.native._auxiliary") or "built",
+        "native_path": why_unavailable() or "built",
         "engine": node.engine if node else None,
         "codec": node.codec if node else None,
         "server_version": node.version if node else None,

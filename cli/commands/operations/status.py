@@ -179,6 +179,8 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
         app.output.table(shown, [[CELLS[name](node) for name in shown] for node in view.nodes])
         if view.register is not None:
             _tell_register(app, view.register)
+        if paths := [_path(node) for node in view.nodes if node.order_path]:
+            app.output.note(f"order path: {', '.join(paths)}")
         if (first := view.foremost) and 0 < first.rules_version < first.newest_rules_version:
             click.echo(
                 f"rules version {first.rules_version} is active; `exctl cluster upgrade` "
@@ -195,6 +197,11 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
     else:
         app.output.record(_document(app, view), {})
     return exit_codes.OK if view.is_healthy else exit_codes.UNHEALTHY
+
+
+def _path(node: NodeStatus) -> str:
+    why = node.order_path_reason
+    return f"{node.name} {node.order_path}" + (f" ({why})" if why else "")
 
 
 def _document(app: App, view: ClusterView) -> dict[str, Any]:

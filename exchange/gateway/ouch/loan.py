@@ -75,7 +75,10 @@ class Loan:
         """Return when the connection is back. It must not read, or have anything in flight."""
         self._borrower.catch_up()
         began_s, number = time.monotonic(), self._stream.number
-        self.session.prepare(self._unread, self._requests.cancels)
+        requests = self._requests
+        has_shapes = requests.is_strict and len(requests.shapes) > 1
+        checks_replaces = has_shapes or self._reports.replaced.has_unseen
+        self.session.prepare(self._unread, requests.cancels, checks_replaces)
         if self._is_plain and self._borrower.lend(self):
             self._unread.clear()
             self._fanout.remove(self._connection)

@@ -126,8 +126,8 @@ Ref learn(Self& self, bool is_report, View key, View value) {
 Ref forget(Self& self, bool is_report) {
   return (is_report ? at_home(self).report_templates : at_home(self).order_templates).clear(), py::none();
 }
-Ref prepare(Self& self, py::Buffer input, uint64_t cancels) {
-  at_home(self).input = input.bytes(), self->cancels = cancels;
+Ref prepare(Self& self, py::Buffer input, uint64_t cancels, bool checks_replaces) {
+  at_home(self).input = input.bytes(), self->cancels = cancels, self->checks_replaces = checks_replaces;
   return py::none();
 }
 Ref take_back(Self& self) {

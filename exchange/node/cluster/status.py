@@ -105,6 +105,8 @@ def _row(
         tls=False,
         encrypted=False,
         overrides=(),
+        order_path="",
+        order_path_reason="",
         engine="",
         codec="",
         durability="",

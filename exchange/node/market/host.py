@@ -319,7 +319,7 @@ class MarketHost:
 
     def _describe(self, core: MarketCore) -> list[NodeStatus]:
         host = self.config.listen_address()[0]
-        statistics = core.statistics
+        statistics, why_python = core.statistics, core.why_python_path
         own = NodeStatus(
             name=self.config.node_name,
             role=core.role,
@@ -352,6 +352,8 @@ class MarketHost:
             tls=bool(self.config.tls.certificate_file),
             encrypted=self._data.marker.format_version == ENCRYPTED_VERSION,
             overrides=tuple(self.config.ouch.overrides().items()),
+            order_path="python" if why_python else "native",
+            order_path_reason=why_python,
         )
         return self._around.describe(own)
 

@@ -39,8 +39,10 @@ class CoreCollector(Collector):
 
     def collect(self) -> Iterator[Metric]:
         """All families."""
+        self._core.catch_up()
         status, *peers = self._core.status()
         yield from _health(status, peers)
+        yield from _paths(status, self._core.commands_by_path)
         statistics = self._core.statistics
         gauges = (
             ("exchange_log_durable_index", "Log index that is on disk", status.durable_seq),
@@ -82,6 +84,15 @@ class CoreCollector(Collector):
         yield absent
         yield from self._more()
         yield _stages(self._core.latencies)
+
+
+def _paths(own: NodeStatus, commands: dict[str, int]) -> Iterator[Metric]:
+    serving = GaugeMetricFamily("exchange_order_path", "1 = serves", labels=["path", "reason"])
+    serving.add_metric([own.order_path, own.order_path_reason], 1)
+    sequenced = CounterMetricFamily("exchange_commands", "Sequenced as primary", labels=["path"])
+    for path, count in commands.items():
+        sequenced.add_metric([path], count)
+    yield from (serving, sequenced)
 
 
 def _stages(latencies: Latencies) -> Metric:

@@ -57,7 +57,7 @@ struct Core final : lockstep::EnginePort {
   Named order_named(uint32_t member_id, std::string_view cl_ord_id) override {
     uint64_t id = lockstep::resolve(state(), {member_id, cl_ord_id, 0}, 0);
     const auto* order = id && id != lockstep::kAmbiguous ? lockstep::current(state(), id) : nullptr;
-    return order ? Named{order->cl_ord_id(), order->flags, order->ord_type, order->time_in_force} : Named{};
+    return order ? Named{order->cl_ord_id(), order->flags, order->ord_type, order->time_in_force, order->leaves_qty > 0} : Named{};
   }
 };
 

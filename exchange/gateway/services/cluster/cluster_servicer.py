@@ -134,6 +134,7 @@ def _redact(node: pb.NodeStatus) -> None:
     node.memory_bytes = node.memory_needed_bytes = node.memory_limit_bytes = 0
     node.tls = node.encrypted = False
     node.overrides.clear()
+    node.order_path_reason = ""
     if node.alarms:
         node.alarms[:] = ["an alarm is raised; staff credentials show it"]
 
@@ -177,6 +178,8 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
         clock_error_ns=status.clock_error_ns,
         tls=status.tls,
         encrypted=status.encrypted,
+        order_path=status.order_path,
+        order_path_reason=status.order_path_reason,
         overrides={key: json.dumps(value) for key, value in status.overrides},
     )
     node.start_time.FromNanoseconds(status.started_at_ns)

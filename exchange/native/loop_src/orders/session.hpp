@@ -33,6 +33,9 @@ struct Session {
   // For `Replaced` in tokens.py: those that were replaced, or offered as replacements, during a loan.
   std::unordered_set<std::string> doubtful;
   bool doubts_all = false;
+  // Python would look at the order of each Replace, and log none whose order is gone. That leaves
+  // the new token unused.
+  bool checks_replaces = false;
   std::string input;
   std::string missing;  // the key of a report template that it lacked
 
@@ -40,7 +43,7 @@ struct Session {
   // applied all earlier requests.
   Stop read(EnginePort& engine, size_t limit, std::string& body, uint32_t& count) {
     View rest = input;
-    entered_.clear(), replaced_.clear();
+    touched_.clear(), replaced_.clear();
     Stop stop = Stop::kNeedsInput;
     while (rest.size() >= 2 && stop == Stop::kNeedsInput) {
       size_t size = 2u + __builtin_bswap16(load<uint16_t>(rest.data())), before = body.size();
@@ -106,15 +109,16 @@ struct Session {
     if (packet.size() < ouch::kPacketHead + kCancelSize || packet[2] != 'U') return Stop::kUnusual;
     View message = packet.substr(ouch::kPacketHead), token = token_at(message, 1);
     if (token.empty()) return Stop::kUnusual;
-    if (message[0] == 'O') return entered_.push_back(token), enter(packet, body);
+    if (message[0] == 'O') return touched_.push_back(token), enter(packet, body);
     bool is_cancel = message[0] == 'X' && message.size() == kCancelSize && !ouch::big(message, 15);
     if (!is_cancel && (message[0] != 'U' || message.size() != kReplaceSize)) return Stop::kUnusual;
-    if (has(replaced_, token) || (!is_cancel && is_strict && has(entered_, token))) return Stop::kNextEntry;
+    if (has(replaced_, token) || (!is_cancel && (is_strict || checks_replaces) && has(touched_, token))) return Stop::kNextEntry;
     std::string target = id_of(token);
     EnginePort::Named order = engine.order_named(member_id, target);
     // The engine would take an order's earlier id, while OUCH ignores a replaced token.
     if (!order.cl_ord_id.empty() && order.cl_ord_id != target) return Stop::kUnusual;
     if (!is_cancel) return replace(message, target, order, body);
+    touched_.push_back(token);
     std::string request_id = "ouch-" + std::to_string(id) + "-" + std::to_string(++cancels);
     put_command(body, CommandKind::CANCEL_ORDER_, CancelOrder{member_id, 0, request_id, target});
     return Stop::kNeedsInput;
@@ -136,6 +140,8 @@ struct Session {
     View token = token_at(message, 15);
     uint32_t shares = ouch::big(message, 29), price = ouch::big(message, 33);
     if (token.empty() || !shares || !price || price == ouch::kMarketPrice) return Stop::kUnusual;
+    if (!order.is_open && (checks_replaces || doubtful.contains(std::string(message.substr(1, ouch::kToken)))))
+      return has(touched_, token_at(message, 1)) ? Stop::kNextEntry : Stop::kNeedsInput;
     if (is_strict && !keeps_terms(message, order)) return Stop::kUnusual;
     put_command(body, CommandKind::REPLACE_ORDER_,
                 ReplaceOrder{member_id, 0, shares, price * ouch::kPriceUnit, id_of(token), target});
@@ -189,7 +195,7 @@ struct Session {
     return true;
   }
 
-  std::vector<View> entered_, replaced_;  // tokens in the entry that is being drafted
+  std::vector<View> touched_, replaced_;  // tokens in this entry: entered or canceled; of replaces
 };
 
 }  // namespace lockstep::loop

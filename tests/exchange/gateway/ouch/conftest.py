@@ -20,11 +20,13 @@ async def start(tmp_path, monkeypatch, loop_clock):
     monkeypatch.setattr("exchange.gateway.ouch.connection.time", clock)
     monkeypatch.setattr("exchange.gateway.ouch.connection.LINGER_S", 30)  # for a busy machine
 
-    async def started(*, secure=False, node=None, edition=NEWEST_EDITION, **settings):
+    async def started(
+        *, secure=False, node=None, edition=NEWEST_EDITION, folder="", demo=True, **settings
+    ):
         node = {"ouch": OuchConfig("127.0.0.1:0", **settings), **(node or {})}
         has_day_events = node["ouch"].is_on("ouch.day_events", edition)
         v = await stack.enter_async_context(
-            venue(tmp_path, secure=secure, node=node, edition=edition)
+            venue(tmp_path / folder, demo=demo, secure=secure, node=node, edition=edition)
         )
 
         async def connect(*credentials, **options):
