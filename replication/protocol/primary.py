@@ -163,6 +163,7 @@ class Primary:
         if old is not None and hello.incarnation == old.hello.incarnation:
             peer.behind_ns = old.behind_ns
             peer.takes_all = old.takes_all
+        peer.takes_all |= name in self.counted()  # a spare that has reconnected
         self.peers[name] = peer
         if hello.promised > state.epoch:
             self.bump_to = max(self.bump_to, hello.promised + 1)

@@ -288,6 +288,18 @@ def test_with_spare_commits_resume_once_dr_replaces_the_standby() -> None:
     assert lab.register.in_sync == {"a": 1, "b": 2}
 
 
+def test_commits_go_on_after_the_spare_reconnects() -> None:
+    lab = pair(mode="spare", dr=("d",))
+    lab.write(2)
+    lab.kill("b")
+    lab.run(2_000)
+    lab.cut("a", "d")
+    lab.link("a", "d")
+    lab.write(1)
+    lab.run(10_000)
+    assert lab["a"].replica.committed_index == 3
+
+
 def test_a_mode_is_set_by_the_register() -> None:
     lab = pair()
     lab.ask("a", "set_mode", "pause")
