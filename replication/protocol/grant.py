@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol
 
+from replication.identity import DATA
 from replication.protocol import messages as m
 from replication.protocol.node_state import NodeState
 from replication.protocol.primary import Primary
@@ -188,7 +189,7 @@ class Grantor:
         if primary.bump_to > state.epoch:
             return "the cluster is changing"
         for name, peer in primary.peers.items():  # it must reach a commit index that stands still
-            is_outside = peer.takes_all and name not in counted
+            is_outside = peer.kind == DATA and name not in counted
             if is_outside and name not in state.register.fenced and not primary.is_answerless(peer):
                 return "a node is joining"
         return ""

@@ -9,6 +9,7 @@ using py::Ref;
 
 Ref begin(Held& self, PyObject* grant) { return self.emplace(grant_of(grant)), py::none(); }
 Ref end(Held& self, py::Utf8 why) { return self.value().end(why), py::none(); }
+Ref ended(Held& self) { return py::text(self.value().ended()); }
 Ref take(Held& self) { return to_python(self.value().take()); }
 Ref committed(Held& self) { return py::make(self.value().committed()); }
 Ref may_propose(Held& self, uint64_t now_ns) { return py::make(self.value().may_propose(now_ns)); }
@@ -32,7 +33,8 @@ PyMethodDef methods[] = {
     py::def<propose>("propose"),   py::def<may_propose>("may_propose"),
     py::def<on_frame>("on_frame"), py::def<begin_write>("begin_write"),
     py::def<flushed>("flushed"),   py::def<renew>("renew"),
-    py::def<frames>("frames"),     {},
+    py::def<frames>("frames"),     py::def<ended>("ended"),
+    {},
 };
 
 }  // namespace

@@ -148,10 +148,11 @@ class LogMachine {
   bool on_ack(Peer& peer, View body) {
     std::optional<Ack> ack = decode_ack(body);
     if (!ack || ack->sync_id != peer.sync_id) return refuse("a follower's message");
-    if (ack->durable_index > peer.match) {  // the answer to a heartbeat may name an earlier entry
-      if (ack->durable_index != last_index_ || ack->durable_digest != last_digest_.view())
+    if (ack->durable_index >= peer.match) {  // the answer to a heartbeat may name an earlier entry
+      Digest digest = ack->durable_index == peer.match ? peer.digest : last_digest_;  // one entry is in flight
+      if (ack->durable_index > last_index_ || ack->durable_digest != digest.view())
         return refuse("a follower's log differs");
-      peer.match = last_index_, peer.digest = last_digest_;
+      peer.match = ack->durable_index, peer.digest = digest;
     }
     peer.echo_ns = std::max(peer.echo_ns, ack->echo_ns);
     peer.applied_index = ack->applied_index;
