@@ -3,7 +3,8 @@
 Exit status 0 if nothing was violated.
 
     python -m chaos.sim --seeds 300            seeds 0..299, on all cores
-    python -m chaos.sim --seed 17 --count 1    one seed; prints its trace hash
+    python -m chaos.sim --seed 17              one seed; prints its trace hash
+    python -m chaos.sim --seeds 300 --native   with grants to the native log machine
     python -m chaos.sim --seeds 100 --mutant early-ack
 """
 
@@ -18,8 +19,10 @@ from collections import Counter
 from functools import partial
 
 from chaos.sim.mutants import MUTANTS
+from chaos.sim.native_node import NATIVE_COMMITS
 from chaos.sim.run import Outcome, run_named
 from chaos.sim.shape import PROMOTION_SEEDS
+from exchange.native.loop import why_unavailable
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -38,8 +41,9 @@ def main(arguments: list[str] | None = None) -> int:
     figures: Counter[str] = Counter()
     healed: list[int] = []
     failed: list[Outcome] = []
+    run = partial(run_named, options.mutant or "", native=options.native)
     with multiprocessing.Pool(min(options.jobs, count)) as pool:
-        for outcome in pool.imap_unordered(partial(run_named, options.mutant or ""), seeds):
+        for outcome in pool.imap_unordered(run, seeds):
             faults.update(outcome.faults)
             figures.update(outcome.figures)
             healed.append(outcome.healed_ns)
@@ -54,6 +58,8 @@ def main(arguments: list[str] | None = None) -> int:
     )
     _say(f"{sum(faults.values())} faults: " + _list(faults))
     _say("done: " + _list(figures))
+    if options.native:
+        _say(f"{figures[NATIVE_COMMITS]} of {figures['entries']} entries went through grants")
     whole = sorted(ns for ns in healed if ns >= 0)
     if whole:
         median, longest = whole[len(whole) // 2] / 1e9, whole[-1] / 1e9
@@ -75,12 +81,16 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     parser.add_argument("--seeds", type=int, default=300, help="how many seeds (300)")
     parser.add_argument("--first", type=int, default=0, help="the first one (0)")
     parser.add_argument("--promotion", action="store_true", help="those where DR is promoted")
+    parser.add_argument("--native", action="store_true", help="most nodes use the native path")
     parser.add_argument("--seed", type=int, help="only this one")
     parser.add_argument("--mutant", choices=sorted(MUTANTS), help="with this bug put back")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes")
     options = parser.parse_args(arguments)
     if options.seeds < 1:
         parser.error(f"--seeds {options.seeds} must be at least 1")
+    options.native |= bool(options.mutant) and MUTANTS[options.mutant].needs_grants
+    if options.native and (why := why_unavailable()):
+        parser.error(why)
     return options
 
 

@@ -13,6 +13,7 @@ the run.
     I8  nothing is applied or shown that is not committed
     I11 a damaged disk is noticed before it is used
     I12 once the faults stop the cluster is whole and takes orders again
+    I16 the native log machine sends and commits what the replica would (`shadow.py`)
 """
 
 from __future__ import annotations

@@ -13,6 +13,8 @@ from exchange.model.enums import OrdType, Side, TimeInForce
 from exchange.model.event import Accepted, Rejected, Repeated
 from exchange.model.wire.codec import encode_command, encode_event
 
+BURST_PERCENT = 75
+
 
 class Order(NamedTuple):
     """One order until its outcome is known."""
@@ -23,9 +25,12 @@ class Order(NamedTuple):
 
 
 class Client:
-    """One trader of one member."""
+    """One trader of one member. With `bursts`, most orders follow the last answer at once."""
 
-    def __init__(self, world: World, member_id: int, nodes: list[SimNode]) -> None:
+    def __init__(
+        self, world: World, member_id: int, nodes: list[SimNode], *, bursts: bool = False
+    ) -> None:
+        self._bursts = bursts
         self._world = world
         self._member_id = member_id
         self._nodes = nodes
@@ -105,4 +110,5 @@ class Client:
         self.acknowledged += 1
         self.repeated += repeated
         self._order = None
-        self._world.after(self._world.between(10, 150) * MS, self._next)
+        is_burst = self._bursts and self._world.odds(BURST_PERCENT)
+        self._world.after(0 if is_burst else self._world.between(10, 150) * MS, self._next)

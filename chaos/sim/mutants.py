@@ -1,6 +1,7 @@
 """Known bugs, put back on purpose: the checkers must find each (invariant I14).
 
-A mutant patches the code under test or the simulated shell for one run.
+A mutant patches the code under test or the simulated shell for one run, or edits the source of
+the native log machine.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from unittest.mock import patch
 
 from msgspec import structs
 
+from chaos.sim.edited_machine import Edit, edited_machine
 from chaos.sim.shape import PROMOTION_SEEDS
 from chaos.sim.world import World
 from exchange.engine.build import AUTO, build_engine
@@ -21,13 +23,15 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.engine.reference.orders import cancel, new_order, replace
 from exchange.model.wire.codec import CommandRecord
+from exchange.native.loop import LOOP
 from replication.protocol import roles
 from replication.protocol.effects import Committed
 from replication.protocol.fencing import Standing
+from replication.protocol.grant import Grantor
 from replication.protocol.log_stream import LogStream
 from replication.protocol.membership import Membership
 from replication.protocol.messages import Envelope, Hello
-from replication.protocol.node_state import NodeState
+from replication.protocol.node_state import NodeState, never
 from replication.protocol.primary import Primary
 from replication.protocol.progress import Progress
 from replication.protocol.takeover import Takeover
@@ -66,6 +70,16 @@ class Mutant(NamedTuple):
             for where, attribute, replacement in self.patches:
                 stack.enter_context(patch.object(where, attribute, replacement))
             yield
+
+    @property
+    def needs_grants(self) -> bool:
+        """Whether only a native run can show it."""
+        return self.name in MACHINE_EDITS or any(one[0] is Grantor for one in self.patches)
+
+    def machine(self) -> type[LOOP.LogMachine]:
+        """The class of the native log machine."""
+        edit = MACHINE_EDITS.get(self.name)
+        return edited_machine(edit) if edit else LOOP.LogMachine
 
     def prepare(self, node: SimNode) -> None:
         """Damage a node before it starts."""
@@ -169,6 +183,52 @@ _NO_MEMORY = tuple(
     (module, "answer_repeat", _never_a_repeat) for module in (new_order, cancel, replace)
 )
 
+_review, _why_not = Grantor.review, Grantor.why_not
+
+
+# Several recalls guard a promise and a proposal, and any one of them is enough. These two mutants
+# drop them all, until the register answers.
+def _no_recall_within(where: type, method: str) -> tuple[Patch, ...]:
+    original = getattr(where, method)
+
+    def unguarded(self: Any, *arguments: Any) -> None:
+        with patch.object(self._state, "recall", never):
+            original(self, *arguments)
+
+    def why_not(self: Grantor) -> str:
+        why = _why_not(self)
+        is_pending = self.is_granted and self._state.change.pending is not None
+        return "" if is_pending or why == "a node is joining" else why
+
+    return (where, method, unguarded), (Grantor, "why_not", why_not)
+
+
+def _only_the_lease_is_renewed(self: Grantor) -> None:
+    _review(self)
+    if self._machine and not self._roles.primary:
+        self._machine.renew(0, 0, 0)
+
+
+MACHINE_EDITS: dict[str, Edit] = {
+    "native-early-ack": ("ready = std::min(ready, peer.match);", ";"),
+    "native-one-ack-is-enough": ("std::min(ready, peer.match)", "std::min(ready, peers_[0].match)"),
+    "native-commit-before-flush": ("ready = durable_index_;", "ready = last_index_;"),
+    "native-ack-before-flush": (
+        "primary.is_heard = true;",
+        "primary.is_heard = true, flushed(last_index_, last_digest_);",
+    ),
+    "native-follower-commits-all": ("std::min(m->committed, last_index_)", "last_index_"),
+    "native-no-epoch-check": ("!frame.starts_with(envelope_)", "frame.size() < envelope_.size()"),
+    "native-no-end": ("if (is_on()) ended_ =", "if (false) ended_ ="),
+    "native-flush-after-end": ("if (!is_on()) return;", ""),
+    "native-frame-after-end": ("if (!is_on()) return false;", ""),
+    "native-no-ack-digest": ("ack->durable_digest != digest.view()", "false"),
+    "native-no-previous-digest": ("m->prev_digest != last_digest_.view()", "false"),
+    "native-no-append-digest": ("digests.back().view() != m->last_digest", "false"),
+    "native-no-ack-sync-id": ("ack->sync_id != peer.sync_id", "false"),
+    "native-no-append-sync-id": ("m->sync_id != primary.sync_id", "false"),
+}
+
 MUTANTS: dict[str, Mutant] = {
     mutant.name: mutant
     for mutant in (
@@ -238,5 +298,21 @@ MUTANTS: dict[str, Mutant] = {
             ((Takeover, "_is_agreed", property(lambda _: True)),),
             first_seed=PROMOTION_SEEDS,
         ),
+        Mutant(
+            "grant-outlasts-promise",
+            "a standby's machine goes on acknowledging after the promise of a takeover",
+            _no_recall_within(Takeover, "_try"),
+        ),
+        Mutant(
+            "grant-outlasts-proposal",
+            "a primary's machine goes on committing without a joiner that was proposed",
+            _no_recall_within(Membership, "_expand"),
+        ),
+        Mutant(
+            "grant-not-renewed",
+            "a standby's machine does not learn what its Acks repeat",
+            ((Grantor, "review", _only_the_lease_is_renewed),),
+        ),
+        *(Mutant(name, f"{new!r} for {old!r}") for name, (old, new) in MACHINE_EDITS.items()),
     )
 }

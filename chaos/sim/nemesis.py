@@ -97,6 +97,13 @@ class Nemesis:
             node.disk.slow_ns = node.disk.stalled_until = 0
             self._restart(node)
 
+    def strikes(self, fault: str, percent: float) -> bool:
+        """Whether to inject a fault that a node places itself, between two of its steps."""
+        if not (self._is_active and self._world.odds(percent)):
+            return False
+        self.injected[fault] += 1
+        return True
+
     def _strike(self) -> None:
         if not self._is_active:
             return

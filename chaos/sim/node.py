@@ -17,6 +17,7 @@ from chaos.sim.venue import Venue
 from chaos.sim.world import MS, World
 from exchange.engine.port import Engine
 from exchange.model.batches.batch import Outcome
+from exchange.sequencer.sequencer import Draft
 from replication.identity import DATA, ClusterPlan, Identity
 from replication.log_view import PRIMARY
 from replication.protocol import effects as e
@@ -35,6 +36,7 @@ BUGGIFY_PERCENT = {"small append": 20, "hasty takeover": 0.3, "hasty shrink": 0.
 """How often the replica is told to do the rarer of two allowed things; no time protects a log."""
 CHUNK_BYTES = 2_000
 READ_ENTRIES_MAX = 20
+DIGEST_EVERY = 10
 
 
 class SimNode:
@@ -130,7 +132,7 @@ class SimNode:
             self.now(),
             timing=Timing(commit_note=COMMIT_NOTE_NS),
             chance=self._chance,
-            digest_every=10,
+            digest_every=DIGEST_EVERY,
             snapshot_gap=30,
         )
         engine = self._make_engine(self.name)
@@ -198,6 +200,20 @@ class SimNode:
         if self.venue.submit(body, done):
             self._draft()
 
+    def catch_up(self) -> None:
+        """Bring the replica up to date, before an operator reads its state."""
+        self._input(self.replica.catch_up(self.now()))
+
+    def next_draft(self, last_index: int) -> Draft | None:
+        """The entry after `last_index`, if commands wait."""
+        wall = max(1_700_000_000_000_000_000 + self._world.now + self.wall_jump_ns, 1)
+        return self.venue.draft(wall, last_index) if self.is_up else None
+
+    def apply_up_to(self, index: int) -> None:
+        """Apply committed entries and answer their clients."""
+        self._commit_to = max(self._commit_to, index)
+        self._apply()
+
     # --- network, register ---
 
     def link_up(self, peer: str, link: int) -> None:
@@ -250,10 +266,13 @@ class SimNode:
         if not self.is_up or boot != self.boot:
             return
         if not self._defer(lambda: self._tick(boot)):
-            self._input(self.replica.on_tick(self.now()))
-            self._draft()
+            self._on_tick()
             rest_ns = max(self.replica.rest_ns(), TICK_NS)
             self._world.after(rest_ns, lambda: self._tick(boot))
+
+    def _on_tick(self) -> None:
+        self._input(self.replica.on_tick(self.now()))
+        self._draft()
 
     def _input(self, effects: list[e.Effect]) -> None:
         self._effects.extend(self._marked(effects))
@@ -282,10 +301,9 @@ class SimNode:
             case e.Append():
                 self._write(effect.entries, effect.committed)
             case e.Committed():
-                self._commit_to = max(self._commit_to, effect.index)
                 if led_by >= 0:
                     self.checks.committed(self.name, effect.index, led_by)
-                self._apply()
+                self.apply_up_to(effect.index)
             case e.Promise() | e.Truncate() | e.InstallSnapshot():
                 self._barrier_of(effect)
             case e.CompareAndSet():
@@ -411,9 +429,12 @@ class SimNode:
                 self.checks.acknowledges(self.name, self.venue.epoch)
                 for submission, position in applied.draft.submissions:
                     submission.done(Outcome(applied.batch, position, submission.command_count))
-            self._input(self.replica.on_applied(self.now(), index, digest))
+            self._on_applied(index, digest)
             if index % self._shape.snapshot_every == 0:
                 self._take_snapshot(index)
+
+    def _on_applied(self, index: int, digest: bytes) -> None:
+        self._input(self.replica.on_applied(self.now(), index, digest))
 
     def _take_snapshot(self, index: int) -> None:
         digest = self.disk.chain_digest(index)
@@ -458,14 +479,7 @@ class SimNode:
         self._input(self.replica.on_entries_read(now, effect, entries))
 
     def _draft(self) -> None:
-        if not self.is_up:
-            return
-        wall = max(1_700_000_000_000_000_000 + self._world.now + self.wall_jump_ns, 1)
-        while True:
-            last = self.replica.last_index
-            draft = self.venue.draft(wall, last)
-            if draft is None:
-                return
+        while draft := self.next_draft(self.replica.last_index):
             epoch = self.venue.epoch
             try:
                 effects = self.replica.propose(self.now(), epoch, draft.log_index, draft.entry)

@@ -155,6 +155,7 @@ class Promotion:
         if spare.is_promoted:
             return
         if spare.is_up:
+            spare.catch_up()
             bound = spare.replica.loss_bound(spare.now())
             heard_ns = world.now - bound.silent_ns if bound.heard else 0
             self._told = (heard_ns, self.checks.held_by(spare.disk) + bound.entries)

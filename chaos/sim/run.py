@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import traceback
 from collections import Counter
+from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple
 
@@ -11,6 +12,7 @@ from chaos.sim import shape as shapes
 from chaos.sim.checks import Checks, Violation
 from chaos.sim.clients import Client
 from chaos.sim.mutants import MUTANTS, NO_MUTANT, Mutant
+from chaos.sim.native_node import NATIVE_COMMITS, NativeNode
 from chaos.sim.nemesis import Nemesis
 from chaos.sim.network import Network
 from chaos.sim.node import SimNode
@@ -32,6 +34,9 @@ ANSWER_NS = 30 * SECOND
 
 LEASE_OVER_NS = SECOND
 """A primary that has no register any more does not serve so long."""
+
+NATIVE_PERCENT = 80
+"""Of the nodes of a native run; the others stay on Python, as in a rolling upgrade."""
 
 
 class Outcome(NamedTuple):
@@ -55,12 +60,14 @@ class Outcome(NamedTuple):
 
     def replay(self) -> str:
         """The command that runs it again."""
-        return f"make sim SEED={self.seed}"
+        return f"make sim SEED={self.seed}" + (
+            " ARGS=--native" if NATIVE_COMMITS in self.figures else ""
+        )
 
 
-def run(seed: int, mutant: Mutant = NO_MUTANT) -> Outcome:
-    """Run one seed."""
-    simulation = Simulation(seed, mutant)
+def run(seed: int, mutant: Mutant = NO_MUTANT, *, native: bool = False) -> Outcome:
+    """Run one seed. With `native`, which needs the extension, it is another run, with grants."""
+    simulation = Simulation(seed, mutant, native=native or mutant.needs_grants)
     violation = ""
     with mutant.installed():
         try:
@@ -73,15 +80,15 @@ def run(seed: int, mutant: Mutant = NO_MUTANT) -> Outcome:
     return simulation.outcome(violation)
 
 
-def run_named(mutant: str, seed: int) -> Outcome:
+def run_named(mutant: str, seed: int, *, native: bool = False) -> Outcome:
     """Run one seed with the mutant of a name, "" = none; for worker processes."""
-    return run(seed, MUTANTS[mutant] if mutant else NO_MUTANT)
+    return run(seed, MUTANTS[mutant] if mutant else NO_MUTANT, native=native)
 
 
 class Simulation:
     """The cluster of one seed."""
 
-    def __init__(self, seed: int, mutant: Mutant) -> None:
+    def __init__(self, seed: int, mutant: Mutant, *, native: bool = False) -> None:
         self.world = world = World(seed)
         has_promotion = seed >= shapes.PROMOTION_SEEDS
         self.shape = shapes.draw(world, needs_dr=has_promotion)
@@ -90,8 +97,10 @@ class Simulation:
         self.register = RegisterModel(world, self.network)
         self.checks.register = self.register.history
         self.nodes: dict[str, SimNode] = {}
+        self._native = native
+        self._under_grants = Counter({NATIVE_COMMITS: 0} if native else {})
         for plan in self.shape.plan.nodes:
-            node = SimNode(
+            node = self._node_type(mutant)(
                 world,
                 plan.name,
                 shape=self.shape,
@@ -107,7 +116,7 @@ class Simulation:
             if plan.name in self.shape.data_nodes:
                 self.register.voters[plan.name] = node
         asked = [n for n in self.nodes.values() if n.kind == DATA or has_promotion]
-        self.clients = [Client(world, m, asked) for m in range(1, MEMBERS + 1)]
+        self.clients = [Client(world, m, asked, bursts=native) for m in range(1, MEMBERS + 1)]
         self.nemesis = Nemesis(
             world,
             self.shape,
@@ -129,6 +138,19 @@ class Simulation:
                 checks=self.checks,
                 nemesis=self.nemesis,
             )
+
+    def _node_type(self, mutant: Mutant) -> Callable[..., SimNode]:
+        if not (self._native and self.world.odds(NATIVE_PERCENT)):
+            return SimNode
+        return partial(
+            NativeNode,
+            make_machine=mutant.machine(),
+            strikes=self._strikes,
+            figures=self._under_grants,
+        )
+
+    def _strikes(self, fault: str, percent: float) -> bool:
+        return self.nemesis.strikes(fault, percent)
 
     def play(self) -> None:
         """The phases of a run. Raises Violation."""
@@ -181,6 +203,7 @@ class Simulation:
             events=self.world.events,
             frames=self.network.frames,
         )
+        figures.update(self._under_grants)
         seed, trace = self.world.seed, self.world.trace()
         return Outcome(seed, violation, trace, self.nemesis.injected, figures, self.healed_ns)
 

@@ -2,19 +2,43 @@
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 
-from chaos.sim.mutants import MUTANTS
+from chaos.sim.edited_machine import edited_header
+from chaos.sim.mutants import MACHINE_EDITS, MUTANTS, Mutant
 from chaos.sim.run import run
+from exchange.native.loop import why_unavailable
 
 SEEDS_MAX = 40
+
+
+def skip_unless_runnable(mutant: Mutant) -> None:
+    if mutant.needs_grants and why_unavailable():
+        pytest.skip(why_unavailable())
+    if mutant.name in MACHINE_EDITS and not shutil.which("g++"):
+        pytest.skip("no g++ is installed")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(MUTANTS))
 def test_a_known_bug_is_found(name: str) -> None:
     mutant = MUTANTS[name]
+    skip_unless_runnable(mutant)
     for seed in range(mutant.first_seed, mutant.first_seed + SEEDS_MAX):
         if run(seed, mutant).violation:
             return
     raise AssertionError(f"mutant {name!r} survived {SEEDS_MAX} seeds")
+
+
+def test_each_native_mutant_still_applies_to_the_header() -> None:
+    assert len({edited_header(edit) for edit in MACHINE_EDITS.values()}) == len(MACHINE_EDITS)
+
+
+@pytest.mark.slow
+def test_a_harmless_edit_of_the_machine_changes_no_run(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(MACHINE_EDITS, "harmless", ("class LogMachine {", "struct LogMachine {"))
+    mutant = Mutant("harmless", "no bug")
+    skip_unless_runnable(mutant)
+    assert run(7, mutant) == run(7, native=True)
