@@ -28,6 +28,7 @@ def test_a_known_bug_is_found(name: str) -> None:
     skip_unless_runnable(mutant)
     for seed in range(mutant.first_seed, mutant.first_seed + SEEDS_MAX):
         if run(seed, mutant).violation:
+            assert not run(seed, native=mutant.needs_grants).violation, "it fails without the bug"
             return
     raise AssertionError(f"mutant {name!r} survived {SEEDS_MAX} seeds")
 
