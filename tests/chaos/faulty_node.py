@@ -21,6 +21,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal
 
+import msgspec
+
 from exchange.config.node_config import load_config
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.node.composition import serve
@@ -43,10 +45,10 @@ def early_answer() -> None:
     """Turn the order of log and answer around, and let the log take its time."""
     next_work = Committer._next  # noqa: SLF001 - the very place
 
-    def answer_first(self: Committer) -> int | Draft | None:
+    def answer_first(self: Committer) -> Any:
         work = next_work(self)
-        if isinstance(work, Draft):
-            self._applier.apply([work])
+        if work and isinstance(draft := work.args[0], Draft):
+            self._applier.apply([draft])
             time.sleep(WRITE_S)
         return work
 
@@ -127,7 +129,7 @@ def careless() -> None:
         return None
 
     WriteTransaction.__exit__ = leave_content  # type: ignore[method-assign]
-    LmdbJournal._on_disk = write_content  # type: ignore[assignment]  # noqa: SLF001 - the same
+    LmdbJournal.on_disk = write_content  # type: ignore[assignment]
 
 
 def reckless() -> None:
@@ -151,7 +153,10 @@ FAULTS = {
     "careless": careless,
     "reckless": reckless,
 }
+OF_THE_PYTHON_PATH = {"early-answer", "forgetful", "believing", "careless"}
+"""The native path would go around these."""
 
 if __name__ == "__main__":
     FAULTS[sys.argv[1]]()
-    sys.exit(serve(load_config(Path(sys.argv[2]))))
+    path = "python" if sys.argv[1] in OF_THE_PYTHON_PATH else "auto"
+    sys.exit(serve(msgspec.structs.replace(load_config(Path(sys.argv[2])), order_path=path)))
