@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import secrets
+import ssl
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
@@ -23,6 +24,12 @@ class Access:
 
     tls: Tls | None = None
     tokens: Mapping[str, str] = field(default_factory=dict)
+
+    def ouch_tls(self) -> ssl.SSLContext | None:
+        """What an OUCH client connects with."""
+        if self.tls is None:
+            return None
+        return ssl.create_default_context(cadata=(self.tls.root_certificates or b"").decode())
 
     def member(self, endpoints: str, name: str, timeout_s: float) -> AsyncClient:
         """A client for a member's orders and executions; on the running event loop."""

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import NamedTuple, Self
 
 from chaos.rig.access import Access
-from chaos.rig.process import SERVE, NodeDied, NodeProcess
+from chaos.rig.process import SERVE, NodeDied, NodeProcess, Setting
+from chaos.rig.process import to_toml as settings_toml
 from chaos.rig.shim import Levers, build
 from chaos.rig.site import CLOCK_FILE, Site, loopback
 from cli.local.cluster_files import LocalNode, Tables, node_toml, to_toml
@@ -29,12 +30,13 @@ CLOSE_ENTRIES = 50
 
 
 class ClusterProcess(NodeProcess):
-    """One node of the cluster."""
+    """One node of the cluster. `keys`: more of node.toml, dotted, from the next start on."""
 
     def __init__(self, node: LocalNode, text: str, serve: Sequence[str]) -> None:
         super().__init__(node.directory, port=int(node.api.rpartition(":")[2]), serve=serve)
         self.node = node
         self._text = text
+        self.keys: dict[str, Setting] = {}
         self._levers: Levers | None = None
 
     @property
@@ -55,7 +57,7 @@ class ClusterProcess(NodeProcess):
         self.environment = self._levers.environment
 
     def _config_text(self) -> str:
-        return self._text
+        return settings_toml(self.keys) + self._text
 
     def become(self, node: LocalNode, text: str) -> None:
         """Another kind and configuration, from the next start on."""
@@ -159,6 +161,14 @@ class Cluster:
             )
             text += to_toml({**self._tables, **self._site.tables_of(node)})
             self.processes[node.name].become(node, text)
+
+    def listen_on(self, key: str) -> dict[str, str]:
+        """Set a key of each node with a log to a free port on its host; the addresses by node."""
+        found = {}
+        for name, port in zip(self.log_names, free_ports(len(self.log_names)), strict=True):
+            process = self.processes[name]
+            found[name] = process.keys[key] = f"{process.endpoint.rpartition(':')[0]}:{port}"
+        return found
 
     def twin_directory(self, name: str) -> Path:
         """Where a second node of that name keeps its files."""

@@ -5,11 +5,15 @@ from __future__ import annotations
 import sys
 
 from cli.exchange import main
+from exchange.gateway.ouch import stream
 from exchange.node.market import pruner
 
 PRUNED_NODE = (sys.executable, "-m", "chaos.rig.pruned_node")
 PERIOD_S = 0.2
+CHECKPOINT_MESSAGES = 20
+"""An OUCH session can be resumed only from a checkpoint that is not pruned."""
 
 if __name__ == "__main__":
     pruner.CHECK_PERIOD_S = PERIOD_S
+    stream.CHECKPOINT_MESSAGES = CHECKPOINT_MESSAGES
     main(["serve", "--config", sys.argv[1]])

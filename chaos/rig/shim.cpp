@@ -22,6 +22,7 @@
 //   40      i64   clock_offset_ns: added to CLOCK_REALTIME
 //   48      i64   disk_hits: calls that any of the above bent; counted here
 //   56      i64   clock_hits: wall clock readings that were bent; counted here
+//   64      i64   native_only: not 0 = only disk calls from the native loop's extension are bent
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -52,7 +53,7 @@ static_assert(Word::is_always_lock_free && sizeof(Word) == 8);
 
 struct Control {
     Word sync_delay_ns, sync_hang, sync_errno, write_errno, no_space, clock_offset_ns;
-    Word disk_hits, clock_hits;
+    Word disk_hits, clock_hits, native_only;
 };
 
 constexpr size_t PAGE_BYTES = 4096;
@@ -101,9 +102,16 @@ __attribute__((constructor)) void begin() {
     control = static_cast<Control*>(page);
 }
 
-bool is_armed() {
-    return control != nullptr && (control->sync_delay_ns || control->sync_hang ||
-                                  control->sync_errno || control->write_errno || control->no_space);
+bool is_native_loop(const void* caller) {
+    Dl_info found{};
+    return dladdr(caller, &found) != 0 && strstr(found.dli_fname, "/_loop.") != nullptr;
+}
+
+bool is_armed(const void* caller) {
+    if (control == nullptr) return false;
+    const bool has_fault = control->sync_delay_ns || control->sync_hang || control->sync_errno ||
+                           control->write_errno || control->no_space;
+    return has_fault && (!control->native_only || is_native_loop(caller));
 }
 
 bool is_ours(int fd) {
@@ -161,15 +169,15 @@ size_t total(const iovec* parts, int count) {
     return sum;
 }
 
-bool refuses_write(int fd, size_t size, int64_t offset) {
-    if (!is_armed() || !is_ours(fd)) return false;
+bool refuses_write(const void* caller, int fd, size_t size, int64_t offset) {
+    if (!is_armed(caller) || !is_ours(fd)) return false;
     const int code = meet_write(fd, size, offset);
     if (code != 0) errno = code;
     return code != 0;
 }
 
-bool refuses_flush(int fd) {
-    if (!is_armed() || !is_ours(fd)) return false;
+bool refuses_flush(const void* caller, int fd) {
+    if (!is_armed(caller) || !is_ours(fd)) return false;
     const int code = meet_flush();
     if (code != 0) errno = code;
     return code != 0;
@@ -233,30 +241,30 @@ extern "C" {
 
 #define CALLER __builtin_return_address(0)
 
-int fsync(int fd) { return refuses_flush(fd) ? -1 : static_cast<int>(syscall(SYS_fsync, fd)); }
+int fsync(int fd) { return refuses_flush(CALLER, fd) ? -1 : static_cast<int>(syscall(SYS_fsync, fd)); }
 
 int fdatasync(int fd) {
-    return refuses_flush(fd) ? -1 : static_cast<int>(syscall(SYS_fdatasync, fd));
+    return refuses_flush(CALLER, fd) ? -1 : static_cast<int>(syscall(SYS_fdatasync, fd));
 }
 
 ssize_t write(int fd, const void* bytes, size_t size) {
-    return refuses_write(fd, size, -1) ? -1 : syscall(SYS_write, fd, bytes, size);
+    return refuses_write(CALLER, fd, size, -1) ? -1 : syscall(SYS_write, fd, bytes, size);
 }
 
 ssize_t writev(int fd, const iovec* parts, int count) {
-    return refuses_write(fd, total(parts, count), -1) ? -1 : syscall(SYS_writev, fd, parts, count);
+    return refuses_write(CALLER, fd, total(parts, count), -1) ? -1 : syscall(SYS_writev, fd, parts, count);
 }
 
 ssize_t pwrite(int fd, const void* bytes, size_t size, off_t offset) {
-    return refuses_write(fd, size, offset) ? -1 : syscall(SYS_pwrite64, fd, bytes, size, offset);
+    return refuses_write(CALLER, fd, size, offset) ? -1 : syscall(SYS_pwrite64, fd, bytes, size, offset);
 }
 
 ssize_t pwrite64(int fd, const void* bytes, size_t size, off64_t offset) {
-    return pwrite(fd, bytes, size, offset);
+    return refuses_write(CALLER, fd, size, offset) ? -1 : syscall(SYS_pwrite64, fd, bytes, size, offset);
 }
 
 ssize_t pwritev(int fd, const iovec* parts, int count, off_t offset) {
-    if (refuses_write(fd, total(parts, count), offset)) return -1;
+    if (refuses_write(CALLER, fd, total(parts, count), offset)) return -1;
     return syscall(SYS_pwritev, fd, parts, count, static_cast<long>(offset), 0L);
 }
 

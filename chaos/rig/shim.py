@@ -25,6 +25,7 @@ NS_PER_S: Final = 1_000_000_000
 _WORD: Final = struct.Struct("<q")
 _SYNC_DELAY, _SYNC_HANG, _SYNC_ERRNO, _WRITE_ERRNO, _NO_SPACE, _CLOCK = range(0, 48, 8)
 _DISK_HITS, _CLOCK_HITS = 48, 56
+_NATIVE_ONLY = 64
 
 
 def missing() -> str:
@@ -92,6 +93,10 @@ class Levers:
     def fill_disk(self) -> None:
         """No file can grow any more: ENOSPC; what is allocated can still be written."""
         self._set(_NO_SPACE, 1)
+
+    def confine_to_native(self) -> None:
+        """Disk faults meet only the native path's own calls, so `disk_hits` counts just those."""
+        self._set(_NATIVE_ONLY, 1)
 
     def bend_clock(self, offset_s: float) -> None:
         """The wall clock that the process reads is off by so much; 0 = the true time again."""

@@ -14,24 +14,29 @@ import random
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from chaos.checks.checker import Checker, Violation
 from chaos.checks.history import History, State
 from chaos.checks.journal_reader import chain_digest, entries_of, quarantined
+from chaos.checks.ouch_stream import check_stream
 from chaos.clients.follower import Follower
 from chaos.clients.load import SYMBOLS, Trader, open_market
+from chaos.clients.ouch_load import OuchLoad
 from chaos.clients.probe import Probe
 from chaos.faults.catalog import FAULTS
-from chaos.faults.fault import NETWORK, RETENTION, SHIM, Bent, Broken, Fault
+from chaos.faults.fault import LOOK_S, NETWORK, RETENTION, SHIM, Bent, Broken, Fault
 from chaos.rig.cluster import Cluster, View
 from chaos.rig.namespace_site import in_namespaces
+from chaos.rig.order_paths import commands_by_path, wait_native
 from chaos.rig.process import SERVE, NodeDied
 from chaos.rig.pruned_node import PRUNED_NODE
 from chaos.rig.site import Site
 from exchange.client import AsyncClient, ClientError
 from exchange.client.messages import GetDigestResponse
+from exchange.config.address import is_loopback
 
 TABLES = {"snapshots": {"every_commands": 2000, "keep": 2}}
 PRUNING = {"snapshots": {"every_commands": 300, "keep": 1}, "retention": {"bytes": 400_000}}
@@ -40,6 +45,8 @@ PRUNING = {"snapshots": {"every_commands": 300, "keep": 1}, "retention": {"bytes
 SESSIONS, SINGLES, PROBE = ("s1", "s2"), ("u1",), "p1"
 MEMBERS = (*SESSIONS, *SINGLES, PROBE)
 SESSION_RATE, SINGLE_RATE = 150.0, 25.0
+OUCH_SYMBOLS = dict(zip(("o1", "o2"), SYMBOLS, strict=True))
+OUCH_RATE = 100.0
 FOLLOWED = ("s1", "u1")
 CLIENT_S = 60.0
 SWITCH_S = 20.0
@@ -70,6 +77,10 @@ class ClusterSummary:
         entries: of the log at the end.
         epoch: of the log at the end.
         seconds: of the whole run.
+        ouch_messages: that were held against the log.
+        ouch_resumed, ouch_gaps: logins that went on at their sequence number, and that could not.
+        commands_by_path: by the nodes' metrics, read before and after each fault.
+        faults_by_path: what served on the primary just before each, with the reason for Python.
     """
 
     seed: int
@@ -85,6 +96,11 @@ class ClusterSummary:
     entries: int = 0
     epoch: int = 0
     seconds: float = 0.0
+    ouch_messages: int = 0
+    ouch_resumed: int = 0
+    ouch_gaps: int = 0
+    commands_by_path: Counter[str] = field(default_factory=Counter)
+    faults_by_path: Counter[str] = field(default_factory=Counter)
 
 
 class ClusterRun:
@@ -97,6 +113,7 @@ class ClusterRun:
         needs: what the faults need besides processes, of `chaos.faults.fault`.
         serve: as NodeProcess takes it.
         site: where the cluster lives, instead of the loopback.
+        grpc_only: no OUCH and no metrics, for nodes of release 0.1.0.
 
     Attributes:
         summary: what was done so far.
@@ -112,6 +129,7 @@ class ClusterRun:
         needs: Collection[str] = (),
         serve: Sequence[str] = SERVE,
         site: Site | None = None,
+        grpc_only: bool = False,
     ) -> None:
         self.summary = ClusterSummary(seed)
         self._chance = random.Random(seed)
@@ -144,6 +162,11 @@ class ClusterRun:
         }
         self._followers = [Follower(endpoints, name, CLIENT_S, access=access) for name in FOLLOWED]
         self._operator: AsyncClient
+        self._ouch: dict[str, OuchLoad] = {}
+        self._ouch_ports = {} if grpc_only else self._cluster.listen_on("ouch.listen")
+        has_metrics = not grpc_only and is_loopback(endpoints.partition(":")[0])
+        self._metrics = self._cluster.listen_on("metrics_listen") if has_metrics else {}
+        self._sequenced: dict[tuple[str, int], Counter[str]] = {}
 
     async def run(self, faults: Sequence[Fault]) -> ClusterSummary:
         """Inject these, in this order, check after each and at the end."""
@@ -163,11 +186,14 @@ class ClusterRun:
         self._cluster.start()
         await self._cluster.wait_whole()
         async with self._cluster.operator(CLIENT_S) as self._operator:
-            await open_market(self._operator, (*self._traders, PROBE))
+            await open_market(self._operator, (*self._traders, PROBE, *OUCH_SYMBOLS))
+            if self._ouch_ports:
+                self._ouch = {name: await self._ouch_trader(name) for name in OUCH_SYMBOLS}
             followers = [asyncio.create_task(one.run()) for one in self._followers]
             async with asyncio.TaskGroup() as clients:
                 trading = [clients.create_task(self._trade(name)) for name in self._traders]
                 trading.append(clients.create_task(self._run_probe()))
+                trading += [clients.create_task(self._trade_ouch(name)) for name in self._ouch]
                 try:
                     for number, fault in enumerate(faults, 1):
                         await self._round(number, fault)
@@ -177,9 +203,8 @@ class ClusterRun:
                     self._checker.found("I12", f"the cluster does not get whole: {died}")
                 except (Broken, ClientError) as broken:
                     self._checker.found("I12", f"a fault met {broken!r}")
-                self.probe.stop()
-                for trader in self._traders.values():
-                    trader.stop()
+                for load in self._loads():
+                    load.stop()
                 if self._checker.violations:
                     for client in trading:
                         client.cancel()  # what they wait for may never come
@@ -198,6 +223,23 @@ class ClusterRun:
         except ClientError as error:
             self._checker.found("I12", f"{name} met {error.reason}: {error.message}")
 
+    async def _ouch_trader(self, name: str) -> OuchLoad:
+        key = await self._operator.create_api_key(member=name)
+        return OuchLoad(
+            list(self._ouch_ports.values()),
+            (key.ouch_username, key.ouch_password),
+            seed=self._chance.getrandbits(64),
+            commands_per_s=OUCH_RATE,
+            symbol=OUCH_SYMBOLS[name],
+            tls=self._cluster.access.ouch_tls(),
+        )
+
+    async def _trade_ouch(self, name: str) -> None:
+        try:
+            await self._ouch[name].run()
+        except TimeoutError as error:
+            self._checker.found("I12", f"{name}: {error}")
+
     async def _run_probe(self) -> None:
         try:
             await self.probe.run()
@@ -205,9 +247,7 @@ class ClusterRun:
             self._checker.found("I12", f"the probe met {group.exceptions}")
 
     async def _round(self, number: int, fault: Fault) -> None:
-        view = await self._cluster.wait_whole()
-        self._pace(1.0)
-        await asyncio.sleep(STEADY_S)
+        view = await self._steady()
         bent = Bent(
             self._cluster,
             view,
@@ -229,6 +269,7 @@ class ClusterRun:
             self.summary.switches_s[fault.name].append(switched)
         self.summary.epoch = after.epoch
         self.check_leaders()
+        await self._count_commands()
         await self._compare(after, acknowledged)
         took = "" if switched is None else f", switched in {switched * 1000:.0f} ms"
         self._tell(
@@ -238,9 +279,34 @@ class ClusterRun:
         )
 
     def _pace(self, share: float) -> None:
-        for trader in self._traders.values():
-            trader.pace(share)
-        self.probe.pace(share)
+        for load in self._loads():
+            load.pace(share)
+
+    def _loads(self) -> list[Trader | OuchLoad | Probe]:
+        return [*self._traders.values(), *self._ouch.values(), self.probe]
+
+    async def _steady(self) -> View:
+        """Wait until a fault would meet OUCH sessions that trade, and the native path."""
+        await self._cluster.wait_whole()
+        self._pace(1.0)
+        before = {trader: trader.rounds for trader in self._ouch.values()}
+        await asyncio.sleep(STEADY_S)
+        for trader, rounds in before.items():
+            while trader.rounds < rounds + 2 and not self.violations:  # noqa: ASYNC110 - a counter
+                await asyncio.sleep(LOOK_S)
+        await self._count_commands()
+        view = await wait_native(self._cluster)
+        primary = view.nodes[view.primary]
+        path, why = primary.order_path or "an older release", primary.order_path_reason
+        self.summary.faults_by_path[f"{path} ({why})" if why else path] += 1
+        return view
+
+    async def _count_commands(self) -> None:
+        for name, address in self._metrics.items():
+            life = name, self._cluster.processes[name].starts
+            with suppress(ConnectionError):  # it is starting or has died; `wait_whole` judges that
+                self._sequenced[life] = await asyncio.to_thread(commands_by_path, address)
+        self.summary.commands_by_path = sum(self._sequenced.values(), Counter())
 
     async def _switch(self, begun: float) -> float | None:
         deadline = time.monotonic() + SWITCH_S
@@ -325,10 +391,20 @@ class ClusterRun:
             expected = fresh.executions(follower.member, follower.start_seq)
             await follower.reached(len(expected), EXECUTIONS_S)
             fresh.check_executions(follower.member, follower.facts)
+        self._check_ouch(fresh)
         self._collect(fresh)
         self.summary.entries = fresh.log_index
         self.summary.acknowledged = self._history.acknowledged_count
         self.summary.resent = sum(command.attempts > 1 for command in self._history)
+
+    def _check_ouch(self, checker: Checker) -> None:
+        for name, trader in self._ouch.items():
+            received, logged = trader.received, checker.executions(name, 1)
+            for invariant, text in check_stream(received, logged, is_pruned=self._read is not None):
+                checker.found(invariant, f"{name}: {text}")
+            self.summary.ouch_messages += sum(map(len, received.runs))
+            self.summary.ouch_resumed += trader.logins - len(received.runs)
+            self.summary.ouch_gaps += len(received.runs) - 1
 
     # I7: the logs themselves, byte for byte, up to where all have applied.
     async def _compare_logs(self) -> None:
@@ -367,6 +443,7 @@ def run(
     tell: Callable[[str], None],
     serve: Sequence[str] = SERVE,
     namespaces: bool = False,
+    grpc_only: bool = False,
 ) -> ClusterSummary:
     """Run to the end, or to the first violation; see ClusterRun.
 
@@ -375,7 +452,9 @@ def run(
     needs = {fault.needs for fault in faults}
     site = in_namespaces(directory, MEMBERS) if namespaces else None
     try:
-        made = ClusterRun(directory, seed, tell, needs=needs, serve=serve, site=site)
+        made = ClusterRun(
+            directory, seed, tell, needs=needs, serve=serve, site=site, grpc_only=grpc_only
+        )
         return asyncio.run(made.run(faults))
     finally:
         if site is not None:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from chaos.checks.checker import Violation
+from chaos.rig.order_paths import NATIVE
 from chaos.runs.behind import GOAL_S, BehindSummary
 from chaos.runs.cluster_run import ClusterSummary
 from chaos.runs.dr_move import DrSummary
@@ -98,6 +99,10 @@ def cluster_table(summary: ClusterSummary) -> str:
         ("lost", f"{summary.lost}"),
         ("duplicated", f"{summary.duplicated}"),
         ("sent again", f"{summary.resent}"),
+        ("OUCH messages", f"{summary.ouch_messages}"),
+        ("OUCH sessions", f"{summary.ouch_resumed} resumed, {summary.ouch_gaps} past retention"),
+        ("commands served natively", _native_share(summary.commands_by_path)),
+        ("faults by order path", ", ".join(f"{n} {x}" for x, n in summary.faults_by_path.items())),
         ("whole again, p50 and max", _seconds(summary.whole_s)),
         ("seconds", f"{summary.seconds:.1f}"),
         ("seed", f"{summary.seed}"),
@@ -232,6 +237,11 @@ def content_of(
             name: {"p50": goal[0], "p99": goal[1]} for name, goal in GOALS_MS.items()
         }
     return content
+
+
+def _native_share(commands: Counter[str]) -> str:
+    total = commands.total()
+    return f"{100 * commands[NATIVE] / total:.1f} % of {total}" if total else "not measured"
 
 
 def _seconds(values: Sequence[float]) -> str:

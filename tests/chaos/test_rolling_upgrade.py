@@ -11,10 +11,12 @@ import pytest
 
 from chaos.faults.catalog import FAULTS
 from chaos.faults.fault import Fault, nothing
+from chaos.rig.order_paths import wait_native
 from chaos.rig.process import SERVE
 from chaos.runs import cluster_run
 from exchange.client import ClientError
 from exchange.model.versions.rules_version import NEWEST_RULES
+from exchange.native.loop import why_unavailable
 from tests.released_build import RELEASES, released_serve
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
@@ -47,12 +49,29 @@ async def lead_from(cluster, name):
         await cluster.wait_primary(above=view.epoch)
 
 
+async def trade_beside_the_old_n1(bent, role):
+    """Watch n2 take 300 entries without leaving its path. A release reports no path."""
+    expected = "", "python" if why_unavailable() else "native", role
+    since = (await wait_native(bent.cluster)).nodes["n2"].durable_seq
+    async with asyncio.timeout(WAIT_S):
+        while True:
+            old, new = map((await bent.cluster.wait_whole()).nodes.get, ("n1", "n2"))
+            if (old.order_path, new.order_path, new.role) != expected:
+                since = new.durable_seq
+            elif new.durable_seq > since + 300:
+                return
+            await asyncio.sleep(0.05)
+
+
 async def upgrade_all_but_n1(release, bent):
     cluster = bent.cluster
     await lead_from(cluster, "n1")
     for name in ("dr", "arbiter", "n2"):
         await restart(cluster, name, SERVE)
+    await lead_from(cluster, "n1")
+    await trade_beside_the_old_n1(bent, "standby")
     await lead_from(cluster, "n2")
+    await trade_beside_the_old_n1(bent, "primary")
     async with cluster.operator(WAIT_S) as operator:
         if has_older_rules(release):
             refusal = f"n1 supports only version {RELEASES[release].rules}"
@@ -101,9 +120,19 @@ def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(tmp_pat
     faults.append(FAULTS["kill_primary"])
     if has_older_rules(release):
         faults.append(Fault("old build", partial(keep_the_old_build_out, release), nothing))
+    grpc_only = release == "0.1.0"
     summary = cluster_run.run(
-        tmp_path, seed=1, faults=faults, tell=print, serve=released_serve(release)
+        tmp_path,
+        seed=1,
+        faults=faults,
+        tell=print,
+        serve=released_serve(release),
+        grpc_only=grpc_only,
     )
     assert summary.violations == []
     assert summary.faults.total() == len(faults)
     assert summary.acknowledged > 500
+    if not grpc_only:
+        assert summary.ouch_messages > 500
+        assert summary.ouch_resumed >= 6
+        assert why_unavailable() or summary.commands_by_path["native"] > 500

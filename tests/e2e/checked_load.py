@@ -12,6 +12,7 @@ from chaos.checks.checker import Checker
 from chaos.checks.history import History
 from chaos.checks.journal_reader import entries
 from chaos.clients.load import Trader, open_market
+from chaos.clients.ouch_load import OuchLoad
 from exchange.client import AsyncClient
 from tests.tidy_source import ROOT
 from tests.waiting import eventually
@@ -48,6 +49,26 @@ async def load(endpoints, members=("trader-a", "trader-b")):
 async def progress(history):
     wanted = history.acknowledged_count + 100
     await eventually(lambda: history.acknowledged_count >= wanted)
+
+
+@asynccontextmanager
+async def ouch_load(endpoint, members, commands_per_s=200, **options):
+    traders = [
+        OuchLoad([endpoint], (name, ""), seed=seed, commands_per_s=commands_per_s, **options)
+        for seed, name in enumerate(members)
+    ]
+    async with asyncio.TaskGroup() as group:
+        for trader in traders:
+            group.create_task(trader.run())
+        await ouch_progress(traders)
+        yield traders
+        for trader in traders:
+            trader.stop()
+
+
+async def ouch_progress(traders):
+    wanted = {trader: trader.rounds + 10 for trader in traders}
+    await eventually(lambda: all(one.rounds >= rounds for one, rounds in wanted.items()))
 
 
 def check(data, digest, acknowledged):

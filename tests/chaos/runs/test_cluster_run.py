@@ -69,6 +69,7 @@ def test_failovers_are_told_by_what_caused_them() -> None:
         switches_s=switches,
         violations=[Violation("I1", "p1-7 was acknowledged and is not in the log")],
         lost=1,
+        commands_by_path=Counter(native=7, python=1),
     )
     told = failovers(summary)
     assert told["kill -9"] == {"n": 3, "p50_ms": 300.0, "p99_ms": 400.0, "max_ms": 400.0}
@@ -76,6 +77,7 @@ def test_failovers_are_told_by_what_caused_them() -> None:
     assert "planned switch" not in told
     table = cluster_table(summary)
     assert "I1: p1-7 was acknowledged" in table
+    assert "87.5 % of 8" in table
     assert "p50 300 ms" in table
     content = content_of(summary)
     assert content["violations"] == [
