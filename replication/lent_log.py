@@ -14,7 +14,7 @@ class LentLog:
     """The replica's `Machine`. Only the journal's one writer may `begin` and `run` it."""
 
     def __init__(self, loop: Loop, journal: LmdbJournal) -> None:
-        self.end, self.renew = loop.end, loop.renew
+        self.end, self.renew, self.is_noting = loop.end, loop.renew, loop.is_noting
         self._loop, self._journal = loop, journal
         self._adopting = threading.Lock()
 
@@ -40,6 +40,7 @@ class LentLog:
     def finish(self, unwritten: list[tuple[int, bytes]]) -> None:
         """Make all entries of the grant durable, once the replica has adopted them."""
         self.take()
+        self._journal.take_back()
         self._journal.append(unwritten)
 
     def _checkpointed(self, free_lap: int | None) -> None:

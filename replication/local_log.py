@@ -32,7 +32,7 @@ class LocalLog:
         self._journal = journal
         self._view = LogView(PRIMARY, epoch, node_name, epoch)
         self.is_read = False
-        self.why_no_grant = ""
+        self._is_pruning = False
         self._lent: LentLog | None = None
         self._writing = threading.Lock()
         self._on_change: Callable[[], None] = _nobody
@@ -92,6 +92,11 @@ class LocalLog:
         """Whether the native loop writes the log."""
         return self._lent is not None
 
+    @property
+    def why_no_grant(self) -> str:
+        """What stands against a grant, or ""."""
+        return "stopping" if not self.may_serve else "pruning" if self._is_pruning else ""
+
     def grant(self, loop: Loop) -> Callable[[], None] | None:
         """Lend the log to a loop, and return what runs it; None if not now."""
         journal = self._journal
@@ -100,10 +105,13 @@ class LocalLog:
         self._writing.acquire()
         last, digest = journal.last_index, journal.last_chain_digest
         alone = Grant(True, b"", [], [], last, digest, last)  # noqa: FBT003 - it leads
-        self._lent = lent = LentLog(loop, journal).begin(alone, [])
+        try:
+            self._lent = lent = LentLog(loop, journal).begin(alone, [])
+        except BaseException:
+            self._writing.release()
+            raise
         lent.renew(_FOR_EVER_NS, 0, 0)
-        if self.why_no_grant:  # after `_lent` is set: either this or `_recall` sees the other
-            lent.end(self.why_no_grant)
+        self._review()  # after `_lent` is set, so that no recall misses it
 
         def run() -> None:
             try:
@@ -133,9 +141,10 @@ class LocalLog:
         if self._lent and isinstance(journal, LmdbJournal) and before <= journal.checkpointed_index:
             journal.delete_prefix(before)
             return
-        self._recall("pruning")
+        self._is_pruning = True
+        self._review()
         with self._writing:
-            self.why_no_grant = ""
+            self._is_pruning = False
             journal.delete_prefix(before)
 
     def read(self, index: int) -> bytes:
@@ -161,12 +170,11 @@ class LocalLog:
     def stop(self) -> None:
         """Take no more entries."""
         self._view = LogView(STOPPED, self._view.epoch, "")
-        self._recall("stopping")
+        self._review()
         self._on_change()
 
-    def _recall(self, why: str) -> None:
-        self.why_no_grant = why
-        if lent := self._lent:
+    def _review(self) -> None:
+        if (lent := self._lent) and (why := self.why_no_grant):
             lent.end(why)
 
 

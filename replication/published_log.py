@@ -33,8 +33,7 @@ class PublishedLog:
         is_held: sequencing is suspended for a planned switch.
         pause: why commits are paused for lack of a second copy, or "".
         is_read: set by the consumer while this node has subscribers to its events.
-        is_granted: the native loop writes the log.
-        why_no_grant: what stood against that at the last tick, or "".
+        why_no_grant: what stood against a grant at the last tick, or "".
     """
 
     def __init__(self, view: LogView, committed_index: int, clock_ns: Callable[[], int]) -> None:
@@ -43,7 +42,7 @@ class PublishedLog:
         self.is_cut_off = False
         self.is_held = False
         self.pause = ""
-        self.is_read = self.is_granted = False
+        self.is_read = False
         self.why_no_grant = "starting"
         self._clock_ns = clock_ns
         self._fresh = Freshness(clock_ns())

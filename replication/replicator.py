@@ -86,6 +86,7 @@ class Replicator(GuardedReplica):
         )
         self._journal = journal
         self._lendable = lendable
+        self._lent: LentLog | None = None
         self._is_pruning = False
         self._applied = (0, b"")
         self._told_applied = 0
@@ -103,6 +104,11 @@ class Replicator(GuardedReplica):
     def last_index(self) -> int:
         """Newest entry that is durable here."""
         return self._journal.last_index
+
+    @property
+    def is_granted(self) -> bool:
+        """Whether the native loop writes the log."""
+        return self._lent is not None
 
     def grant(self, loop: Loop) -> Callable[[], None] | None:
         """As primary: lend the log to a loop, and return what runs it; None if not now."""
@@ -327,14 +333,14 @@ class Replicator(GuardedReplica):
             is_busy = self._is_held_back or self._is_pruning or self._writer.has_queued
             if is_busy or self._stopping.is_set() or leads != (self._replica.role.role == PRIMARY):
                 return None
-            self.is_granted = self._replica.grant(self._clock_ns(), start)
-            return lent if self.is_granted else None
+            self._lent = lent if self._replica.grant(self._clock_ns(), start) else None
+            return self._lent
 
     def _serve(self, lent: LentLog) -> None:
         unwritten = lent.run()
         with self._lock:
             self._take(self._replica.catch_up(self._clock_ns()))
-            self.is_granted, self.why_no_grant = False, self._replica.grantor.why_not()
+            self._lent, self.why_no_grant = None, self._replica.grantor.why_not()
         self._send()
         lent.finish(unwritten)
         self._flushed(self._journal.last_index, self._journal.last_chain_digest)
@@ -414,12 +420,15 @@ class Replicator(GuardedReplica):
                 with self._lock:
                     now_ns = self._clock_ns()
                     effects = self._replica.on_register_health(now_ns, healthy=register.healthy)
-                    effects += self._replica.on_tick(now_ns, write_waits=self._writer.is_waited_for)
+                    waits = self._lent.is_noting() if self._lent else False
+                    waits |= self._writer.is_waited_for
+                    effects += self._replica.on_tick(now_ns, write_waits=waits)
                     self._take(effects)
                     self._renew_lease()
                     self.pause = self._replica.pause
+                    is_loaded = self._replica.grantor.fresh  # its laps wait for our checkpoints
+                    rest_s = 0.0 if is_loaded else self._replica.rest_ns() / NS_PER_S
                     self._review_grant()
-                    rest_s = self._replica.rest_ns() / NS_PER_S
                 self._send()
                 if self._tell_in_time(now_ns):
                     rest_s = 0.0

@@ -144,7 +144,7 @@ class LmdbJournal(LogTable):
         self._env.refuse_after_fault()
         cipher = self._env.cipher
         key = cipher.new_message_key() if cipher else (b"", b"")
-        return WalLoan(*self._log.place(), self._in_lap, *key)
+        return WalLoan(*self._log.lend(), self._in_lap, *key)
 
     def adopt(self, written: Written) -> bool:
         """Take records that the borrower has flushed, without I/O; True if they begin a lap."""
@@ -154,6 +154,10 @@ class LmdbJournal(LogTable):
         self._log.move_to(lap, frames, end)
         self._take(list(enumerate(records, self._last_index + 1)), digest, committed)
         return is_new
+
+    def take_back(self) -> None:
+        """The borrower has finished without a fault, and all its records are adopted."""
+        self._log.is_lent = False
 
     def after_checkpoint(self, report: Callable[[int | None], None]) -> None:
         """Report the next lap's number, on any thread, once it may begin; None after a fault."""

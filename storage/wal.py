@@ -210,6 +210,7 @@ class WriteAheadLog:
 
     def __init__(self, path: Path, found: Lap) -> None:
         self._lap, self._frames, self._end = found.number, len(found.bodies), found.end
+        self.is_lent = False  # the other writer may be ahead, so a write here could erase a frame
         self._noted = 0  # frames of this lap counted by the trailing note
         self._salt = found.salt or secrets.token_bytes(_SALT_BYTES).rstrip(b"\0")
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
@@ -232,8 +233,9 @@ class WriteAheadLog:
         """The number of the present lap."""
         return self._lap
 
-    def place(self) -> tuple[int, int, int, int, bytes]:
+    def lend(self) -> tuple[int, int, int, int, bytes]:
         """For another writer: the descriptor, the lap, its frames, their end, and the salt."""
+        self.is_lent = True
         return self._fd, self._lap, self._frames, self._end, self._salt
 
     def move_to(self, lap: int, frames: int, end: int) -> None:
@@ -259,7 +261,7 @@ class WriteAheadLog:
 
     def note_durable(self) -> None:
         """Write a note that marks the last frame as durable; the next frame has the same effect."""
-        if self._noted < self._frames:
+        if self._noted < self._frames and not self.is_lent:
             note = _note(self._lap, self._frames, self._salt)
             self._write(self._half() + self._end, note)
             self._noted = self._frames
@@ -291,6 +293,8 @@ class WriteAheadLog:
 
     # A full disk may cause a short write without an error; treat that as a failure.
     def _write(self, at: int, *parts: bytes) -> None:
+        if self.is_lent:
+            raise OSError(errno.EBUSY, "the write-ahead log was lent and did not come back")
         data = b"".join(parts)
         written = os.pwrite(self._fd, data, at)
         if written != len(data):

@@ -210,6 +210,7 @@ Ref begin(Self& self, PyObject* grant, PyObject* wires, PyObject* wal) {
 
 Ref run(Self& self) { return to_python(perform(true, [&] { return self->run(); })); }
 Ref end(Self& self, Utf8 why) { return self->end(why), py::none(); }
+Ref is_noting(Self& self) { return py::make(self->is_noting()); }
 Ref free_lap(Self& self, uint64_t lap) { return self->free_lap(lap), py::none(); }
 Ref renew(Self& self, uint64_t lease_until_ns, uint64_t echo_ns, uint64_t applied_index) {
   return self->renew(lease_until_ns, echo_ns, applied_index), py::none();
@@ -258,7 +259,8 @@ PyMethodDef methods[] = {
     py::def<run>("run"),       py::def<end>("end"),         py::def<free_lap>("free_lap"),
     py::def<renew>("renew"),   py::def<ring_fd>("ring_fd"), py::def<take_progress>("take_progress"),
     py::def<submit>("submit"), py::def<recall>("recall"),   py::def<set_clock>("set_clock"),
-    py::def<lend>("lend"),     py::def<take_page>("take_page"), py::def<remainder>("remainder"), {},
+    py::def<lend>("lend"),     py::def<take_page>("take_page"), py::def<remainder>("remainder"),
+    py::def<is_noting>("is_noting"), {},
 };
 }  // namespace driver
 

@@ -187,13 +187,26 @@ class MarketCore:
         self.on_batch: Callable[[EventBatch], None] | None = None
         self._busy_poll = BusyPoll(parts.busy_poll_us) if parts.busy_poll_us else None
         self._inbox = Inbox()
+        self._set_up_admission(parts)
+        self._follow_fairness()
+        self._committer = Committer(
+            sequencer=sequencer,
+            log=parts.log,
+            engine=parts.engine,
+            clock=parts.clock,
+            to=Handover(self._hand_over, self._abandon, self._follow, on_fault),
+            first_of_epoch=self._first_of_epoch,
+            native=self.native,
+        )
+
+    def _set_up_admission(self, parts: Parts) -> None:
         self._gates = Gates(
             leadership=self.leadership,
             memory=self.memory,
             alarms=self.alarms,
             directory=self.directory,
             history=parts.history,
-            delays=sequencer.delays,
+            delays=self._sequencer.delays,
             is_traced=lambda: self.traces is not None,
         )
         self.commands_by_path = {"native": 0, "python": 0}
@@ -203,16 +216,6 @@ class MarketCore:
         charge = native.market.charge if native else None
         self._rates = MemberRates(parts.member_rate, self.directory, charge)
         self.alarms.on_raised = self._review
-        self._follow_fairness()
-        self._committer = Committer(
-            sequencer=sequencer,
-            log=parts.log,
-            engine=parts.engine,
-            clock=parts.clock,
-            to=Handover(self._hand_over, self._abandon, self._follow, on_fault),
-            first_of_epoch=self._first_of_epoch,
-            native=native,
-        )
 
     def _native_path(self, parts: Parts) -> NativePath:
         bounds, rate = parts.bounds, parts.member_rate

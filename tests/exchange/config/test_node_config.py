@@ -34,6 +34,7 @@ listen = "10.0.0.1:7001"
 cluster_id = "prod"
 engine = "reference"
 codec = "python"
+order_path = "python"
 durability = "metasync_off"
 log_map_bytes = 1_000_000
 index_map_bytes = 2_000_000
@@ -98,6 +99,7 @@ def test_every_setting_arrives(tmp_path: Path) -> None:
         cluster_id="prod",
         engine="reference",
         codec="python",
+        order_path="python",
         durability="metasync_off",
         log_map_bytes=1_000_000,
         index_map_bytes=2_000_000,

@@ -82,6 +82,11 @@ class Loop {
     Lock held(lock_);
     log().renew(lease_until_ns, echo_ns, applied_index);
   }
+  // Whether it writes a note, in which the disk can hang with no entry in flight.
+  bool is_noting() {
+    Lock held(lock_);
+    return is_noting_;
+  }
   void free_lap(uint64_t lap) {
     change([&] { wal_.value().free_lap(lap); });
   }
@@ -232,7 +237,9 @@ class Loop {
     if (unwritten.empty() || !wal_->fits(unwritten)) {
       if (!wal_->needs_note()) return !unwritten.empty() && wal_->begin_lap();
       if (unwritten.empty() && monotonic_ns() < note_due_ns_) return false;
+      is_noting_ = true;
       away(held, [this, note = wal_->note_durable()] { put(note); });
+      is_noting_ = false;
       return true;
     }
     std::vector<Entry> entries = log().begin_write();
@@ -333,7 +340,7 @@ class Loop {
   int wal_fd_ = -1;
   int64_t clock_offset_ns_ = 0;
   uint64_t timer_ns_ = 0, note_due_ns_ = 0, busy_poll_ns_ = 0, poll_until_ns_ = 0, away_since_ns_ = 1;
-  bool is_waiting_ = false, is_reader_idle_ = true, is_replicated_ = false;
+  bool is_waiting_ = false, is_noting_ = false, is_reader_idle_ = true, is_replicated_ = false;
 };
 
 }  // namespace lockstep::loop
