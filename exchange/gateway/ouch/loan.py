@@ -67,9 +67,9 @@ class Loan:
         return not (self._reports.adopted.pattern or self.wire.queued())
 
     def has_heard(self) -> bool:
-        """Whether the client has sent anything since the last call."""
+        """Whether the client has sent anything since the last call, or waits to be read."""
         before, self._heard_ns = self._heard_ns, self.wire.received_ns()
-        return before != self._heard_ns
+        return before != self._heard_ns or self._transport.has_unread()
 
     async def run(self) -> None:
         """Return when the connection is back. It must not read, or have anything in flight."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
+import select
 import socket
 from collections.abc import Callable
 from contextlib import suppress
@@ -45,6 +46,12 @@ class WireTransport(asyncio.Transport):
     def get_write_buffer_size(self) -> int:
         """Bytes that the kernel has not taken."""
         return self.wire.queued()
+
+    def has_unread(self) -> bool:
+        """Whether the kernel holds input."""
+        poller = select.poll()
+        poller.register(self._fd, select.POLLIN)
+        return not self._is_gone and bool(poller.poll(0))
 
     def pause_reading(self) -> None:
         """Stop reading, as a loan needs."""

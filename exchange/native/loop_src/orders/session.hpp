@@ -73,7 +73,7 @@ struct Session {
         member_id, prefix, tables.cancel_codes, accepted_of, emit, defer};
     try {
       reporter.write(batch, at, content);
-      return is_done || report_answer(tables, reporter, batch, at, content, out);
+      return is_done || report_answer(tables, reporter, batch, at, content, out) || is_foreign(batch[at + 2], content);
     } catch (const NoTemplate&) {
       return false;
     }
@@ -166,6 +166,22 @@ struct Session {
     std::string token(cl_ord_id.substr(prefix.size()));
     token.resize(ouch::kToken, ' ');
     return token;
+  }
+
+  // Any member may put this login's prefix into its own ids, which must not cost the login its loan.
+  bool is_foreign(int kind, View content) const {
+    In in(raw(content), raw(content) + content.size());
+    auto is_others = [&](auto event) { return get(in, event) && event.order.member_id != member_id; };
+    switch (kind) {
+      case EventKind::ACCEPTED_: return is_others(Accepted{});
+      case EventKind::REJECTED_: return is_others(Rejected{});
+      case EventKind::CANCELED_: return is_others(Canceled{});
+      case EventKind::REPLACED_: return is_others(Replaced{});
+      case EventKind::EXPIRED_: return is_others(Expired{});
+      case EventKind::RESTATED_: return is_others(Restated{});
+    }
+    CancelRejected event;
+    return kind == EventKind::CANCEL_REJECTED_ && get(in, event) && event.member_id != member_id;
   }
 
   // Replaced and Rejected.

@@ -12,6 +12,7 @@ import pytest
 
 from exchange.api.v1.admin_service_pb2 import KillTarget
 from exchange.config.node_config import EncryptionConfig, LimitsConfig
+from exchange.feeds.readers.soupbintcp import SILENCE_S
 from exchange.gateway.ouch import connection, loan
 from exchange.model.command import CommandKind
 from exchange.model.wire.codec import command_records
@@ -141,6 +142,38 @@ async def test_a_malformed_packet_ends_only_its_session(start, junk):
     assert not any(b"b   " in one for one in alice.received)
     assert (await bob.ask(enter("a"))).kind == "A"
     assert v.node.core.native._granted is granted
+
+
+async def test_another_members_ids_do_not_take_a_session_off_the_loop(start):
+    v = await start()
+    alice, bob = await warm(v), await warm(v, "bob")
+    await lent(v, alice, bob)
+    first, second, third = (f"ouch:alice:{number}" for number in range(3))
+    bob.send(enter(first), replace(first, second, 5, 99_0000), replace(second, third, 5, 1))
+    bob.send(cancel(second), enter("ouch:alice:", shares=0))
+
+    assert [one.kind for one in await bob.take(5)] == list("AUJCJ")
+    v.node.core.catch_up()
+    assert len(v.node.core.native._lent) == 2
+    assert (await alice.ask(enter("a")))[:2] == ("A", "a")
+
+
+async def test_silence_ends_a_lent_session_but_a_stalled_loop_does_not(start, loop_clock):
+    v = await start()
+    alice = await warm(v)
+    (session,) = v.node.core.native._lent.values()
+    with v.node.core.native.market:  # the engine's lock, as a long query holds it
+        alice.send(enter("a"))
+        for _ in range(2 * int(SILENCE_S)):
+            alice.send(frame(b"", b"R"))
+            loop_clock.advance(1)
+            await asyncio.sleep(0.002)
+    assert [(await alice.next()).token, (await alice.ask(enter("b"))).token] == ["a", "b"]
+
+    await lent(v, alice)
+    await loop_clock.advance_until(session.wire.closed, 1)
+    alice.send = lambda *_: None
+    assert "no heartbeat" in await alice.farewell()
 
 
 @pytest.mark.slow
