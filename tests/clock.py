@@ -81,6 +81,7 @@ def link_clock():
     clock = Clock(longest_step_s=0.05)
     with (
         mock.patch("replication.links.channel.time", clock),
+        mock.patch("replication.links.native_channel.time", clock),
         mock.patch("replication.links.peer.time", clock),
         mock.patch("replication.links.tls.time", clock),
     ):

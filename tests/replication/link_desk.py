@@ -8,17 +8,24 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from replication.links.identity import LinkIdentity
+import pytest
+
+from exchange.native.loop import Wires, why_unavailable
+from replication.links.identity import LinkIdentity, WiresOf
 from replication.links.tls import LinkSettings, TlsEndpoint, TlsLinks
 from tests.waiting import TIMEOUT_S, until
+
+_UNBUILT = pytest.mark.skipif(bool(why_unavailable()), reason="the native path is not built")
+TRANSPORTS = (pytest.param(None, id="python"), pytest.param(Wires, id="native", marks=_UNBUILT))
+"""The values of `wires_of`: for `Channel` and for `NativeChannel`."""
 
 
 class Pki:
     """A certificate authority of one cluster."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, wires_of: WiresOf | None = None) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        self.folder = folder
+        self.folder, self.wires_of = folder, wires_of
         self._openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "ca.key")
         subject = ["-subj", "/CN=test CA", "-days", "2"]
         self._openssl("req", "-x509", "-new", "-key", "ca.key", "-out", "ca.pem", *subject)
@@ -34,7 +41,8 @@ class Pki:
             signed_by = ["-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-days", "2"]
             made = ["-extfile", extensions.name, "-out", pem]
             self._openssl("x509", "-req", "-in", request, *signed_by, *made)
-        return LinkIdentity(self.folder / pem, self.folder / key, self.folder / "ca.pem")
+        folder = self.folder
+        return LinkIdentity(folder / pem, folder / key, folder / "ca.pem", self.wires_of)
 
     def _openssl(self, *arguments: str) -> None:
         subprocess.run(["openssl", *arguments], cwd=self.folder, check=True, capture_output=True)

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import select
 import socket
 import ssl
 import threading
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -25,16 +27,16 @@ from replication.links.frames import (
 from replication.links.identity import LinkIdentity
 from replication.links.port import LinkError
 from tests.clock import Clock
-from tests.replication.link_desk import Node, Pki, settings_of
+from tests.replication.link_desk import TRANSPORTS, Node, Pki, settings_of
 from tests.waiting import TIMEOUT_S, until
 
 Make = Callable[..., Node]
-SILENCE_S = 100.0
+SILENCE_S, REAL_SILENCE_S = 100.0, 0.5
 
 
-@pytest.fixture(scope="module")
-def pki(tmp_path_factory: pytest.TempPathFactory) -> Pki:
-    return Pki(tmp_path_factory.mktemp("pki"))
+@pytest.fixture(scope="module", params=TRANSPORTS)
+def pki(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Pki:
+    return Pki(tmp_path_factory.mktemp("pki"), request.param)
 
 
 @pytest.fixture
@@ -58,6 +60,7 @@ def pair(make: Make, pki: Pki, **more: Any) -> tuple[Node, Node]:
     n1 = make("n1", {"n2": n2.endpoint.port}, pki.identity("n1"), **more)
     n1.heard.wait(lambda: bool(n1.heard.ups()))
     n2.heard.wait(lambda: bool(n2.heard.ups()))
+    assert bool(n1.links.wire("n2", 1)) == bool(n2.links.wire("n1", 1)) == bool(pki.wires_of)
     return n1, n2
 
 
@@ -90,7 +93,8 @@ def test_send_on_a_corrupted_connection_returns_false(
     monkeypatch.setattr(channel, "close", close_later)
     other = n2.links._peers["n1"]._channel  # noqa: SLF001  # as above
     assert other is not None
-    other._sock.sendall(b"\x17\x03\x03\x00\x20" + bytes(32))  # noqa: SLF001  # no record of TLS
+    descriptor = (other.wire or other._sock).fileno()  # noqa: SLF001
+    os.write(descriptor, b"\x17\x03\x03\x00\x20" + bytes(32))  # no record of TLS
     try:
         assert closing.wait(TIMEOUT_S)
         assert not any(n1.links.send("n2", bytes(size)) for size in (10, 600_000, 10))
@@ -100,17 +104,26 @@ def test_send_on_a_corrupted_connection_returns_false(
 
 
 def test_a_certificate_from_another_ca_is_refused(make: Make, pki: Pki, tmp_path: Path) -> None:
-    stranger = Pki(tmp_path / "other").identity("n1")
+    stranger = Pki(tmp_path / "other", pki.wires_of).identity("n1")
     n2 = make("n2", {"n1": 1}, pki.identity("n2"))
     n1 = make("n1", {"n2": n2.endpoint.port}, stranger)
-    assert "certificate" in n1.wait_problem("n2", "CERTIFICATE").lower()
+    n1.wait_problem("n2", "certificate verify failed")
     assert n2.heard.calls == []
 
 
-def test_a_dialer_without_a_certificate_is_not_greeted(make: Make, pki: Pki) -> None:
+@pytest.mark.parametrize("flaw", ["no certificate", "another CA", "for servers only", "TLS 1.2"])
+def test_a_flawed_dialer_is_not_greeted(make: Make, pki: Pki, tmp_path: Path, flaw: str) -> None:
     n2 = make("n2", {"n1": 1}, pki.identity("n2"))
-    context = ssl.create_default_context(cafile=str(pki.folder / "ca.pem"))
-    context.check_hostname = False
+    if flaw == "no certificate":
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    elif flaw == "another CA":
+        context = Pki(tmp_path).identity("n1").client
+    elif flaw == "for servers only":
+        context = pki.identity("server", "URI:node:n1\nextendedKeyUsage=serverAuth").client
+    else:
+        context = pki.identity("n1").client
+        context.minimum_version = context.maximum_version = ssl.TLSVersion.TLSv1_2
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     answer = b"nothing yet"
     raw = socket.create_connection(("127.0.0.1", n2.endpoint.port), timeout=TIMEOUT_S)
     with contextlib.suppress(ssl.SSLError, ConnectionError), context.wrap_socket(raw) as tls:
@@ -118,6 +131,16 @@ def test_a_dialer_without_a_certificate_is_not_greeted(make: Make, pki: Pki) -> 
         answer = tls.recv(100)
     assert answer in {b"", b"nothing yet"}
     assert n2.heard.calls == []
+
+
+def test_an_acceptor_with_tls_1_2_is_refused(make: Make, pki: Pki) -> None:
+    old = pki.identity("n2")
+    old.wires = None
+    old.server.minimum_version = old.server.maximum_version = ssl.TLSVersion.TLSv1_2
+    n2 = make("n2", {"n1": 1}, old)
+    n1 = make("n1", {"n2": n2.endpoint.port}, pki.identity("n1"))
+    n1.wait_problem("n2", "protocol version")
+    assert n1.heard.calls == []
 
 
 def hello_frame(**more: Any) -> bytes:
@@ -162,6 +185,7 @@ def test_an_unknown_node_or_cluster_is_refused_with_a_reason(
     make: Make, pki: Pki, more: dict[str, Any], part: str
 ) -> None:
     n2 = make("n2", {"n1": 1}, pki.identity("n2"))
+    more = dict(more)
     name = more.pop("node", "n1")
     n1 = make(name, {"n2": n2.endpoint.port}, pki.identity(name), **more)
     assert part in n1.wait_problem("n2", "refuses")
@@ -192,10 +216,10 @@ def test_a_restarted_process_takes_its_place_again(make: Make, pki: Pki) -> None
 
 
 def test_a_connection_of_the_same_process_replaces_the_old_one(make: Make, pki: Pki) -> None:
-    n2 = make("n2", {"n1": 1}, None)
-    one, _ = dial(n2)
+    n2 = make("n2", {"n1": 1}, pki.identity("n2"))
+    one, _ = dial(n2, pki)
     n2.heard.wait(lambda: n2.heard.ups() == [1])
-    other, _ = dial(n2)
+    other, _ = dial(n2, pki)
     n2.heard.wait(lambda: n2.heard.ups() == [1, 2])
     assert n2.heard.downs() == ["replaced by a newer connection"]
     other.sendall(pack_frame(DATA, b"x"))
@@ -204,9 +228,10 @@ def test_a_connection_of_the_same_process_replaces_the_old_one(make: Make, pki: 
     other.close()
 
 
-def dial(node: Node, **more: Any) -> tuple[socket.socket, bytes]:
-    """Connect by hand and greet; plain links only."""
+def dial(node: Node, pki: Pki, **more: Any) -> tuple[socket.socket, bytes]:
+    """Connect as n1 with Python's `ssl`, and greet."""
     sock = socket.create_connection(("127.0.0.1", node.endpoint.port), timeout=TIMEOUT_S)
+    sock = pki.identity("n1").client.wrap_socket(sock)
     sock.sendall(hello_frame(**more))
     return sock, sock.recv(4096)
 
@@ -222,9 +247,11 @@ def dial(node: Node, **more: Any) -> tuple[socket.socket, bytes]:
         (hello_frame(), "after the greeting"),
     ],
 )
-def test_a_malformed_frame_closes_the_connection(make: Make, sent: bytes, part: str) -> None:
-    n2 = make("n2", {"n1": 1}, None, frame_bytes_max=1000)
-    sock, _ = dial(n2)
+def test_a_malformed_frame_closes_the_connection(
+    make: Make, pki: Pki, sent: bytes, part: str
+) -> None:
+    n2 = make("n2", {"n1": 1}, pki.identity("n2"), frame_bytes_max=1000)
+    sock, _ = dial(n2, pki)
     sock.sendall(sent)
     n2.heard.wait(lambda: bool(n2.heard.downs()))
     assert part in n2.heard.downs()[0]
@@ -277,8 +304,16 @@ def test_a_slow_peer_costs_a_bounded_queue(make: Make, pki: Pki) -> None:
     assert n1.heard.downs() == []
 
 
+def pinging_pair(make: Make, pki: Pki) -> tuple[Node, Node]:
+    return pair(make, pki, silence_s=REAL_SILENCE_S if pki.wires_of else SILENCE_S, ping_s=0.005)
+
+
 def outlast_the_silence_timeout(clock: Clock, n1: Node, n2: Node) -> None:
     """Pass four timeouts, in steps too short for a ticker to take them for a pause."""
+    if n1.links.wire("n2", 1):  # it reads the real clock, so wait out two short ones
+        end_s = time.monotonic() + 2 * REAL_SILENCE_S
+        until(lambda: clock.monotonic() > end_s)
+        return
 
     def has_ticked(node: Node, peer: str, since_ns: int) -> bool:
         return bool(node.heard.downs()) or node.links.peers()[peer].last_received_ns > since_ns
@@ -292,7 +327,7 @@ def outlast_the_silence_timeout(clock: Clock, n1: Node, n2: Node) -> None:
 def test_a_peer_that_is_slow_in_its_handler_is_not_taken_for_dead(
     make: Make, pki: Pki, link_clock: Clock
 ) -> None:
-    n1, n2 = pair(make, pki, silence_s=SILENCE_S, ping_s=0.005)
+    n1, n2 = pinging_pair(make, pki)
     n2.heard.gate.clear()
     assert n1.links.send("n2", b"x")
     outlast_the_silence_timeout(link_clock, n1, n2)
@@ -301,18 +336,21 @@ def test_a_peer_that_is_slow_in_its_handler_is_not_taken_for_dead(
     assert n1.heard.downs() == n2.heard.downs() == []
 
 
-def test_a_half_open_connection_is_found_by_its_silence(make: Make, link_clock: Clock) -> None:
-    n2 = make("n2", {"n1": 1}, None, silence_s=0.3, ping_s=0.05)
+def test_a_half_open_connection_is_found_by_its_silence(
+    make: Make, pki: Pki, link_clock: Clock
+) -> None:
+    n2 = make("n2", {"n1": 1}, pki.identity("n2"), silence_s=0.3, ping_s=0.05)
     began = link_clock.monotonic()
-    sock, _ = dial(n2)  # and says nothing more, as after the power of its machine is lost
+    sock, _ = dial(n2, pki)  # and says nothing more, as after the power of its machine is lost
+    lag_s = time.monotonic() - link_clock.monotonic()  # a native wire reads the real clock
     n2.heard.wait(lambda: bool(n2.heard.downs()))
     assert n2.heard.downs() == ["nothing heard for 0.3 s"]
-    assert 0.2 < link_clock.monotonic() - began < 2.0
+    assert 0.2 < link_clock.monotonic() - began < 2.0 + lag_s
     sock.close()
 
 
 def test_an_idle_link_stays_up(make: Make, pki: Pki, link_clock: Clock) -> None:
-    n1, n2 = pair(make, pki, silence_s=SILENCE_S, ping_s=0.005)
+    n1, n2 = pinging_pair(make, pki)
     outlast_the_silence_timeout(link_clock, n1, n2)
     assert n1.heard.downs() == n2.heard.downs() == []
     assert n1.links.peers()["n2"].connected

@@ -7,12 +7,13 @@ import random
 import threading
 import time
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from replication.links.port import LinkState
 from tests.effort import often
-from tests.replication.link_desk import Node, Pki, settings_of
+from tests.replication.link_desk import TRANSPORTS, Node, Pki, settings_of
 from tests.waiting import TIMEOUT_S, until
 
 GENERATIONS = often(8, thorough=40)
@@ -25,10 +26,10 @@ def frame_of(number: int, rng: random.Random) -> bytes:
 
 
 @pytest.mark.usefixtures("link_clock")
-@pytest.mark.parametrize("is_plain", [False, True])
-def test_a_generation_is_gapless_whatever_breaks(tmp_path: Path, is_plain: bool) -> None:
+@pytest.mark.parametrize("wires_of", [*TRANSPORTS, "plain"])
+def test_a_generation_is_gapless_whatever_breaks(tmp_path: Path, wires_of: Any) -> None:
     """Per generation: up, frames without gap or repetition, down; then the next generation."""
-    pki = Pki(tmp_path / "pki")
+    pki, is_plain = Pki(tmp_path / "pki", wires_of), wires_of == "plain"
     n2 = Node(settings_of("n2", {"n1": 1}, None if is_plain else pki.identity("n2")))
     peers = {"n2": n2.endpoint.port}
     n1 = Node(settings_of("n1", peers, None if is_plain else pki.identity("n1")))

@@ -24,7 +24,7 @@ class LinkFrames {
   void pass_on() {
     View rest = received;
     while (rest_of_frame_ ? !rest.empty() : rest.size() >= sizeof(uint32_t)) {
-      if (!rest_of_frame_) rest_of_frame_ = kHead + load<uint32_t>(rest.data());
+      if (!rest_of_frame_) rest_of_frame_ = size_of(rest);
       size_t size = std::min(rest_of_frame_, rest.size());
       rest.remove_prefix(size), rest_of_frame_ -= size;
     }
@@ -37,12 +37,12 @@ class LinkFrames {
   View offer(auto&& take) {
     View rest = received, why;
     while (rest.size() > kHead && why.empty()) {
-      size_t size = kHead + load<uint32_t>(rest.data());
+      size_t size = size_of(rest);
       if (size > kWriteBytes) why = "large batches";
       else if (for_python.size() > kWriteBytes) why = "the replica lags";
       if (!why.empty() || size > rest.size()) break;
       View content = rest.substr(kHead, size - kHead);
-      if (content.empty() || crc_of(content) != load<uint32_t>(rest.data() + sizeof(uint32_t))) why = "a damaged frame";
+      if (!load<uint32_t>(rest.data()) || crc_of(content) != load<uint32_t>(rest.data() + sizeof(uint32_t))) why = "a damaged frame";
       if (!why.empty() || content[0] != kData || !take(content.substr(1))) for_python += rest.substr(0, size);
       rest.remove_prefix(size);
     }
@@ -53,6 +53,9 @@ class LinkFrames {
  private:
   static constexpr size_t kHead = 8;
   static constexpr char kData = 16;
+
+  // Python judges a head once it has the kind too, even if the length leaves that out.
+  static size_t size_of(View frame) { return kHead + std::max(load<uint32_t>(frame.data()), 1u); }
 
   size_t rest_of_frame_ = 0;  // bytes that Python lacks of the frame that it has begun
 };

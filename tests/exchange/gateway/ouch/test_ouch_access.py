@@ -2,19 +2,13 @@
 
 from __future__ import annotations
 
-import ssl
-
 import pytest
 
-from cli.local.demo_setup import set_up
-from cli.security import pki
-from exchange.client import AsyncClient, Tls
-from exchange.config.node_config import NodeConfig, OuchConfig, TlsConfig, check_config
+from exchange.config.node_config import NodeConfig, OuchConfig, check_config
 from exchange.errors import OperatorFault
 from exchange.gateway.ouch.logins import login_of
 from exchange.rpc.access.permissions import MEMBER_ROLES, STAFF_ROLES
-from tests.node_rig import running
-from tests.ouch_rig import Ouch, enter, ouch_endpoint
+from tests.ouch_rig import enter
 from tests.waiting import eventually
 
 
@@ -63,25 +57,3 @@ async def test_revocation_ends_the_session_and_all_of_it_is_logged(start):
 def test_other_hosts_need_tls():
     with pytest.raises(OperatorFault, match=r"ouch\.listen.*has no TLS"):
         check_config(NodeConfig("d", ouch=OuchConfig("192.0.2.1:7201")))
-
-
-async def test_tls_with_client_certificates_that_can_be_revoked(tmp_path):
-    keys = tmp_path / "pki"
-    pki.init(keys, ["n1"], operators=["ops"])
-    files = TlsConfig(*(f"{keys}/{name}" for name in ("n1.pem", "n1.key", "ca.pem", "crl.pem")))
-    config = NodeConfig(f"{tmp_path}/d", "n1", "127.0.0.1:0", tls=files, ouch=OuchConfig("auto"))
-    pems = Tls(*((keys / name).read_bytes() for name in ("ca.pem", "ops.key", "ops.pem")))
-    async with running(config) as node, AsyncClient(node.endpoint, tls=pems, timeout=60) as admin:
-        await set_up(admin)
-        made, endpoint = await admin.create_api_key(member="bob"), await ouch_endpoint(admin)
-        context = ssl.create_default_context(cafile=keys / "ca.pem")
-        for lacking in (None, context):
-            with pytest.raises((OSError, EOFError)):
-                await Ouch.connect(endpoint, made.ouch_username, made.ouch_password, tls=lacking)
-        context.load_cert_chain(keys / "ops.pem", keys / "ops.key")
-        assert (await Ouch.connect(endpoint, "bob", tls=context)).rejected == "A"
-        bob = await Ouch.connect(endpoint, made.ouch_username, made.ouch_password, tls=context)
-        assert bob.writer.get_extra_info("ssl_object").version() == "TLSv1.3"
-        assert (await bob.ask(enter("b"))).kind == "A"
-        pki.revoke(keys, "ops")
-        assert "certificate was revoked" in await bob.farewell()

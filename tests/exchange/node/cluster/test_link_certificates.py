@@ -17,9 +17,9 @@ from exchange.node.cluster.link_certificates import (
     identity_end_s,
 )
 from exchange.rpc.access.certificate_expiry import EXPIRY_ALARM_S
-from replication.links.identity import LinkIdentity
+from replication.links.identity import LinkIdentity, WiresOf
 from tests.clock import Clock
-from tests.replication.link_desk import Node, Pki, settings_of
+from tests.replication.link_desk import TRANSPORTS, Node, Pki, settings_of
 
 NOW_S = 1_800_000_000.0  # 2027-01-15
 DAY_S = 86_400
@@ -61,7 +61,9 @@ def test_another_authority_that_ends_is_no_concern_of_this_node(tmp_path: Path) 
 class Linked:
     """A node with links, and the files that they use."""
 
-    def __init__(self, folder: Path, name: str, peers: dict[str, int]) -> None:
+    def __init__(
+        self, folder: Path, name: str, peers: dict[str, int], wires_of: WiresOf | None
+    ) -> None:
         self.name = name
         self.folder = folder / name
         self.folder.mkdir()
@@ -69,7 +71,7 @@ class Linked:
         self.trust(folder / "old")
         self.revoke(folder / "old")
         self.tls = ClusterTls(*(str(self.folder / file) for file in ("pem", "key", "ca", "crl")))
-        self.certificates = LinkCertificates(self.tls, name)
+        self.certificates = LinkCertificates(self.tls, name, wires_of)
         self.node = Node(settings_of(name, peers, self.certificates.identity))
         self.node.start()
 
@@ -93,13 +95,20 @@ class Linked:
         return self.certificates.alarm(time.time())
 
 
+@pytest.fixture(params=TRANSPORTS)
+def wires_of(request: pytest.FixtureRequest) -> WiresOf | None:
+    return request.param
+
+
 @pytest.fixture
-def linked(tmp_path: Path, link_clock: Clock) -> Iterator[tuple[Linked, Linked]]:
+def linked(
+    tmp_path: Path, wires_of: WiresOf | None, link_clock: Clock
+) -> Iterator[tuple[Linked, Linked]]:
     """n1, which dials n2."""
     for name in ("old", "new"):
         pki.init(tmp_path / name, ["n1", "n2"])
-    n2 = Linked(tmp_path, "n2", {"n1": 1})
-    n1 = Linked(tmp_path, "n1", {"n2": n2.node.endpoint.port})
+    n2 = Linked(tmp_path, "n2", {"n1": 1}, wires_of)
+    n1 = Linked(tmp_path, "n1", {"n2": n2.node.endpoint.port}, wires_of)
     yield n1, n2
     for one in (n1, n2):
         one.node.endpoint.stop()
@@ -189,10 +198,12 @@ def test_a_revocation_list_that_was_not_renewed_is_an_alarm_and_no_link_ends(
     _shake_hands_again(n1)
 
 
-def test_nodes_whose_certificates_have_ended_meet_again_without_a_restart(tmp_path: Path) -> None:
+def test_nodes_whose_certificates_have_ended_meet_again_without_a_restart(
+    tmp_path: Path, wires_of: WiresOf | None
+) -> None:
     pki.init(tmp_path / "old", ["n1", "n2"], days=0)
-    n2 = Linked(tmp_path, "n2", {"n1": 1})
-    n1 = Linked(tmp_path, "n1", {"n2": n2.node.endpoint.port})
+    n2 = Linked(tmp_path, "n2", {"n1": 1}, wires_of)
+    n1 = Linked(tmp_path, "n1", {"n2": n2.node.endpoint.port}, wires_of)
     try:
         n1.node.wait_problem("n2", "expired")
         pki.renew(tmp_path / "old", tmp_path / "new")
