@@ -1,4 +1,4 @@
-"""`python -m tests.fuzz.native` (`make fuzz-native`): libFuzzer on `apply`, restore and the codecs.
+"""`python -m tests.fuzz.native` (`make fuzz-native`): libFuzzer on the engine and the parsers.
 
     python -m tests.fuzz.native                       each target for a minute
     python -m tests.fuzz.native --seconds 600 apply   one for longer
@@ -20,19 +20,32 @@ import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from msgspec import msgpack
+
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.engine.build import build_engine
 from exchange.engine.port import REFERENCE
 from exchange.fix.codec import FIX44, SOH, to_wire
 from exchange.fix.codec import frame as frame_fix
 from exchange.model.wire.codec import ENTRY_HEAD_SIZE, decode_entry_head
+from exchange.native.built_from import LOOP_SOURCES
+from replication.protocol.messages import Ack, Append
 from tests.golden.golden_file import read_log
+from tests.ouch_rig import cancel, enter, replace
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]
 BUILT, KEPT = Path("build/fuzz"), Path("var/fuzz")
 SESSIONS = ROOT / "tests/golden/sessions"
-SOURCE = {"apply": "engine", "restore": "engine", "request": "request", "fix": "fix"}
+SOURCE = {
+    "apply": "engine",
+    "restore": "engine",
+    "request": "request",
+    "fix": "fix",
+    "link": "link",
+    "ouch": "ouch",
+}
+ROOMS = ("engine/native/src", "native/src", "include")
 FLAGS = (
     "-std=c++20",
     "-O1",
@@ -63,8 +76,13 @@ def main(arguments: list[str] | None = None) -> int:
 def build(compiler: str, target: str) -> Path:
     """The program of a target; built only when a source is newer."""
     source = HERE / f"{SOURCE[target]}_target.cpp"
-    rooms = [ROOT / "exchange" / room for room in ("engine/native/src", "native/src", "include")]
-    sources = [source, *(path for room in rooms for path in room.rglob("*.?pp"))]
+    names = LOOP_SOURCES if target in {"link", "ouch"} else ROOMS
+    rooms = [ROOT / "exchange" / room for room in names]
+    sources = [
+        source,
+        *HERE.glob("*.hpp"),
+        *(path for room in rooms for path in room.rglob("*.?pp")),
+    ]
     newest = max(path.stat().st_mtime for path in sources)
     built = BUILT / f"{SOURCE[target]}_target"
     if not built.exists() or built.stat().st_mtime < newest:
@@ -154,11 +172,35 @@ def _fix_inputs() -> Iterator[bytes]:
     yield report.SerializeToString()
 
 
+def _step(kind: int, data: bytes = b"") -> bytes:
+    return bytes([kind, len(data)]) + data
+
+
+def _link_inputs() -> Iterator[bytes]:
+    body, sound, receive, flush = range(1, 5)
+    zero, turn = bytes(16), _step(sound, b"entry") + _step(receive) + _step(flush)
+    appends = [Append(7, 0, zero, entries, zero, 300) for entries in ([], [b"a", b"bc"])]
+    for message in (*appends, Ack(7, 0, zero, 1 << 40, 70_000)):
+        for leads in (b"\0", b"\1"):
+            yield leads + _step(body, b"head" + msgpack.encode(message)) + 3 * turn
+
+
+def _ouch_inputs() -> Iterator[bytes]:
+    turn, lend = _step(2), _step(6) + _step(7)
+    changes = replace("a", "b", 5, 99_0000) + cancel("b") + replace("b", "c", 5, 1)
+    script = enter("a"), enter("ouch:b:") + b"\0\1R", changes, enter("d", "S", 1, 0), cancel("a")
+    steps = b"".join(_step(0, one) + _step(1, one) + 3 * (lend + turn) for one in script)
+    for settings in range(16):
+        yield bytes([settings]) + steps
+
+
 _SEEDS: dict[str, Callable[[], Iterator[bytes]]] = {
     "apply": _sessions,
     "restore": _snapshots,
     "request": _messages,
     "fix": _fix_inputs,
+    "link": _link_inputs,
+    "ouch": _ouch_inputs,
 }
 
 
