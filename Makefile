@@ -53,7 +53,7 @@ run: $(RUN_STAMP) ## install what running needs, start a cluster of four on loop
 	@exec $(BIN)/exchange up --data ./var/data $(ARGS)
 
 ##@ Check
-.PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build
+.PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
 .PHONY: test test-slow releases test-day judges conformance conformance-hosts bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests, on JOBS=4 workers; skips are counted by reason
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
@@ -120,11 +120,14 @@ fuzz: $(STAMP) ## both engines on random commands: COMMANDS=n (1000000), WORKERS
 	  $(if $(WORKERS),--workers $(WORKERS)) $(if $(FIRST),--first $(FIRST)) \
 	  $(if $(SEED),--seed $(SEED)) $(if $(REPLAY),--replay $(REPLAY)) $(ARGS)
 
-fuzz-native: $(STAMP) ## libFuzzer on apply, restore and the codecs (needs clang): SECONDS=60 each, ARGS=apply
+fuzz-native: $(STAMP) ## libFuzzer on apply, restore, the codecs and the native loop (needs clang): SECONDS=60 each, ARGS=apply
 	$(BIN)/python -m tests.fuzz.native $(if $(SECONDS),--seconds $(SECONDS)) $(ARGS)
 
 sanitize: $(STAMP) ## the native tests with AddressSanitizer, UBSan and checked containers
 	$(BIN)/python -m tests.sanitize $(ARGS)
+
+sanitize-threads: $(STAMP) ## the native loop with ThreadSanitizer, on a primary and its followers
+	$(BIN)/python -m tests.sanitize.threads $(ARGS)
 
 sanitize-build: $(ALL_PACKAGES)
 	$(BIN)/python -m tests.sanitize --build-only

@@ -26,7 +26,6 @@ sys.path.insert(0, str(Path(__file__).parent))
 
 from exchange.native.built_from import LOOP_SOURCES, sources_id
 
-SANITIZE = os.environ.get("LOCKSTEP_SANITIZE", "") == "1"
 ONLY = os.environ.get("LOCKSTEP_BUILD_ONLY", "")  # `_core`, `_loop` or `_auxiliary`
 OPTIMIZE = "-O" + os.environ.get("LOCKSTEP_OPTIMIZE", "3")
 FLAGS = ["-std=c++20", OPTIMIZE, "-g0", "-fvisibility=hidden", "-Wno-all"]  # see `make warnings`
@@ -60,6 +59,8 @@ SANITIZED = [
     "-g1",
 ]
 """Added for `make sanitize`, which sets LOCKSTEP_SANITIZE."""
+THREADS = ["-fsanitize=thread", "-O1", "-g1"]
+SANITIZE = {"1": SANITIZED, "thread": THREADS}.get(os.environ.get("LOCKSTEP_SANITIZE", ""), [])
 
 
 class BuildTuned(build_ext):
@@ -150,8 +151,8 @@ def extension(name: str, *sources: str) -> Extension:
         ],
         include_dirs=[str(folder) for folder in folders],
         define_macros=[("SOURCES_ID", f'"{identity}"')],
-        extra_compile_args=FLAGS + (SANITIZED if SANITIZE else []),
-        extra_link_args=SANITIZED[:1] if SANITIZE else [],
+        extra_compile_args=FLAGS + SANITIZE,
+        extra_link_args=SANITIZE[:1],
         language="c++",
         optional=not SANITIZE,
     )

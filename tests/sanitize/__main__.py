@@ -14,15 +14,13 @@ looked for: CPython leaves at its end what it no longer needs.
 from __future__ import annotations
 
 import os
-import shutil
-import subprocess
 import sys
 import time
 from pathlib import Path
 
+from tests.sanitize.tree import LINKS, OUCH, build, run_tests
+
 TREE = Path("build/sanitize")
-COPIED = ("chaos", "cli", "docs", "exchange", "replication", "storage", "tests")
-SINGLE = ("pyproject.toml", "setup.py", "README.md", "LICENSE")
 TESTS = (
     "tests/exchange/engine/native",
     "tests/exchange/gateway/native",
@@ -30,7 +28,8 @@ TESTS = (
     "tests/exchange/model/test_packed_batch.py",
     "tests/exchange/model/test_event_columns.py",
     "tests/exchange/feeds/test_order_queues.py",
-    "tests/exchange/gateway/ouch/test_ouch_fuzz.py",
+    OUCH,
+    *LINKS,
     "tests/exchange/feeds/test_source_filter.py",
     "tests/exchange/services/fix/test_native_codec.py",
     "tests/exchange/services/fix/test_protocol.py",
@@ -46,7 +45,9 @@ SHORT = (
     f"{SAME_BYTES}::test_a_snapshot_that_is_none_is_refused",
     "tests/golden/test_golden_session.py",
     "tests/exchange/gateway/native",
-    "tests/exchange/gateway/ouch/test_ouch_fuzz.py",
+    f"{OUCH}/test_ouch_fuzz.py",
+    f"{OUCH}/test_ouch_native.py::test_both_paths_give_the_same_messages[30-True]",
+    f"{OUCH}/test_ouch_threads.py::test_random_hand_overs_lose_and_double_nothing[3]",
     "tests/exchange/model/test_event_scan.py",
     "tests/exchange/feeds/test_source_filter.py",
     "tests/exchange/services/fix/test_native_codec.py",
@@ -62,13 +63,8 @@ COMMANDS, SHORT_COMMANDS = "50000", "12000"
 
 def main(arguments: list[str]) -> int:
     """Build, run; the exit status."""
-    compiler = shutil.which("g++")
-    if compiler is None:
-        print("make sanitize needs g++ with its sanitizers: apt install g++")
-        return 2
     began = time.monotonic()
-    copy_tree()
-    build()
+    build(TREE, LOCKSTEP_SANITIZE="1")
     print(f"built in {TREE}: {time.monotonic() - began:.0f} s", flush=True)
     if arguments == ["--build-only"]:
         return 0
@@ -78,54 +74,17 @@ def main(arguments: list[str]) -> int:
     if arguments == ["--short"]:
         chosen = [*usual, *SHORT]
         os.environ.setdefault("LOCKSTEP_FUZZ_COMMANDS", SHORT_COMMANDS)
-    status = run(
-        [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *chosen], compiler
+    status = run_tests(
+        TREE,
+        LIBRARIES,
+        chosen,
+        ASAN_OPTIONS="detect_leaks=0:abort_on_error=1:handle_abort=1",
+        UBSAN_OPTIONS="halt_on_error=1:print_stacktrace=1",
+        LOCKSTEP_FUZZ_COMMANDS=os.environ.get("LOCKSTEP_FUZZ_COMMANDS", COMMANDS),
     )
     what = "nothing was found" if status == 0 else f"pytest ended with {status}"
     print(f"AddressSanitizer, UBSan, libstdc++: {what}; {time.monotonic() - began:.0f} s")
     return status
-
-
-def copy_tree() -> None:
-    """The sources as they are, without extensions that were built before."""
-    for name in COPIED:
-        shutil.copytree(
-            name,
-            TREE / name,
-            ignore=shutil.ignore_patterns("*.so", "__pycache__"),
-            dirs_exist_ok=True,
-        )
-    for name in SINGLE:
-        shutil.copy2(name, TREE / name)
-
-
-def build() -> None:
-    """Build the extensions in the copy; only what changed."""
-    subprocess.run(
-        [sys.executable, "setup.py", "-q", "build_ext", "--inplace"],
-        cwd=TREE,
-        env=os.environ | {"LOCKSTEP_SANITIZE": "1"},
-        check=True,
-    )
-
-
-def run(command: list[str], compiler: str) -> int:
-    """Run a command in the copy with the sanitizers' libraries; its exit status."""
-    found = [
-        subprocess.run(
-            [compiler, f"-print-file-name={name}"], capture_output=True, text=True, check=True
-        ).stdout.strip()
-        for name in LIBRARIES
-    ]
-    settings = {
-        "LD_PRELOAD": " ".join(found),
-        "ASAN_OPTIONS": "detect_leaks=0:abort_on_error=1:handle_abort=1",
-        "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
-        "PYTHONPATH": ".",
-        "CI": "",  # fewer Hypothesis examples; CI runs more without sanitizers
-        "LOCKSTEP_FUZZ_COMMANDS": os.environ.get("LOCKSTEP_FUZZ_COMMANDS", COMMANDS),
-    }
-    return subprocess.run(command, cwd=TREE, env=os.environ | settings, check=False).returncode
 
 
 if __name__ == "__main__":
