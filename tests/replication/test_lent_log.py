@@ -52,7 +52,7 @@ def rig(tmp_path):
         digests = [journal.last_chain_digest]
         primary = stack.enter_context(socket.create_connection(server.getsockname()))
         wire = Wires()(server.accept()[0], server_side=True, queue_bytes=1 << 20)
-        grant = Grant(False, m.encode_head(*AUTHORITY), [("a", 1)], [1], 1, digests[0], 1)  # noqa: FBT003
+        grant = Grant(False, m.encode_head(*AUTHORITY), [("a", 1)], [1], 1, digests[0], 1)
         lent = LentLog(new_loop(0), journal).begin(grant, [wire])
         running = stack.enter_context(ThreadPoolExecutor(1)).submit(lent.run)
         stack.callback(lent.end, "the test is over")
