@@ -67,7 +67,7 @@ class StreamPair:
         for name in NAMES:
             self._ends[name].start()
             self._logs[name].start()
-        until(lambda: len(self._register.value.in_sync) == len(NAMES), "two copies", WAIT_S)
+        until(lambda: len(self._register.value.in_sync) == len(NAMES), "two copies", seconds=WAIT_S)
         self._primary = self._logs[self._register.value.primary]
         self._moved = threading.Condition()
         self._primary.listen(self._look)
