@@ -7,8 +7,6 @@
 // Lock order: engine, this, a wire.
 #pragma once
 
-#include <sched.h>
-
 #include "io/wire.hpp"
 #include "log/wal.hpp"
 #include "orders/machine.hpp"
@@ -53,6 +51,7 @@ class Loop {
 
   // Serves until the grant has ended and no write is under way. Returns the entries left to write.
   std::vector<Entry> run() {
+    ShortSlice prompt;
     Lock held(lock_);
     try {
       away_since_ns_ = 0;

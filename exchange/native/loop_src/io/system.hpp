@@ -1,8 +1,10 @@
-// Clocks and descriptors.
+// Clocks, descriptors and scheduling.
 #pragma once
 
+#include <sched.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -23,6 +25,28 @@ inline uint64_t monotonic_ns() { return clock_ns(CLOCK_MONOTONIC); }
 inline uint64_t boot_ns() { return clock_ns(CLOCK_BOOTTIME); }
 
 [[noreturn]] inline void throw_errno(int code = errno) { throw std::system_error(code, std::generic_category()); }
+
+// Since Linux 6.12, a thread with a short time slice preempts others when it wakes, with no larger
+// share of the CPU. It is a hint, which older kernels ignore and a sandbox may refuse.
+class ShortSlice {
+ public:
+  ShortSlice() { ask_for(100'000); }
+  ShortSlice(const ShortSlice&) = delete;
+  ~ShortSlice() { ask_for(0); }
+
+ private:
+  static void ask_for(uint64_t slice_ns) {
+    struct {
+      uint32_t size, policy;
+      uint64_t flags;
+      int32_t nice, priority;
+      uint64_t runtime, deadline, period;
+    } own{};
+    if (syscall(SYS_sched_getattr, 0, &own, sizeof own, 0) || own.policy != SCHED_OTHER) return;
+    own.runtime = slice_ns;
+    syscall(SYS_sched_setattr, 0, &own, 0);
+  }
+};
 
 class Descriptor {
  public:
