@@ -95,8 +95,11 @@ class LogStream:
         search = peer.search
         if peer.stage is not Stage.PROBING or search is None or reply.index != search.asked:
             return
+        own = state.tail.digest(reply.index)
+        if not (own and reply.digest):
+            return  # pruned since the Hello, which says nothing of the logs; `retry` asks anew
         peer.asked_ns = state.now_ns
-        search.answer(reply.index, equal=state.tail.digest(reply.index) == reply.digest)
+        search.answer(reply.index, equal=own == reply.digest)
         if not search.done:
             state.send(peer.name, Probe(search.asked))
             return

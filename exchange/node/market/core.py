@@ -31,6 +31,7 @@ from exchange.feeds.index.history_range import range_digest
 from exchange.feeds.projections import Projections
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.feeds.statistics import Statistics
+from exchange.gateway.ouch.connection import RUN
 from exchange.gateway.services.cluster.latency_servicer import fairness_of
 from exchange.ledger.ledger import Ledger
 from exchange.model.batches.batch import EventBatch, Outcome
@@ -107,6 +108,7 @@ class Parts(NamedTuple):
     busy_poll_us: int = 0
     first_commands: FirstCommands = lambda started, *_: [started]
     why_python_only: str = "it was not asked for"
+    session_commands: int = RUN
 
 
 class MarketCore:
@@ -219,7 +221,12 @@ class MarketCore:
 
     def _native_path(self, parts: Parts) -> NativePath:
         bounds, rate = parts.bounds, parts.member_rate
-        settings = MarketSettings(bounds.entry_commands, bounds.entry_bytes, rate and 1 / rate)
+        settings = MarketSettings(
+            bounds.entry_commands,
+            bounds.entry_bytes,
+            rate and 1 / rate,
+            min(RUN, parts.session_commands),
+        )
         calls = CoreCalls(
             deliver=self._deliver_native,
             closed_gate=self._gates.closed,

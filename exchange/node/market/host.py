@@ -199,6 +199,7 @@ class MarketHost:
                     partial(halt_below, data.meta), cluster.given_up if cluster else 0
                 ).first_commands,
                 why_python_only=why_python,
+                session_commands=limits.session_commands,
             ),
             store_snapshot=self._store_snapshot,
             on_fault=self._around.on_fault,

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from exchange.engine.port import Engine
 from exchange.errors import ExchangeError
 from exchange.gateway.ouch import reports
-from exchange.gateway.ouch.connection import RUN
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.native.loop import LOOP, new_loop
 from exchange.node.market.inbox import Inbox
@@ -42,7 +41,7 @@ class MarketSettings(NamedTuple):
     entry_commands: int
     entry_bytes: int
     command_s: float
-    session_commands: int = RUN
+    session_commands: int
     burst_s: float = BURST_S
     bounds_ns: tuple[int, ...] = BOUNDS_NS
     cancel_codes: bytes = reports.CANCEL_CODES
