@@ -6,6 +6,7 @@ history before the feeds that read it. Event loop thread only.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from exchange.engine.port import Engine
@@ -23,7 +24,16 @@ from exchange.feeds.readers.event_feed import EventFeed
 from exchange.feeds.readers.read_scheduler import Turns
 from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import forks, unreadable_forks
+from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.money.risk_event import TradeFees
+
+ORDER_FLOW = kinds_of(
+    *(e.Accepted, e.Rejected, e.Replaced, e.Requeued, e.Canceled, e.CancelRejected),
+    *(e.Trade, TradeFees, e.LevelChanged, e.BboChanged),
+)
+"""Events that change no reference data, status or notice."""
 
 
 class Projections:
@@ -70,6 +80,16 @@ class Projections:
         self.trades.on_batch(batch)
         self.indications.on_batch(batch)
         self.risk_notices.on_batch(batch)
+
+    def on_order_flow(self, batches: Sequence[EventBatch]) -> None:
+        """As `on_batch` for each of some that have only ORDER_FLOW."""
+        self.turns.give_way()
+        self.books.on_batches(batches)
+        for batch in batches:
+            self.history.on_batch(batch)
+            self.executions.on_batch(batch)
+            self.trades.on_batch(batch)
+        self.events.notify()
 
     def _follow_forks(self) -> None:
         records, history = self.directory.records, self.history

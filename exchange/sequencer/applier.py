@@ -45,7 +45,7 @@ class Applier:
     """Feeds committed entries to the engine and passes on their events.
 
     Args:
-        deliver: takes every entry with its events; must not block.
+        deliver: takes consecutive entries with their events; must not block.
         engine_lock: the native loop's, if the node has one.
 
     Attributes:
@@ -60,7 +60,7 @@ class Applier:
         engine: Engine,
         log: ReplicatedLog,
         lock: threading.Lock,
-        deliver: Callable[[Applied], None],
+        deliver: Callable[[list[Applied]], None],
         engine_lock: AbstractContextManager[object] | None = None,
     ) -> None:
         self.applied_index = engine.applied_index
@@ -85,12 +85,12 @@ class Applier:
         """Time of the newest entry applied; only while nobody applies."""
         return self._engine.now_ns
 
-    def release(self, applied: Applied) -> None:
-        """Remove a delivered entry from the backpressure counts."""
+    def release(self, run: Sequence[Applied]) -> None:
+        """Remove delivered entries from the backpressure counts."""
         if self._is_full():
             self._released.notify()
-        self._undelivered -= 1
-        self._undelivered_bytes -= len(applied.batch.raw)
+        self._undelivered -= len(run)
+        self._undelivered_bytes -= _size(run)
 
     def hurry(self) -> None:
         """Disable backpressure for shutdown."""
@@ -98,12 +98,12 @@ class Applier:
         self._released.notify_all()
 
     def count(self, run: Sequence[Applied]) -> None:
-        """Add entries that the native loop has applied to the backpressure counts."""
+        """Add applied entries to the backpressure counts."""
         self._undelivered += len(run)
-        self._undelivered_bytes += sum(len(applied.batch.raw) for applied in run)
+        self._undelivered_bytes += _size(run)
 
     def resume(self) -> None:
-        """Continue where the native loop has left the engine; only while nobody applies."""
+        """Note where the engine stands; only on the thread that has applied."""
         self.applied_index, self.timer_ns = self._engine.applied_index, self._engine.next_timer_ns()
 
     def _is_full(self) -> bool:
@@ -118,7 +118,6 @@ class Applier:
                 while self._waits and self._is_full():
                     self._released.wait()
                 run = drafts[: max(UNDELIVERED_ENTRIES - self._undelivered, 1)]
-                self._undelivered += len(run)
             self._apply_run(run)
             drafts = drafts[len(run) :]
 
@@ -126,8 +125,10 @@ class Applier:
     def _apply_run(self, drafts: Sequence[Draft]) -> None:
         with self._engine_lock:
             run = list(map(self._feed, drafts))
-            for applied in run:
-                self._deliver(applied)
+            with self._lock:
+                self.resume()
+                self.count(run)
+            self._deliver(run)
         for applied in run:
             self._log.applied(applied.draft.log_index, applied.events_digest)
 
@@ -135,7 +136,6 @@ class Applier:
         draft.times.committed = time.monotonic_ns()
         batch = EventBatch(self._engine.apply(draft.entry))
         draft.times.matched = time.monotonic_ns()
-        timer_ns = self._engine.next_timer_ns()
         head = batch.head
         check(
             head.status == BatchStatus.APPLIED and head.log_index == draft.log_index,
@@ -143,8 +143,8 @@ class Applier:
             log_index=draft.log_index,
             status=head.status,
         )
-        with self._lock:
-            self.timer_ns = timer_ns
-            self.applied_index = draft.log_index
-            self._undelivered_bytes += len(batch.raw)
         return Applied(draft, batch, self._engine.events_digest(), self._engine.rules_version)
+
+
+def _size(run: Sequence[Applied]) -> int:
+    return sum(len(applied.batch.raw) for applied in run)

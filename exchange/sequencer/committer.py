@@ -48,7 +48,7 @@ Large entries hide Python's cost per entry, and two workers overlap the disk and
 RETRY_S = 0.1
 """After a grant, or an attempt at one."""
 
-RUN_COMMANDS = 64
+RUN_COMMANDS = 256
 """Entries read from the log are delivered in runs of about this many commands.
 
 Delivering them singly would pass the GIL between two threads for each entry.
@@ -67,14 +67,14 @@ class Handover(NamedTuple):
     No callback runs concurrently with itself, and `deliver` is called in log order.
 
     Attributes:
-        deliver: every entry, once it is committed and applied.
+        deliver: consecutive entries, once they are committed and applied.
         abandon: submissions that this node will not answer, and why: never written (NotServing),
             or written and perhaps lost (OutcomeUnknown).
         follow: role or epoch changed.
         on_fault: what went wrong; called once. Nothing follows but what was being applied.
     """
 
-    deliver: Callable[[Applied], None]
+    deliver: Callable[[list[Applied]], None]
     abandon: Callable[[list[Submission], ExchangeError], None]
     follow: Callable[[LogView], None]
     on_fault: Callable[[BaseException], None]
@@ -154,11 +154,12 @@ class Committer:
         for applied in run:
             self._log.applied(applied.draft.log_index, applied.events_digest)
 
-    def release(self, applied: Applied) -> None:
-        """Free the queue capacity of a delivered entry. Thread-safe."""
+    def release(self, *run: Applied) -> None:
+        """Free the queue capacity of delivered entries. Thread-safe."""
         with self._lock:
-            self._sequencer.release(applied.draft)
-            self._applier.release(applied)
+            for applied in run:
+                self._sequencer.release(applied.draft)
+            self._applier.release(run)
 
     @property
     def pending_commands(self) -> int:

@@ -27,6 +27,11 @@ def test_a_native_run_is_a_function_of_its_seed() -> None:
 
 
 @needs_loop
+def test_pruning_during_a_prefix_search_stops_no_follower() -> None:
+    assert not run(2332, native=True).violation
+
+
+@needs_loop
 @pytest.mark.slow
 @pytest.mark.parametrize("first", [0, RECONFIGURATION_SEEDS.start, PROMOTION_SEEDS])
 def test_a_large_share_goes_through_grants_and_no_invariant_breaks(first: int) -> None:

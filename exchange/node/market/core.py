@@ -9,7 +9,7 @@ Joins sequencer, engine and feeds on two threads, and is what the gateway calls 
 On a follower the entries come from the log alone; the rest is the same. Under a grant they come
 from the native loop's ring (`native_path.py`).
 
-`deliver` runs on the event loop thread, once an entry, in log order: names, then answers, then
+`deliver` runs on the event loop thread, in log order: names, then answers, then
 everything else that is folded from events (`deferred_feeds.py`), at the latest when somebody looks
 at it, so that whoever gets an answer finds its effect in every query.
 """
@@ -49,7 +49,7 @@ from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import FAIRNESS, Alarms
 from exchange.node.market.answers import Answers
 from exchange.node.market.busy_poll import BusyPoll
-from exchange.node.market.deferred_feeds import LateFold, Totals
+from exchange.node.market.deferred_feeds import LateFold, Run, Totals, runs_of
 from exchange.node.market.entry_traces import EntryTraces
 from exchange.node.market.gates import Gates, lowers_risk
 from exchange.node.market.inbox import Inbox
@@ -489,16 +489,16 @@ class MarketCore:
         self.commands_by_path["native"] += sum(applied.draft.command_count for applied in run)
         self._log.catch_up()
         self._committer.count(run)
-        for applied in run:
-            self._deliver(applied)
+        self._deliver(run)
 
     # One of the committer's threads at a time.
-    def _hand_over(self, applied: Applied) -> None:
+    def _hand_over(self, entries: list[Applied]) -> None:
+        applied = entries[-1]  # a large one ends a run, and a primary's own come singly
         if len(applied.batch.raw) >= Totals.BYTES:
             _ = applied.batch.overview  # its bytes are in this cache, and the event loop goes on
         if applied.draft.submissions:
             self.commands_by_path["python"] += applied.draft.command_count
-        self._inbox.put(self._deliver, applied)
+        self._inbox.put(self._deliver, entries)
 
     def _abandon(self, submissions: list[Submission], error: ExchangeError) -> None:
         if isinstance(error, NotLeader):
@@ -529,24 +529,30 @@ class MarketCore:
             b"".join(records), len(records), lambda _: self.leadership.opened(epoch), nothing
         )
 
-    def _deliver(self, applied: Applied) -> None:
+    def _deliver(self, entries: list[Applied]) -> None:
         try:
-            self.rules.follow(applied.rules_version)
-            self.directory.rules_version = applied.rules_version  # no event has the first one
-            self.directory.on_batch(applied.batch)
-            self._sessions.on_batch(applied.batch)
-            self.applied_index = applied.batch.head.log_index
-            self._last_seq = applied.batch.head.last_seq
-            self.events_digest = applied.events_digest
-            if applied.batch.kinds & _RECORD.mask:
-                self._follow_fairness()
-            if self.on_batch:
-                self.on_batch(applied.batch)
-            self._answers.answer(applied)
-            applied.draft.times.answered = time.monotonic_ns()
-            self._late.put(applied)
+            for run in runs_of(entries):
+                self._deliver_run(run)
         except BaseException as error:  # outermost: an answer that fails is a node that must stop
             self._on_fault(error)
+
+    def _deliver_run(self, run: Run) -> None:
+        applied = run[-1]
+        self.rules.follow(applied.rules_version)
+        self.directory.rules_version = applied.rules_version  # no event has the first one
+        self.directory.on_batch(applied.batch)
+        self._sessions.on_batch(applied.batch)
+        self.applied_index = applied.batch.head.log_index
+        self._last_seq = applied.batch.head.last_seq
+        self.events_digest = applied.events_digest
+        if applied.batch.kinds & _RECORD.mask:
+            self._follow_fairness()
+        if self.on_batch:
+            for one in run:
+                self.on_batch(one.batch)
+        self._answers.answer(applied)
+        applied.draft.times.answered = time.monotonic_ns()
+        self._late.put(run)
 
     def _follow_fairness(self) -> None:
         try:
@@ -560,24 +566,28 @@ class MarketCore:
             self._review()
             self.latencies.restart_members()
 
-    def _fold(self, applied: Applied) -> None:
-        self._totals.put(applied)
+    def _fold(self, run: Run) -> None:
+        applied = run[-1]
+        self._totals.put(run)
         if self.traces is not None:
             self.traces.answered(applied.draft)
         self._history.groups_keys = applied.rules_version >= RULES_10
-        self._feeds.on_batch(applied.batch)
+        if len(run) == 1:
+            self._feeds.on_batch(applied.batch)
+        else:
+            self._feeds.on_order_flow([one.batch for one in run])
         if not applied.draft.submissions and applied.draft.log_index == self.applied_index:
             self._log.is_read = self._feeds.subscriber_count > 0  # only followers go by it
         if self._history.is_behind:
             self._review()
-            self._loop.create_task(self._release_later(applied), name="release")
+            self._loop.create_task(self._release_later(run), name="release")
         else:
-            self._committer.release(applied)
-        draft, ends_day = applied.draft, bool(applied.batch.kinds & _DAY_END.mask)
+            self._committer.release(*run)
         if self._pace.is_due_after(
-            draft.command_count,
-            len(draft.entry),
-            ends_day=ends_day,
+            sum(one.draft.command_count for one in run),
+            sum(len(one.draft.entry) for one in run),
+            entries=len(run),
+            ends_day=bool(applied.batch.kinds & _DAY_END.mask),
             retires=applied.rules_version >= RULES_9,
         ):
             self._loop.create_task(
@@ -589,9 +599,9 @@ class MarketCore:
             )
 
     # The disk of the event index is slow: whoever fills it waits, a follower too.
-    async def _release_later(self, applied: Applied) -> None:
+    async def _release_later(self, run: Run) -> None:
         await self._history.settle()
-        self._committer.release(applied)
+        self._committer.release(*run)
 
     async def _settle(self) -> None:
         self._late.settle()

@@ -11,8 +11,10 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import groupby
 
+from exchange.feeds.projections import ORDER_FLOW
 from exchange.feeds.statistics import Statistics
 from exchange.ledger.ledger import Ledger
 from exchange.model.batches.batch import EventBatch
@@ -23,30 +25,46 @@ from exchange.sequencer.applier import Applied
 from exchange.sequencer.latency import Latencies
 
 _FORK = kinds_of(HistoryStarted)
+_RARE = ~ORDER_FLOW.mask
+
+Run = list[Applied]
+"""One entry, or several small ones of mere order flow for which nobody here waits."""
+
+
+def runs_of(entries: list[Applied]) -> Iterator[Run]:
+    """Divide consecutive entries. A run costs the event loop little more than one entry."""
+    for is_alone, group in groupby(entries, _stands_alone):
+        run = list(group)
+        yield from ([one] for one in run) if is_alone else [run]
+
+
+def _stands_alone(one: Applied) -> bool:
+    batch = one.batch
+    return bool(one.draft.submissions or len(batch.raw) >= Totals.BYTES or batch.kinds & _RARE)
 
 
 class LateFold:
     """The queue between answers and feeds. Made on the event loop thread.
 
     Args:
-        fold: takes one entry; event loop thread.
+        fold: takes one run; event loop thread.
         on_fault: what `fold` raised: a feed that fails is a node that must stop.
     """
 
     def __init__(
-        self, fold: Callable[[Applied], None], on_fault: Callable[[BaseException], None]
+        self, fold: Callable[[Run], None], on_fault: Callable[[BaseException], None]
     ) -> None:
         self._fold = fold
         self._on_fault = on_fault
-        self._waiting: deque[Applied] = deque()
+        self._waiting: deque[Run] = deque()
         self._loop = asyncio.get_running_loop()
         self._thread = threading.get_ident()
 
-    def put(self, applied: Applied) -> None:
-        """Fold an entry soon. Event loop thread."""
+    def put(self, run: Run) -> None:
+        """Fold a run soon. Event loop thread."""
         if not self._waiting:
             self._loop.call_soon(self.settle)
-        self._waiting.append(applied)
+        self._waiting.append(run)
 
     def settle(self) -> None:
         """Fold all that waits; on another thread (a scrape of the metrics) do nothing."""
@@ -86,12 +104,12 @@ class Totals:
         self._loop = asyncio.get_running_loop()
         self._thread = threading.get_ident()
 
-    def put(self, applied: Applied) -> None:
-        """Take the next entry. Event loop thread."""
-        size = len(applied.batch.raw)
-        if size >= self.BYTES or applied.batch.kinds & _FORK.mask:
+    def put(self, run: Run) -> None:
+        """Take the next run. Event loop thread."""
+        size = sum(len(applied.batch.raw) for applied in run)
+        if size >= self.BYTES or run[0].batch.kinds & _FORK.mask:
             self.settle()
-        self._waiting.append(applied)
+        self._waiting += run
         self._bytes += size
         if self._bytes >= self.BYTES or len(self._waiting) >= self.ENTRIES:
             self.settle()

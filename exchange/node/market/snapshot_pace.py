@@ -70,10 +70,16 @@ class SnapshotPace:
         self._bytes = recovered.replayed_bytes if recovered else 0
 
     def is_due_after(
-        self, commands: int, entry_bytes: int, *, ends_day: bool, retires: bool = False
+        self,
+        commands: int,
+        entry_bytes: int,
+        *,
+        ends_day: bool,
+        retires: bool = False,
+        entries: int = 1,
     ) -> bool:
-        """Count an entry; whether a snapshot falls due with it."""
-        self._entries += 1
+        """Count entries; whether a snapshot falls due with them."""
+        self._entries += entries
         self._commands += commands
         self._bytes += entry_bytes
         is_long = retires and self._commands >= LONG_COMMANDS and self._bytes >= self.newest_bytes

@@ -79,7 +79,12 @@ class Rig:
             log=LocalLog(self.journal, epoch=1, node_name="n1"),
             engine=self.engine,
             clock=self.clock,
-            to=Handover(deliver or self._deliver, self._abandon, self.views.put, self.faults.put),
+            to=Handover(
+                lambda run: [*map(deliver or self._deliver, run)],
+                self._abandon,
+                self.views.put,
+                self.faults.put,
+            ),
         )
 
     # Note in the trail when `act` of `part` has returned.

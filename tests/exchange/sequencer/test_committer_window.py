@@ -89,7 +89,7 @@ class Rig:
             engine=self.engine,
             clock=Clock(),
             to=Handover(
-                self._deliver,
+                lambda run: [*map(self._deliver, run)],
                 lambda submissions, error: self.abandoned.put((submissions, error)),
                 self.views.put,
                 self.faults.put,

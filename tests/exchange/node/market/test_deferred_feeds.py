@@ -6,6 +6,10 @@ import asyncio
 import threading
 from typing import cast
 
+from exchange.feeds.market import indications, status_feed, trading_states
+from exchange.feeds.members import risk_notices
+from exchange.feeds.projections import ORDER_FLOW
+from exchange.feeds.refdata.directory import DIRECTORY_KINDS
 from exchange.node.market.deferred_feeds import LateFold
 from exchange.sequencer.applier import Applied
 
@@ -84,3 +88,9 @@ async def test_a_feed_that_fails_stops_the_node_and_nothing_follows() -> None:
 
 def _never(fault: BaseException) -> None:
     raise AssertionError(fault)
+
+
+def test_the_feeds_that_a_run_skips_need_none_of_its_events() -> None:
+    skipped = indications._TOLD, status_feed._NOTICED, risk_notices._NOTICED  # noqa: SLF001
+    for kinds in (*skipped, trading_states._TELLING, DIRECTORY_KINDS):  # noqa: SLF001
+        assert not kinds.mask & ORDER_FLOW.mask
