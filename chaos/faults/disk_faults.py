@@ -140,6 +140,20 @@ def _break_other(which: Which, do: Do, provoke: Step = nothing) -> Step:
     return inject
 
 
+def _fill(which: Which, stop_growth: Step) -> Step:
+    """A pruned log reuses its pages. Then overwrites fail too, as on a copy-on-write disk."""
+
+    async def inject(bent: Bent) -> None:
+        process = bent.process(which(bent))
+        await stop_growth(bent)
+        try:
+            await asyncio.to_thread(process.wait, SLOW_S)
+        except subprocess.TimeoutExpired:
+            process.levers.fail_writes(errno.ENOSPC)
+
+    return inject
+
+
 def _replaced(which: Which) -> Step:
     """It stopped itself and said why; then it is started on a good disk, with its data."""
 
@@ -225,7 +239,7 @@ DISKS = (
     ),
     Fault(
         "no_space_primary",
-        _break(_primary, Levers.fill_disk),
+        _fill(_primary, _break(_primary, Levers.fill_disk)),
         _replaced(_primary),
         switches=True,
         needs=SHIM,
@@ -233,7 +247,7 @@ DISKS = (
     *_family(_standby, "standby"),
     Fault(
         "no_space_standby",
-        _break_other(_standby, Levers.fill_disk),
+        _fill(_standby, _break_other(_standby, Levers.fill_disk)),
         _replaced(_standby),
         needs=SHIM,
     ),
