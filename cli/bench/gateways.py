@@ -155,7 +155,8 @@ class Ouch(WireSession):
                 f"OUCH has ended the session: {body[1:].decode('latin-1')!r}"
             )
         if body.startswith((b"SJ", b"J")):
-            return f"reason {chr(body[-1])!r}"
+            hint = " (--protocol grpc gives it in words)" if body.startswith(b"S") else ""
+            return f"reason {chr(body[-1])!r}{hint}"
         return "" if body.startswith(b"A") or self._is_final(body) else None
 
     def _is_final(self, body: bytes) -> bool:

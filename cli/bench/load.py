@@ -94,6 +94,7 @@ class Load:
         run = secrets.token_hex(4)
         self._ids: Iterator[str] = (f"bench-{run}-{number}" for number in itertools.count())
         self._observer, self._senders, self._batches = observer, senders, batches
+        self.first_refusal = ""
 
     async def measure(
         self, rates: Sequence[int], seconds: float, sustain_s: float | None
@@ -136,6 +137,7 @@ class Load:
             nonlocal refused
             reasons = await next(turns)(list(itertools.islice(self._ids, size)))
             refused += sum(map(bool, reasons))
+            self.first_refusal = self.first_refusal or next(filter(None, reasons), "")
 
         await self._sample(watch)
         began, sending = time.monotonic(), asyncio.create_task(open_loop(send, rate / size, count))

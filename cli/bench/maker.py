@@ -74,6 +74,8 @@ async def empty_market(client: AsyncClient, symbol: str, price: str | None) -> M
             f"{symbol} has open orders, and --mix maker could trade with them; use a test symbol"
         )
     reference = listed.reference_price
+    if price is None and not reference:
+        raise click.ClickException(f"{symbol} has no reference price; give --price")
     middle = reference - reference % tick_at(listed, reference)
     market = Market(listed, middle if price is None else PriceScale.of(listed).units(price))
     if market.quote_prices(buys=True)[-1] <= 0:

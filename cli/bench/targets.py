@@ -56,7 +56,7 @@ def check_logins(target: Target) -> None:
     """Raise UsageError unless every session has credentials that its protocol takes."""
     if target.protocol == "ouch" and len(set(target.logins)) < target.sessions:
         raise click.UsageError(
-            f"each OUCH session needs its own API key; give --keys with {target.sessions}"
+            f"each OUCH session needs its own API key; give --keys with {target.sessions} keys"
         )
     if target.protocol in {"fix", "rest"} and not any(":" in one for one in target.logins):
         raise click.UsageError(f"{target.protocol} needs an API key; give --keys or --token-file")

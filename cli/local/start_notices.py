@@ -8,7 +8,7 @@ import os
 import click
 
 
-def warn_without_native_engine() -> None:
+def warn_without_native_engine(*, wants_path: bool = True) -> None:
     """Print one line on stderr if the native engine or path is missing. Loads neither engine."""
     from exchange.native.loop import why_unavailable
 
@@ -18,7 +18,7 @@ def warn_without_native_engine() -> None:
             "install a C++20 compiler and Python's headers, then rebuild and reinstall Lockstep",
             err=True,
         )
-    elif why := why_unavailable():
+    elif wants_path and (why := why_unavailable()):
         click.echo(f"exchange: orders take the slower Python path, because {why}", err=True)
 
 

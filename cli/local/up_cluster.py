@@ -215,6 +215,12 @@ def tell_stopped(data: Path) -> None:
                 f"generation; {node.log} says how it comes back",
                 err=True,
             )
+        elif running(node.data) is None and (problem := _config_problem(node.config)):
+            click.echo(
+                f"exchange: {node.name} IS NOT RUNNING: {problem}\n"
+                f"Correct that, then: exchange up --data {data}",
+                err=True,
+            )
         elif running(node.data) is None:
             click.echo(
                 f"exchange: {node.name} IS NOT RUNNING, the others serve without it; {node.log} "
@@ -223,6 +229,17 @@ def tell_stopped(data: Path) -> None:
                 f"  exchange up --data {data}",
                 err=True,
             )
+
+
+def _config_problem(path: Path) -> str:
+    from exchange.config.node_config import load_config
+    from exchange.errors import OperatorFault
+
+    try:
+        load_config(path)
+    except OperatorFault as error:
+        return str(error)
+    return ""
 
 
 def tell_pause(endpoints: str, token: str | None) -> None:

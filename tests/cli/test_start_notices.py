@@ -7,7 +7,9 @@ import sys
 import pytest
 
 from cli.framework.connection import resolve
+from cli.local.cluster_files import lay_out
 from cli.local.start_notices import warn_of_other_context, warn_without_native_engine
+from cli.local.up_cluster import tell_stopped
 from exchange.engine.build import BUILT_ENGINES, EXTENSION
 from exchange.errors import OperatorFault
 from exchange.services.runtime.definition import choose_services
@@ -68,3 +70,13 @@ def test_a_context_for_another_venue_is_reported(monkeypatch, tmp_path, capsys, 
     assert ("EXCTL_CONFIG=/dev/null" in capsys.readouterr().err) == is_other
     monkeypatch.setenv("EXCTL_CONFIG", "/dev/null")
     assert (resolve({}).endpoints, resolve({}).tls) == ("127.0.0.1:7001", {})
+
+
+def test_a_typo_in_a_nodes_file_is_named_and_not_blamed_on_its_data(tmp_path, capsys):
+    node = lay_out(tmp_path, 0)[1]
+    node.config.write_text('order_path = "pyhton"\n' + node.config.read_text())
+    tell_stopped(tmp_path)
+
+    said = capsys.readouterr().err
+    assert "pyhton" in said
+    assert f"mv {node.data}" not in said

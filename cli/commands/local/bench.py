@@ -149,6 +149,8 @@ def bench_command(
             async for step in run.measure(rates, duration, sustain):
                 click.echo(f"{step.rate:,} orders/s: median {step.p50_us:,} us", err=True)
                 steps.append(step)
+            if run.first_refusal:
+                click.echo(f"the first refusal: {run.first_refusal}", err=True)
 
     app.run(load, member=member)
     app.output.items("steps", [step._asdict() for step in steps])

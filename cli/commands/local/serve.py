@@ -62,7 +62,7 @@ def serve_command(config_path: Path, ouch: bool) -> None:
         click.echo(f"exchange: {error}", err=True)
         sys.exit(exit_codes.USAGE)
     if config.engine == "auto":
-        warn_without_native_engine()
+        warn_without_native_engine(wants_path=config.order_path == "auto")
     if ouch and not config.ouch.listen:
         config = replace(config, ouch=replace(config.ouch, listen="auto"))
     data = Path(config.data_dir)
