@@ -129,6 +129,10 @@ class Applier:
                 self.resume()
                 self.count(run)
             self._deliver(run)
+        self.report(run)
+
+    def report(self, run: Sequence[Applied]) -> None:
+        """Give the log the digests, which the nodes compare. Without the committer's lock."""
         for applied in run:
             self._log.applied(applied.draft.log_index, applied.events_digest)
 

@@ -151,8 +151,7 @@ class Committer:
         """Take note of entries from the native loop's ring; `release` follows. Thread-safe."""
         with self._lock:
             self._applier.count(run)
-        for applied in run:
-            self._log.applied(applied.draft.log_index, applied.events_digest)
+        self._applier.report(run)
 
     def release(self, *run: Applied) -> None:
         """Free the queue capacity of delivered entries. Thread-safe."""

@@ -215,7 +215,7 @@ class Primary:
     def on_tick(self, *, write_waits: bool) -> None:
         """Send heartbeats, retry timed-out sync steps, and step aside if the disk has stalled.
 
-        `write_waits`: an entry cannot be proposed because the log writer is busy with other work.
+        `write_waits`: the log writer or the native loop is busy with a write that is no entry.
         """
         state = self._state
         self.is_quiet = state.tail.last_index == self._last_at_tick

@@ -239,7 +239,7 @@ class MarketCore:
     @property
     def why_python_path(self) -> str:
         """Why the Python path serves now; "" while the native one does."""
-        if self._why_python_only or self._log.is_granted:
+        if self._why_python_only or (self._log.is_granted and not self._log.why_no_grant):
             return self._why_python_only
         why = self._committer.why_no_grant() if self.role == PRIMARY else self._log.why_no_grant
         return why or "entries are in flight"
@@ -493,11 +493,11 @@ class MarketCore:
 
     # One of the committer's threads at a time.
     def _hand_over(self, entries: list[Applied]) -> None:
-        applied = entries[-1]  # a large one ends a run, and a primary's own come singly
-        if len(applied.batch.raw) >= Totals.BYTES:
-            _ = applied.batch.overview  # its bytes are in this cache, and the event loop goes on
-        if applied.draft.submissions:
-            self.commands_by_path["python"] += applied.draft.command_count
+        for applied in entries:
+            if len(applied.batch.raw) >= Totals.BYTES:
+                _ = applied.batch.overview  # here its bytes are cached, and the event loop goes on
+            if applied.draft.submissions:
+                self.commands_by_path["python"] += applied.draft.command_count
         self._inbox.put(self._deliver, entries)
 
     def _abandon(self, submissions: list[Submission], error: ExchangeError) -> None:

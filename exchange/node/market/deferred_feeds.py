@@ -67,7 +67,7 @@ class LateFold:
         self._waiting.append(run)
 
     def settle(self) -> None:
-        """Fold all that waits; on another thread (a scrape of the metrics) do nothing."""
+        """Fold all that waits; on another thread do nothing."""
         if not self._waiting or threading.get_ident() != self._thread:
             return
         try:

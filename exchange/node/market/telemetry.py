@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class CoreCollector(Collector):
-    """Reads one core at scrape time."""
+    """Reads one core at scrape time. Event loop thread."""
 
     def __init__(
         self,

@@ -10,6 +10,7 @@ from exchange.feeds.market import indications, status_feed, trading_states
 from exchange.feeds.members import risk_notices
 from exchange.feeds.projections import ORDER_FLOW
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS
+from exchange.node.market import core, session_ends
 from exchange.node.market.deferred_feeds import LateFold
 from exchange.sequencer.applier import Applied
 
@@ -92,5 +93,6 @@ def _never(fault: BaseException) -> None:
 
 def test_the_feeds_that_a_run_skips_need_none_of_its_events() -> None:
     skipped = indications._TOLD, status_feed._NOTICED, risk_notices._NOTICED  # noqa: SLF001
+    skipped += session_ends._TOLD, core._RECORD, core._DAY_END, core._EMERGENCY  # noqa: SLF001
     for kinds in (*skipped, trading_states._TELLING, DIRECTORY_KINDS):  # noqa: SLF001
         assert not kinds.mask & ORDER_FLOW.mask
