@@ -44,8 +44,9 @@ class Takeover:
         self._stale_since_ns = None
 
     def on_lead(self) -> None:
-        """Record that this node has become primary."""
+        """Record that this node has become primary. Its timers were about the former one."""
         self._is_new = False
+        self._link_down_ns = self._stale_since_ns = None
 
     def heard_stale(self) -> None:
         """Note a primary in a stale epoch, and give it time to raise its epoch."""

@@ -408,3 +408,20 @@ def test_fencing_a_former_primary_does_not_depose_its_successor() -> None:
     lab.tell_register(lab["b"])
     lab.run(1_000)
     assert (lab.primary().name, lab["b"].answers()[-1].ok) == ("c", False)
+
+
+def test_the_link_loss_that_made_a_primary_does_not_undo_its_later_switch() -> None:
+    lab = Lab("a", "b").settle()
+    lab.kill("a")
+    lab.run(500)
+    lab.restart("a")
+    lab.run(2000)
+    assert lab.primary().name == "b"
+    lab.write(1)
+    send = lab.send  # b learns of the switch from the register, and ticks before it hears a
+    lab.send = lambda name, one: None if one.envelope.primary == name == "a" else send(name, one)
+
+    lab.ask("b", "transfer", "a")
+    lab.run(100)
+
+    assert lab.register.primary == "a"
