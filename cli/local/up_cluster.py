@@ -209,19 +209,21 @@ def start_stopped(data: Path, serve: Sequence[str] = SERVE) -> int:
 def tell_stopped(data: Path) -> None:
     """Warn of the nodes that do not run, and say how they come back."""
     for node in read_nodes(data):
-        if running(node.data) is None and (node.data / SUPERSEDED_FILE).exists():
+        if running(node.data) is not None:
+            continue
+        if (node.data / SUPERSEDED_FILE).exists():
             click.echo(
                 f"exchange: {node.name} IS NOT RUNNING: the others went on without it, in another "
                 f"generation; {node.log} says how it comes back",
                 err=True,
             )
-        elif running(node.data) is None and (problem := _config_problem(node.config)):
+        elif problem := _config_problem(node.config):
             click.echo(
                 f"exchange: {node.name} IS NOT RUNNING: {problem}\n"
                 f"Correct that, then: exchange up --data {data}",
                 err=True,
             )
-        elif running(node.data) is None:
+        else:
             click.echo(
                 f"exchange: {node.name} IS NOT RUNNING, the others serve without it; {node.log} "
                 "says why. If its data are damaged, set them aside: it gets all from the others.\n"

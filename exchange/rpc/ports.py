@@ -257,7 +257,7 @@ class Core(StatusCore, Protocol):
         *,
         owner: int = 0,
     ) -> None:
-        """As `submit`, but one of two functions is told: once, soon, on the event loop thread."""
+        """As `submit`, but calls either `done` or `failed`, once, on the event loop thread."""
 
     def submit_together(
         self,

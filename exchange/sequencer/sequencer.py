@@ -16,16 +16,14 @@ from typing import NamedTuple
 import msgspec
 
 from exchange.errors import ClientFault, Overloaded
-from exchange.model.command import LOWERS_RISK
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.model.wire.codec import (
     ENTRY_BYTES_MAX,
     ENTRY_COMMANDS_MAX,
-    command_kinds,
     encode_entry,
 )
 from exchange.sequencer.delay_line import DelayLine
-from exchange.sequencer.submission import Submission
+from exchange.sequencer.submission import Submission, lowers_risk
 
 CANCEL_SHARE = 4
 """Cancels are admitted until an owner holds this multiple of the free queue capacity."""
@@ -184,7 +182,7 @@ class Sequencer:
         if (share.commands > free or share.bytes > free_bytes) and (
             share.commands > CANCEL_SHARE * free
             or share.bytes > CANCEL_SHARE * free_bytes
-            or not command_kinds(submission.body) <= LOWERS_RISK
+            or not lowers_risk(submission.body)
         ):
             raise Overloaded(
                 "QUEUE_FULL",

@@ -8,7 +8,8 @@ import msgspec
 
 from exchange.errors import ExchangeError
 from exchange.model.batches.batch import Outcome
-from exchange.model.command import CommandKind
+from exchange.model.command import LOWERS_RISK, CommandKind
+from exchange.model.wire.codec import command_kinds
 
 _ORDER_KINDS = frozenset(
     {*range(CommandKind.REPLACE_ORDER_WITH_TERMS + 1), CommandKind.NEW_ORDER_LIST.value}
@@ -38,3 +39,8 @@ class Submission(msgspec.Struct, frozen=True):
     def is_order_entry(self) -> bool:
         """Whether it holds a member's orders, replaces or cancels."""
         return bool((self.owner or self.parts) and self.body) and self.body[2] in _ORDER_KINDS
+
+
+def lowers_risk(body: bytes) -> bool:
+    """Whether these are only cancels, halts and the like."""
+    return command_kinds(body) <= LOWERS_RISK

@@ -97,7 +97,7 @@ class LogStream:
             return
         own = state.tail.digest(reply.index)
         if not (own and reply.digest):
-            return  # pruned since the Hello, which says nothing of the logs; `retry` asks anew
+            return  # a pruned entry is not a mismatch; `retry` restarts the search
         peer.asked_ns = state.now_ns
         search.answer(reply.index, equal=own == reply.digest)
         if not search.done:

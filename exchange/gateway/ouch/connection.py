@@ -65,6 +65,11 @@ _HEARTBEAT = soup.packet(soup.CLIENT_HEARTBEAT)
 Step = Callable[[], Awaitable[None]]
 
 
+def commands_per_turn(config: NodeConfig) -> int:
+    """The most commands of one session in a submission, on either order path."""
+    return min(RUN, config.limits.session_commands)
+
+
 class Listener(Protocol):
     """What a connection needs from the port that accepted it."""
 
@@ -103,7 +108,7 @@ class Connection(asyncio.Protocol):
         self.member_id = 0
         self.is_draining = False
         self._listener, self._core, self._intake = listener, listener.core, listener.intake
-        self._run_max = min(RUN, listener.config.limits.session_commands)
+        self._run_max = commands_per_turn(listener.config)
         self._soup = soup.ServerSession(time.monotonic())
         self._buffer = bytearray()
         self._steps: asyncio.Queue[Step] = asyncio.Queue()

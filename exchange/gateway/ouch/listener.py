@@ -9,7 +9,7 @@ from functools import partial
 from exchange.config.address import is_loopback, join_address, parse_address
 from exchange.config.node_config import OUCH_OFFSET, NodeConfig
 from exchange.errors import OperatorFault, Overloaded
-from exchange.gateway.ouch.connection import RUN, Connection
+from exchange.gateway.ouch.connection import Connection, commands_per_turn
 from exchange.gateway.ouch.fanout import Fanout
 from exchange.gateway.ouch.intake import Intake
 from exchange.gateway.ouch.messages import Port
@@ -39,8 +39,7 @@ class OuchListener:
     ) -> None:
         self.core, self.config, self.credentials = core, config, credentials
         self.shutdown, self.is_native = shutdown, native
-        commands_max = min(RUN, config.limits.session_commands)
-        self.intake = Intake(core, commands_max)
+        self.intake = Intake(core, commands_per_turn(config))
         self.fanout = Fanout(core.directory, native=native)
         self.endpoint = ""
         self.is_open = False

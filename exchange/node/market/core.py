@@ -51,7 +51,7 @@ from exchange.node.market.answers import Answers
 from exchange.node.market.busy_poll import BusyPoll
 from exchange.node.market.deferred_feeds import LateFold, Run, Totals, runs_of
 from exchange.node.market.entry_traces import EntryTraces
-from exchange.node.market.gates import Gates, lowers_risk
+from exchange.node.market.gates import Gates
 from exchange.node.market.inbox import Inbox
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates, metered
@@ -68,7 +68,7 @@ from exchange.sequencer.committer import Committer, Handover
 from exchange.sequencer.latency import Latencies
 from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
 from exchange.sequencer.sequencer import Bounds, Sequencer
-from exchange.sequencer.submission import Submission
+from exchange.sequencer.submission import Submission, lowers_risk
 
 T = TypeVar("T")
 FirstCommands = Callable[[EpochStarted, int, int, list[Fork] | None], list[Command]]
@@ -108,7 +108,7 @@ class Parts(NamedTuple):
     busy_poll_us: int = 0
     first_commands: FirstCommands = lambda started, *_: [started]
     why_python_only: str = "it was not asked for"
-    session_commands: int = RUN
+    commands_per_turn: int = RUN
 
 
 class MarketCore:
@@ -225,7 +225,7 @@ class MarketCore:
             bounds.entry_commands,
             bounds.entry_bytes,
             rate and 1 / rate,
-            min(RUN, parts.session_commands),
+            parts.commands_per_turn,
         )
         calls = CoreCalls(
             deliver=self._deliver_native,

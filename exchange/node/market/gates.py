@@ -1,7 +1,7 @@
 """The admission gates: one list for both order paths.
 
 While all are open, a command needs only its member's rate and room in the queue. Then orders are
-admitted together, and the native path may serve. A closed gate judges each submission.
+admitted together, and the native path may serve. A closed gate checks each submission.
 """
 
 from __future__ import annotations
@@ -12,13 +12,12 @@ from typing import Any, NamedTuple
 from exchange.errors import Overloaded
 from exchange.feeds.index.history import History
 from exchange.feeds.refdata.directory import Directory
-from exchange.model.command import LOWERS_RISK
-from exchange.model.wire.codec import command_kinds
 from exchange.node.market.alarms import DISK, FAIRNESS, Alarms
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.memory_gate import MemoryGate
 from exchange.node.market.risk_reducing import passes_disk_reserve
 from exchange.sequencer.delay_line import DelayLine
+from exchange.sequencer.submission import lowers_risk
 
 NO_ROOM = (
     "the primary's free disk space is below the reserve (limits.disk_reserve_bytes), and only "
@@ -28,11 +27,11 @@ NO_ROOM = (
 
 
 class Gate(NamedTuple):
-    """`judge` gets the member, the commands and their count, and raises if it refuses them."""
+    """`check` gets the member, the commands and their count, and raises if it refuses them."""
 
     name: str
     is_closed: Callable[[], object]
-    judge: Callable[[int, bytes, int], None] = lambda *_: None
+    check: Callable[[int, bytes, int], None] = lambda *_: None
 
 
 class Gates:
@@ -82,11 +81,6 @@ class Gates:
 
     def admit(self, owner: int, body: bytes, count: int) -> None:
         """Raise Overloaded or NotServing if a gate refuses these commands."""
-        for _, is_closed, judge in self._all:
+        for _, is_closed, check in self._all:
             if is_closed():
-                judge(owner, body, count)
-
-
-def lowers_risk(body: bytes) -> bool:
-    """Whether these are only cancels, halts and the like."""
-    return command_kinds(body) <= LOWERS_RISK
+                check(owner, body, count)

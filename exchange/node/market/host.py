@@ -29,6 +29,7 @@ from exchange.errors import InvariantViolation
 from exchange.feeds.index.history import History
 from exchange.feeds.refdata.records import alarm_text
 from exchange.gateway.cluster_ports import ClusterControl
+from exchange.gateway.ouch.connection import commands_per_turn
 from exchange.gateway.server import GatewayServer
 from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
 from exchange.model.store.namespaces import POLICIES
@@ -199,7 +200,7 @@ class MarketHost:
                     partial(halt_below, data.meta), cluster.given_up if cluster else 0
                 ).first_commands,
                 why_python_only=why_python,
-                session_commands=limits.session_commands,
+                commands_per_turn=commands_per_turn(self.config),
             ),
             store_snapshot=self._store_snapshot,
             on_fault=self._around.on_fault,
