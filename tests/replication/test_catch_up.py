@@ -11,7 +11,7 @@ from replication.background_io import Errands
 from replication.protocol import effects as e
 from replication.protocol import log_stream
 from replication.protocol.log_stream import SnapshotFacts
-from replication.protocol.messages import Append, Envelope, SnapshotOffer, Sync
+from replication.protocol.messages import Append, Envelope, Probe, SnapshotOffer, Sync
 from replication.protocol.prefix import PrefixSearch
 from replication.protocol.tail import Tail
 from storage.errors import EntryNotFoundError
@@ -249,3 +249,47 @@ def test_the_tail_refuses_a_gap() -> None:
     tail = Tail(MemoryJournal())
     with pytest.raises(ValueError, match="1 is next"):
         tail.push(2, b"two")
+
+
+@pytest.mark.parametrize("pruned", ["a", "b"], ids=["follower", "primary"])
+def test_a_prefix_search_restarts_if_its_entry_was_pruned(pruned):
+    lab = Lab("a", "b").settle()
+    entries = lab.write(10)
+    lab.cut("a", "b")
+    lab["a"].propose(b"never committed")
+    lab.kill("a")
+    lab.run(500)
+    entries += lab.write(5)
+    send, probed = lab.send, []
+
+    def prune_under_the_probe(name, one):
+        if isinstance(one.envelope.body, Probe):
+            probed.append(one.envelope.body.index)
+            lab[pruned].replica.release_prefix(6)
+        send(name, one)
+
+    lab.send = prune_under_the_probe
+    lab.restart("a")
+    lab.run(1_000)
+
+    assert probed[:2] == [0, 5]
+    assert lab["a"].entries() == entries
+
+
+def test_an_ack_of_a_pruned_entry_is_no_difference():
+    lab = Lab("a", "b", dr=("dr",)).settle()
+    entries = lab.write(5)
+    lab.run(100)
+    lab["dr"].disk_stuck = True
+    entries += lab.write(20)
+    lab.run(100)
+
+    assert lab["a"].replica.release_prefix(20) == 20
+    lab.run(300)
+    lab["dr"].disk_stuck = False
+    lab["dr"].flush()
+    entries += lab.write(1)
+    lab.run(300)
+
+    assert "LOG_DIFFERS_dr" not in [one.name for one in lab["a"].told if isinstance(one, e.Alarm)]
+    assert lab["dr"].entries() == entries
