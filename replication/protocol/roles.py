@@ -248,6 +248,7 @@ class Roles:
         self.follower.follow(primary, epoch)
         if met:
             self.intake.link_lost()
+            self.takeover.on_other_primary()
 
     def _obey(self, body: m.Body) -> None:
         follower, state = self.follower, self.state

@@ -48,6 +48,10 @@ class Takeover:
         self._is_new = False
         self._link_down_ns = self._stale_since_ns = None
 
+    def on_other_primary(self) -> None:
+        """A lost link to the former primary says nothing about this one."""
+        self._link_down_ns = None
+
     def heard_stale(self) -> None:
         """Note a primary in a stale epoch, and give it time to raise its epoch."""
         if self._stale_since_ns is None:

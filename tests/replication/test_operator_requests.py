@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from replication.protocol import effects as e
+from replication.protocol.messages import TransferOffer
 from replication.protocol.timing import MS
 from replication.register import RegisterValue
 from tests.replication.lab import Lab
@@ -425,3 +426,21 @@ def test_the_link_loss_that_made_a_primary_does_not_undo_its_later_switch() -> N
     lab.run(100)
 
     assert lab.register.primary == "a"
+
+
+def test_a_lost_link_to_the_former_primary_does_not_count_against_its_successor():
+    lab = Lab("a", "b", "c").settle()
+    lab.write(1)
+    send = lab.send  # c learns of the switch from the register alone
+
+    def lose_the_link_at_the_offer(name, one):
+        if isinstance(one.envelope.body, TransferOffer):
+            lab.cut("a", "c")
+        if (name, one.peer) != ("b", "c"):
+            send(name, one)
+
+    lab.send = lose_the_link_at_the_offer
+    lab.ask("a", "transfer", "b")
+    lab.run(350)
+
+    assert lab.register.primary == "b"
