@@ -7,6 +7,7 @@ copied to the mount point at the end.
 from __future__ import annotations
 
 import os
+import secrets
 import shutil
 import subprocess
 import uuid
@@ -26,6 +27,7 @@ DISK: Final = "size=256m"
 MOUNT_S: Final = 20
 MOUNTS: Final = Path("/proc/mounts")
 TOKENS_FILE: Final = "tokens.toml"
+SECRETS_KEY_FILE: Final = "secrets.key"
 BALLAST: Final = "ballast"
 
 
@@ -51,6 +53,7 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
         pki.init(identities, names, addresses=list(network.addresses.values()))
         tokens, text = draw_tokens(members)
         (directory / TOKENS_FILE).write_text(text, "utf-8")
+        (directory / SECRETS_KEY_FILE).write_text(secrets.token_hex(32), "ascii")
         for node in nodes:
             node.directory.mkdir(parents=True)
             _mount(node.directory)
@@ -66,7 +69,11 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
                 "certificate_file": f"{identity}.pem",
                 "key_file": f"{identity}.key",
             },
-            "auth": {"mode": "token", "token_file": str(directory / TOKENS_FILE)},
+            "auth": {
+                "mode": "token",
+                "token_file": str(directory / TOKENS_FILE),
+                "secrets_key_file": str(directory / SECRETS_KEY_FILE),
+            },
             "limits": {"disk_reserve_bytes": 0, "member_rate": 0},
         }
 

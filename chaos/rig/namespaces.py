@@ -2,7 +2,10 @@
 
 Needs root, `ip` and `nft` (and `tc` for rate limits). Nodes use 198.18.0.0/15 (RFC 2544) and
 clients sit on the bridge. Rules drop incoming packets, so a partition can be one-way. `close`
-removes everything, and the next run cleans up after a killed one.
+removes the network, and the next run cleans up after a killed one.
+
+gRPC keeps dialling for a closed channel until its calls are garbage. So the subnet stays
+unreachable until this process ends; otherwise those connections would take the default route.
 
     root namespace: clients ── bridge 198.18.K.1 ──┬── n1 198.18.K.11
                                                    ├── n2 198.18.K.12  ...
@@ -10,6 +13,8 @@ removes everything, and the next run cleans up after a killed one.
 
 from __future__ import annotations
 
+import atexit
+import gc
 import os
 import re
 import shutil
@@ -30,6 +35,8 @@ LOSS_PERCENT: Final = 10
 NARROW: Final = ("rate", "2mbit", "burst", "16kbit", "latency", "200ms")
 CUT_S: Final = 0.05
 COMMAND_S: Final = 20
+GUARDS: Final = "type unreachable proto 198 root 198.18.0.0/16"
+"""Selects those routes. The metric of each is its run's process id."""
 
 RULES: Final = f"""
 table inet chaos {{
@@ -80,8 +87,10 @@ class NamespaceNetwork(Network):
         self.addresses: Mapping[str, str] = {
             name: f"{subnet}.{FIRST_HOST + number}" for number, name in enumerate(self.names)
         }
+        atexit.register(_remove_guards, self._run)
         try:
             _ip(
+                f"route replace unreachable {subnet}.0/24 proto 198 metric {self._run}",
                 f"link add {self._bridge} type bridge",
                 f"addr add {self._clients}/24 dev {self._bridge}",
                 f"link set {self._bridge} up",
@@ -148,7 +157,7 @@ class NamespaceNetwork(Network):
                 self._inside(name, "tc", "qdisc", "del", "dev", "eth0", "root")
 
     def close(self) -> None:
-        """Take everything away again."""
+        """Remove the namespaces and the bridge."""
         _remove(self._run)
 
     def _join(self, number: int, name: str) -> None:
@@ -201,6 +210,14 @@ def sweep() -> None:
         run = re.fullmatch(rf"{PREFIX}(\d+)-.*", path.name)
         if run is not None and not Path(f"/proc/{run[1]}").exists():
             _remove(int(run[1]))
+    for pid in re.findall(r"metric (\d+)", _run(["ip", "route", "show", "table", "all", *GUARDS.split()])):
+        if not Path(f"/proc/{pid}").exists():
+            _remove_guards(int(pid))
+
+
+def _remove_guards(run: int) -> None:
+    gc.collect()
+    _ip(f"route flush {GUARDS} metric {run}")
 
 
 def _remove(run: int) -> None:

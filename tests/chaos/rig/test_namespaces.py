@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -177,3 +178,18 @@ def test_a_network_can_follow_one_whose_namespace_lingers():
     with (NAMED / first.namespace("a")).open():  # keeps the kernel from destroying it
         first.close()
         NamespaceNetwork(["a"]).close()
+
+
+@root
+@needs_tools
+def test_a_closed_network_stays_unreachable_until_its_process_ends():
+    program = (
+        "import os; from chaos.rig.namespaces import NamespaceNetwork;"
+        "NamespaceNetwork(['a']).close(); os.system('ip route')"
+    )
+    with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE) as run:
+        routes = run.stdout.read()
+
+    guard = rb"unreachable 198\.18\.\d+\.0/24 .*metric %d\b" % run.pid
+    assert re.search(guard, routes)
+    assert not re.search(guard, subprocess.check_output(["ip", "route"]))
