@@ -134,22 +134,8 @@ def _break_other(which: Which, do: Do, provoke: Step = nothing) -> Step:
         process = bent.process(which(bent))
         do(process.levers)
         await provoke(bent)
-        await asyncio.sleep(SLOW_S / 3)
+        await has_stopped_itself(process)
         await bent.answers_within(ANSWER_S, f"after the disk of {process.node.name} failed")
-
-    return inject
-
-
-def _fill(which: Which, stop_growth: Step) -> Step:
-    """A pruned log reuses its pages. Then overwrites fail too, as on a copy-on-write disk."""
-
-    async def inject(bent: Bent) -> None:
-        process = bent.process(which(bent))
-        await stop_growth(bent)
-        try:
-            await asyncio.to_thread(process.wait, SLOW_S)
-        except subprocess.TimeoutExpired:
-            process.levers.fail_writes(errno.ENOSPC)
 
     return inject
 
@@ -239,7 +225,7 @@ DISKS = (
     ),
     Fault(
         "no_space_primary",
-        _fill(_primary, _break(_primary, Levers.fill_disk)),
+        _break(_primary, Levers.fill_disk),
         _replaced(_primary),
         switches=True,
         needs=SHIM,
@@ -247,7 +233,7 @@ DISKS = (
     *_family(_standby, "standby"),
     Fault(
         "no_space_standby",
-        _fill(_standby, _break_other(_standby, Levers.fill_disk)),
+        _break_other(_standby, Levers.fill_disk),
         _replaced(_standby),
         needs=SHIM,
     ),

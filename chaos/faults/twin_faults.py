@@ -33,7 +33,7 @@ def _twin(*, cloned: bool) -> Step:
         await _is_named(bent, twin)
         await asyncio.sleep(STAY_S)
         await bent.answers_within(ANSWER_S, f"while there are two {TWIN}")
-        now = await bent.cluster.wait_primary(ANSWER_S)  # one look may time out
+        now = await bent.cluster.wait_answer(view.primary, ANSWER_S)
         before, after = ((one.primary, one.epoch, one.in_sync) for one in (view, now))
         if before != after:
             raise Broken(f"a second {TWIN} changed who leads and who is in sync: {before}, {after}")

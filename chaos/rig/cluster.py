@@ -253,6 +253,10 @@ class Cluster:
         """Return once one node leads, in an epoch greater than `above`. Raises NodeDied."""
         return await self._wait(lambda view: bool(view.primary) and view.epoch > above, timeout_s)
 
+    async def wait_answer(self, name: str, timeout_s: float) -> View:
+        """The first look that a node answers, whatever it says. Raises NodeDied."""
+        return await self._wait(lambda view: name in view.nodes, timeout_s)
+
     async def wait_whole(self, timeout_s: float = HEALTHY_S) -> View:
         """Return once one leads, both data nodes are in sync and dr has caught up.
 

@@ -18,7 +18,7 @@
 //   8       i64   sync_hang: not 0 = no flush returns until it is 0 again
 //   16      i64   sync_errno: not 0 = each flush fails with it
 //   24      i64   write_errno: not 0 = each write fails with it
-//   32      i64   no_space: not 0 = a write beyond the present end of a file fails with ENOSPC
+//   32      i64   no_space: not 0 = a write beyond the present end of a file, or to LMDB, fails with ENOSPC
 //   40      i64   clock_offset_ns: added to CLOCK_REALTIME
 //   48      i64   disk_hits: calls that any of the above bent; counted here
 //   56      i64   clock_hits: wall clock readings that were bent; counted here
@@ -114,12 +114,24 @@ bool is_armed(const void* caller) {
     return has_fault && (!control->native_only || is_native_loop(caller));
 }
 
-bool is_ours(int fd) {
-    char link[64], path[PATH_MAX];
+ssize_t path_of(int fd, char (&path)[PATH_MAX]) {
+    char link[64];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    const ssize_t length = readlink(link, path, sizeof path);
+    return readlink(link, path, sizeof path);
+}
+
+bool is_ours(int fd) {
+    char path[PATH_MAX];
+    const ssize_t length = path_of(fd, path);
     return length > 0 && static_cast<size_t>(length) > under_length &&
            memcmp(path, under, under_length) == 0 && path[under_length] == '/';
+}
+
+// A pruned log reuses its pages, so only a copy-on-write disk is sure to refuse it.
+bool is_lmdb(int fd) {
+    char path[PATH_MAX];
+    const ssize_t length = path_of(fd, path);
+    return length > 4 && memcmp(path + length - 4, ".mdb", 4) == 0;
 }
 
 void pause_ns(int64_t ns) {
@@ -155,7 +167,7 @@ int meet_write(int fd, size_t size, int64_t offset) {
     if (control->no_space) {
         struct stat now{};
         if (offset < 0) offset = lseek(fd, 0, SEEK_CUR);
-        if (fstat(fd, &now) == 0 && offset + static_cast<int64_t>(size) > now.st_size) {
+        if (is_lmdb(fd) || (fstat(fd, &now) == 0 && offset + static_cast<int64_t>(size) > now.st_size)) {
             control->disk_hits++;
             return ENOSPC;
         }

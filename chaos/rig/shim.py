@@ -91,7 +91,7 @@ class Levers:
         self._set(_WRITE_ERRNO, code)
 
     def fill_disk(self) -> None:
-        """No file can grow any more: ENOSPC; what is allocated can still be written."""
+        """ENOSPC for writes to LMDB, and for those that would grow another file."""
         self._set(_NO_SPACE, 1)
 
     def confine_to_native(self) -> None:
