@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import cast
 
 from exchange.config.node_config import TlsConfig
+from exchange.config.watched_files import WatchedFiles
 from exchange.native.loop import LOOP, Wires
 
 log = logging.getLogger("lockstep.gateway")
@@ -152,6 +153,7 @@ class WireAcceptor(asyncio.Protocol):
 
     def __init__(self, tls: TlsConfig, make: Callable[[], asyncio.Protocol]) -> None:
         self._files, self._make = (tls.certificate_file, tls.key_file, tls.client_ca_file), make
+        self._watched, self._is_stale = WatchedFiles(*self._files), False
         self._wires = Wires(*self._files)
 
     def __call__(self) -> WireAcceptor:
@@ -160,8 +162,10 @@ class WireAcceptor(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Handshakes use the files as they are now, so renewal needs no restart."""
-        with suppress(OSError):  # the API's listener raises the alarm for unusable files
-            self._wires = Wires(*self._files)
+        self._is_stale |= self._watched.changed()
+        if self._is_stale:
+            with suppress(OSError):  # the API's listener raises the alarm for unusable files
+                self._wires, self._is_stale = Wires(*self._files), False
         try:
             with socket.socket(fileno=os.dup(transport.get_extra_info("socket").fileno())) as own:
                 wire = self._wires(own, server_side=True, queue_bytes=QUEUE_BYTES_MAX)
