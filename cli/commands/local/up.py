@@ -83,8 +83,8 @@ def up_command(
 ) -> None:
     """Start the exchange on this machine: primary, hot standby, arbiter and dr node.
 
-    Each runs as a process with its files in DATA/nodes. A node killed by a signal restarts after
-    2 s; one that exits by itself stays down, and its node.log says why.
+    Each runs as a process with its files in DATA/nodes. A node that crashes or gets SIGKILL
+    restarts after 2 s; one that exits, as on SIGTERM, stays down, and its node.log says why.
     With --single it is one node in one process. The default services (`exchange service list`) run
     in a few more, by role. They read DATA/services.toml, and list endpoints in DATA/services.json.
 
