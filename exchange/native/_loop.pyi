@@ -12,6 +12,8 @@ Page: TypeAlias = tuple[
     bytes,  # rows of the access log
 ]
 
+def set_time_slice(slice_ns: int, /) -> int: ...  # io/system.hpp
+
 class TlsContext:
     def open(self, certificate: bytes, key: bytes, ca: bytes, /) -> None: ...
 

@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING
 
 from exchange.native.built_from import LOOP_SOURCES, load_fresh, why_absent
 
-__all__ = ["EXTENSION", "LOOP", "Wires", "new_loop", "why_unavailable"]
+__all__ = ["EXTENSION", "LOOP", "Wires", "give_way", "new_loop", "why_unavailable"]
 
 EXTENSION = "exchange.native._loop"
+PYTHON_SLICE_NS = 6_000_000
 
 if TYPE_CHECKING:
     from exchange.native import _loop as LOOP  # noqa: N812
@@ -32,6 +33,12 @@ def why_unavailable() -> str:
             "(libssl-dev or openssl-devel), then reinstall Lockstep"
         )
     return "the native path is built from other sources or cannot be loaded: run `make setup`"
+
+
+def give_way() -> None:
+    """Give this thread and those it starts a long time slice, so that a waking loop runs first."""
+    if bool(LOOP):
+        LOOP.set_time_slice(PYTHON_SLICE_NS)
 
 
 def new_loop(busy_poll_us: int) -> LOOP.Loop:

@@ -28,6 +28,7 @@ import uvloop
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import InvariantViolation, OperatorFault
+from exchange.native.loop import give_way
 from exchange.node.cluster.arbiter_node import ArbiterNode
 from exchange.node.cluster.node import ClusterNode
 from exchange.node.data.node_identity import is_of_cluster
@@ -265,6 +266,8 @@ def serve(
     gc.set_threshold(*COLLECT_AFTER)
     keep_memory()
     raise_open_files()
+    if config.cluster and config.order_path != "python":  # `up --single` would pass it to services
+        give_way()
     try:
         pin(config.cpu)
         uvloop.run(_serve(config, on_started, source, before_stop))

@@ -264,13 +264,20 @@ PyMethodDef methods[] = {
 };
 }  // namespace driver
 
+PyObject* use_time_slice(PyObject*, PyObject* slice_ns) {
+  uint64_t value = PyLong_AsUnsignedLongLong(slice_ns);
+  return PyErr_Occurred() ? nullptr : PyLong_FromUnsignedLongLong(set_time_slice(value));
+}
+
+PyMethodDef functions[] = {{"set_time_slice", use_time_slice, METH_O, nullptr}, {}};
+
 }  // namespace
 }  // namespace lockstep::loop
 
 PyMODINIT_FUNC PyInit__loop() {
   using namespace lockstep;
   using namespace lockstep::loop;
-  static PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_loop", nullptr, -1, {}, {}, {}, {}, {}};
+  static PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_loop", nullptr, -1, functions, {}, {}, {}, {}};
   return py::guarded([] {
     py::Ref module(PyModule_Create(&definition));
     py::check(PyModule_AddStringConstant(module, "SOURCES_ID", SOURCES_ID));

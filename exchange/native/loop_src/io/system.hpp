@@ -26,26 +26,31 @@ inline uint64_t boot_ns() { return clock_ns(CLOCK_BOOTTIME); }
 
 [[noreturn]] inline void throw_errno(int code = errno) { throw std::system_error(code, std::generic_category()); }
 
-// Since Linux 6.12, a thread with a short time slice preempts others when it wakes, with no larger
-// share of the CPU. It is a hint, which older kernels ignore and a sandbox may refuse.
+// Since Linux 6.12, a thread with a shorter time slice preempts others when it wakes, with no larger
+// share of the CPU. It is a hint, which older kernels ignore and a sandbox may refuse. New threads
+// inherit it. Returns the slice that this thread had.
+inline uint64_t set_time_slice(uint64_t slice_ns) {
+  struct {
+    uint32_t size, policy;
+    uint64_t flags;
+    int32_t nice, priority;
+    uint64_t runtime, deadline, period;
+  } own{};
+  if (syscall(SYS_sched_getattr, 0, &own, sizeof own, 0) || own.policy != SCHED_OTHER) return 0;
+  uint64_t before_ns = std::exchange(own.runtime, slice_ns);
+  syscall(SYS_sched_setattr, 0, &own, 0);
+  return before_ns;
+}
+
+// Below the kernel's least default, and enough to send an entry's reports in one turn.
 class ShortSlice {
  public:
-  ShortSlice() { ask_for(100'000); }
+  ShortSlice() = default;
   ShortSlice(const ShortSlice&) = delete;
-  ~ShortSlice() { ask_for(0); }
+  ~ShortSlice() { set_time_slice(before_ns_); }
 
  private:
-  static void ask_for(uint64_t slice_ns) {
-    struct {
-      uint32_t size, policy;
-      uint64_t flags;
-      int32_t nice, priority;
-      uint64_t runtime, deadline, period;
-    } own{};
-    if (syscall(SYS_sched_getattr, 0, &own, sizeof own, 0) || own.policy != SCHED_OTHER) return;
-    own.runtime = slice_ns;
-    syscall(SYS_sched_setattr, 0, &own, 0);
-  }
+  uint64_t before_ns_ = set_time_slice(600'000);
 };
 
 class Descriptor {
