@@ -115,8 +115,10 @@ class LogStream:
         peer.applied_index = ack.applied_index
         if not ack.sync_id or ack.sync_id != peer.sync_id:
             return True
-        if peer.stage is Stage.STREAMING and ack.durable_index < state.tail.base_index:
-            return True  # sent and pruned since; a later Ack's digest covers it
+        if ack.durable_index < state.tail.base_index:  # pruned; a later Ack's digest covers it
+            if peer.stage is Stage.SNAPSHOT:
+                peer.asked_ns = 0  # that snapshot is too old now, so `retry` begins again
+            return True
         if state.tail.digest(ack.durable_index) != ack.durable_digest:
             return False
         if peer.stage in _AGREEING:

@@ -276,7 +276,8 @@ def test_a_prefix_search_restarts_if_its_entry_was_pruned(pruned):
     assert lab["a"].entries() == entries
 
 
-def test_an_ack_of_a_pruned_entry_is_no_difference():
+@pytest.mark.parametrize("reconnects", [False, True])
+def test_an_ack_of_a_pruned_entry_is_no_difference(reconnects):
     lab = Lab("a", "b", dr=("dr",)).settle()
     entries = lab.write(5)
     lab.run(100)
@@ -285,6 +286,9 @@ def test_an_ack_of_a_pruned_entry_is_no_difference():
     lab.run(100)
 
     assert lab["a"].replica.release_prefix(20) == 20
+    if reconnects:
+        lab.cut("a", "dr")
+        lab.link("a", "dr")
     lab.run(300)
     lab["dr"].disk_stuck = False
     lab["dr"].flush()
