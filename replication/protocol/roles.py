@@ -311,6 +311,7 @@ class Roles:
         state.committed_told = max(state.committed_told, value.committed)
         settled = state.change.settle(value)
         what, won = ("", False) if settled is None else (settled[0].what, settled[1])
+        is_outrun = what == "takeover" and value.epoch == state.epoch and not won
         if value.primary == state.me.name and won and self.primary is None:
             self.begin_to_lead()
         elif self.primary is not None and self.membership is not None:
@@ -318,7 +319,7 @@ class Roles:
                 self.membership.changed(old, what)
             else:
                 self._give_way(value)
-        elif value.epoch > state.epoch:
+        elif value.epoch > state.epoch or (is_outrun and not state.primary):
             self._give_way(value)
         if settled is not None:
             self.requests.settled(settled[0].new.version, won=won)

@@ -444,3 +444,26 @@ def test_a_lost_link_to_the_former_primary_does_not_count_against_its_successor(
     lab.run(350)
 
     assert lab.register.primary == "b"
+
+
+def test_the_loser_of_a_race_with_a_planned_switch_gives_the_winner_time():
+    lab = Lab("a", "b", "c").settle()
+    lab.write(1)
+    send, decide, proposals = lab.send, lab.compare_and_set, []
+    lab.send = lambda name, one: None if (name, one.peer) == ("b", "c") else send(name, one)
+    lab.compare_and_set = lambda *proposal: proposals.append(proposal)
+    lab.ask("a", "transfer", "b")
+    lab.run(20)
+    lab.cut("a", "c")
+    lab.run(300)
+    racing = [one for one in proposals if one[0].name != "a"]
+    assert [node.name for node, _ in racing] == ["b", "c"]
+
+    lab.compare_and_set, lab.deaf = decide, {"c"}
+    for proposal in racing:
+        decide(*proposal)
+    lab.deaf = set()
+    lab.tell_register(lab["c"])
+    lab.run(100)
+
+    assert lab.register.primary == "b"
