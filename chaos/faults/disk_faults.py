@@ -134,8 +134,10 @@ def _break_other(which: Which, do: Do, provoke: Step = nothing) -> Step:
         process = bent.process(which(bent))
         do(process.levers)
         await provoke(bent)
-        await has_stopped_itself(process)
+        await asyncio.sleep(SLOW_S / 3)
         await bent.answers_within(ANSWER_S, f"after the disk of {process.node.name} failed")
+        await has_stopped_itself(process)
+        await bent.answers_within(ANSWER_S, f"without {process.node.name}")
 
     return inject
 

@@ -210,7 +210,9 @@ def sweep() -> None:
         run = re.fullmatch(rf"{PREFIX}(\d+)-.*", path.name)
         if run is not None and not Path(f"/proc/{run[1]}").exists():
             _remove(int(run[1]))
-    for pid in re.findall(r"metric (\d+)", _run(["ip", "route", "show", "table", "all", *GUARDS.split()])):
+    for pid in re.findall(
+        r"metric (\d+)", _run(["ip", "route", "show", "table", "all", *GUARDS.split()])
+    ):
         if not Path(f"/proc/{pid}").exists():
             _remove_guards(int(pid))
 
