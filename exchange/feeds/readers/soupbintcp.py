@@ -25,6 +25,11 @@ class SoupError(ExchangeError):
     """The peer broke the protocol; close the connection."""
 
 
+def quoted(field: bytes) -> str:
+    """A peer's bytes as printable ASCII, for a message."""
+    return ascii(field.decode("latin-1"))
+
+
 def packet(kind: bytes, payload: bytes = b"") -> bytes:
     """One packet; the payload has at most 65,534 bytes."""
     return (len(payload) + 1).to_bytes(2, "big") + kind + payload
@@ -116,7 +121,7 @@ class ServerSession:
                 yield payload
             elif kind not in (DEBUG, CLIENT_HEARTBEAT):
                 when = "after" if self.is_accepted else "before"
-                raise SoupError(f"unexpected packet type {kind!r} {when} login")
+                raise SoupError(f"unexpected packet type {quoted(kind)} {when} login")
 
     def accept(self, session: str, sequence: int, now: float) -> bytes:
         """Accept the login; the next sequenced message has this number."""

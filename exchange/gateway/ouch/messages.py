@@ -5,7 +5,7 @@ from __future__ import annotations
 from struct import Struct
 from typing import NamedTuple
 
-from exchange.feeds.readers.soupbintcp import SEQUENCED, SoupError
+from exchange.feeds.readers.soupbintcp import SEQUENCED, SoupError, quoted
 from exchange.model.enums import CancelReason, OrderFlag, Side, TimeInForce
 from exchange.model.orders.order_state import OrderState
 from exchange.model.reject import RejectReason as R
@@ -117,7 +117,9 @@ class Port(NamedTuple):
         """The client order id of a token. Raises SoupError."""
         text = token.decode("latin-1").rstrip(" ")
         if not (text and text.isascii() and text.isprintable()):
-            raise SoupError(f"order token {token!r} must be printable ASCII, padded with spaces")
+            raise SoupError(
+                f"order token {quoted(token)} must be printable ASCII, padded with spaces"
+            )
         return self.prefix + text
 
     def reduced_id(self, token: bytes, reply: str, former_qty: int) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from exchange.errors import ClientFault
-from exchange.feeds.readers.soupbintcp import SoupError
+from exchange.feeds.readers.soupbintcp import SoupError, quoted
 from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch import messages as m
 from exchange.gateway.ouch.changes import Refusal, Shape, shape_of, time_in_force
@@ -98,9 +98,11 @@ class Requests:
         """
         kind, port, session_id = message[:1], self._port, self.session_id
         if kind not in m.SIZES:
-            raise SoupError(f"unknown OUCH 4.2 message type {kind!r}; expected O, U, X or M")
+            raise SoupError(f"unknown OUCH 4.2 message type {quoted(kind)}; expected O, U, X or M")
         if len(message) not in m.SIZES[kind]:
-            raise SoupError(f"message {kind!r} has {len(message)} bytes, not {m.SIZES[kind][0]}")
+            raise SoupError(
+                f"message {quoted(kind)} has {len(message)} bytes, not {m.SIZES[kind][0]}"
+            )
         if kind == b"O":
             return encode_command(self._enter(message, now_ns), session_id)
         target = self.present_id(message[1 : 1 + m.TOKEN_BYTES])

@@ -185,7 +185,7 @@ async def test_malformed_frames_end_that_connection_only(start):
         b"GET / HTTP/1.1": "the limit is 1024",
         b"\0\0": "without a type",
         frame(b""): "unknown OUCH",
-        frame(b"Oshort"): "has 6 bytes, not 49",
+        frame(b"Oshort"): "message 'O' has 6 bytes, not 49",
         enter(""): "must be printable",
         cancel("\n"): "must be printable",
         login("alice"): "after login",
