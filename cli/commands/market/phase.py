@@ -198,6 +198,8 @@ def end_day(app: App, at_ns: int | None, yes: bool, request_id: str | None) -> N
 
     async def work(client: AsyncClient) -> None:
         told = await client.set_day_ends(ends, request_id=request_id)
+        if at_ns is None:  # or a script's next order would expire with the old day
+            await asyncio.sleep((end_ns - time.time_ns()) / 1e9)
         app.output.record(told, {"day ends": show_time(end_ns), "scheduled": len(ends)})
 
     app.run(work)

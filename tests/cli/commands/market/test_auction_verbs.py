@@ -129,6 +129,14 @@ def test_a_day_ends_however_long_its_operator_thinks(
     assert next_day(market, before) == int(before) + 1
 
 
+def test_end_day_returns_once_the_day_is_over(market):
+    before = market.json("status")["nodes"][0]["trading_day"]
+    market("phase", "end-day", "--yes")
+    market("member", "add", "first-of-the-new-day")
+
+    assert int(market.json("status")["nodes"][0]["trading_day"]) == int(before) + 1
+
+
 def test_a_day_ends_while_all_stays_open(market: Exctl) -> None:
     market("schedule", "set", "--symbol", "AUC", "--step", "2036-01-01 08:00Z=pre_open")
     before = market.json("status")["nodes"][0]["trading_day"]
