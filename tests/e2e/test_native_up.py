@@ -19,6 +19,7 @@ from cli.local.ports import LOOPBACK, free_port
 from cli.local.shard_files import lay_out_shards, local_shards
 from exchange.client import AsyncClient
 from exchange.native.loop import why_unavailable
+from storage.encryption.master_key import master_key
 from tests.e2e.checked_load import ouch_load
 from tests.ouch_rig import ouch_endpoint
 from tests.tidy_source import PACKAGES, ROOT
@@ -48,12 +49,13 @@ def up(data, *flags, tree=ROOT):
         exchange("down")
 
 
-def lay_out_with_metrics(data):
-    """The files that `exchange up` would make, with one key more; the metrics addresses."""
+def lay_out_with_metrics(data, more=""):
+    """The files that `exchange up` would make, with metrics and `more`; the metrics addresses."""
     addresses = []
     for node in lay_out(data, 0):
         addresses.append(f"{LOOPBACK}:{free_port()}")
-        node.config.write_text(f'metrics_listen = "{addresses[-1]}"\n{node.config.read_text()}')
+        text = node.config.read_text()
+        node.config.write_text(f'metrics_listen = "{addresses[-1]}"\n{more}\n{text}')
     return addresses
 
 
@@ -95,12 +97,16 @@ async def test_plain_up_with_its_services_serves_over_99_percent_natively(tmp_pa
 
 
 @needs_loop
-async def test_each_of_two_shards_serves_natively(tmp_path):
+async def test_each_of_two_encrypted_shards_serves_natively(tmp_path):
     lay_out_shards(data := tmp_path / "data", 2, 0, single=False)
-    metrics = {shard.data: lay_out_with_metrics(shard.data) for shard in local_shards(data)}
+    master_key(key := str(tmp_path / "master.key")).generate()
+    more = f'encryption.key = "{key}"'
+    metrics = {shard.data: lay_out_with_metrics(shard.data, more) for shard in local_shards(data)}
     with up(data, "--shards=2"):
         for (shard, addresses), symbol in zip(metrics.items(), ("ABC", "XYZ"), strict=True):
             await serves_natively(shard, addresses, symbol)
+            async with operator(shard, routed=False) as admin:
+                assert (await admin.status()).nodes[0].encrypted
 
 
 @needs_loop
