@@ -28,7 +28,7 @@ class Follower:
         self.heard_ns = state.now_ns
         self.granted_ns = state.now_ns - state.timing.grace
         self.echo_ns = 0
-        self.led_ns: int | None = None  # last heartbeat of a primary with a register quorum
+        self.led_ns: int | None = None  # last heartbeat of a primary with a quorum and a lease
         self.committed_known = state.committed
         self.why_lost = ""
         self.is_primarys_log = True  # our log is a prefix of the latest primary's

@@ -142,8 +142,8 @@ class Heartbeat(Message, frozen=True, tag=7):
         sent_ns: on the primary's monotonic clock; comes back in the Ack.
         sent_index: newest entry that was sent to this follower.
         committed: newest entry that the primary knows as committed.
-        register_version: version of the register that the primary acts on; 0 while that does not
-            answer it: another node may lead by now.
+        register_version: version of the register that the primary acts on; 0 without a lease,
+            when it may have been deposed.
     """
 
     sync_id: int

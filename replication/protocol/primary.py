@@ -358,6 +358,8 @@ class Primary:
         state = self._state
         peer.beat_ns = state.now_ns
         sent = peer.next_index - 1 if peer.stage is Stage.STREAMING else 0
-        version = state.register.version if state.register_healthy else 0
+        # A deposed primary can reach a quorum again before it learns of its successor.
+        is_sure = state.now_ns < self.lease_until_ns()
+        version = state.register.version if is_sure else 0
         beat = Heartbeat(peer.sync_id, state.now_ns, sent, state.committed, version)
         state.send(peer.name, beat)

@@ -49,8 +49,8 @@ class LossBound(NamedTuple):
         entries: entries missing here that a node reported as committed since this one started, or
             that a primary held at its Hello. The latter count because a new primary does not know
             how much its predecessor acknowledged.
-        silent_ns: time since the last heartbeat of a primary with a register quorum; later commits
-            are unknown. A primary without a quorum may be deposed and does not count.
+        silent_ns: time since the last heartbeat of a primary with a register quorum and a lease;
+            later commits are unknown. Any other primary may be deposed and does not count.
         heard: whether any such heartbeat has arrived since this node started.
     """
 

@@ -32,6 +32,11 @@ def test_pruning_during_a_prefix_search_stops_no_follower() -> None:
 
 
 @needs_loop
+def test_a_deposed_primary_with_a_quorum_does_not_shorten_the_dr_loss_bound():
+    assert not run(PROMOTION_SEEDS + 484, native=True).violation
+
+
+@needs_loop
 @pytest.mark.slow
 @pytest.mark.parametrize("first", [0, RECONFIGURATION_SEEDS.start, PROMOTION_SEEDS])
 def test_a_large_share_goes_through_grants_and_no_invariant_breaks(first: int) -> None:
