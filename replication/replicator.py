@@ -240,6 +240,11 @@ class Replicator(GuardedReplica):
         with self._lock:
             return self._replica.loss_bound(self._clock_ns())
 
+    def has_heard_primary(self, within_ns: int) -> bool:
+        """Whether a primary spoke that recently. A paused one does, and has no lease."""
+        heard_ns = self._replica.heard_primary_ns
+        return heard_ns is not None and self._clock_ns() - heard_ns < within_ns
+
     def ask(self, verb: str, subject: str = "", text: str = "") -> Future[tuple[bool, str]]:
         """Submit an operator's request (`Replica.request`); the future yields (ok, message).
 

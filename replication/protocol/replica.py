@@ -157,6 +157,11 @@ class Replica:
             may_serve=self.may_serve(now_ns),
         )
 
+    @property
+    def heard_primary_ns(self) -> int | None:
+        """When a primary last spoke to this node, with or without a lease."""
+        return self._roles.heard_primary_ns
+
     def loss_bound(self, now_ns: int) -> LossBound:
         """What a promotion of this DR node would lose."""
         self._state.now_ns = max(now_ns, self._state.now_ns)

@@ -27,6 +27,15 @@ def test_a_deposed_primary_does_not_lower_the_bound_of_a_loss() -> None:
     assert "a is alive" in lab["d"].replica.why_not_promoted(lab.now)
 
 
+def test_a_paused_primary_is_heard_but_vouches_for_nothing():
+    lab = Lab("a", "b", mode="pause", dr=("d",)).settle()
+    lab.kill("b")
+    lab.run(5_000)
+    dr = lab["d"].replica
+    assert lab.now - dr.heard_primary_ns < 500 * MS
+    assert dr.loss_bound(lab.now).silent_ns > 4_000 * MS
+
+
 def test_divergent_entries_on_dr_do_not_lower_the_loss_bound() -> None:
     """The DR log is as long as the primary's but ends differently, and only a Hello arrived."""
     lab = Lab("a", "b", dr=("d",)).settle()

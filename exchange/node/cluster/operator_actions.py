@@ -136,7 +136,7 @@ class ClusterSteering:
         generation = status.register.generation
         if node.name == own:
             bound = self._replicator.loss_bound()
-            heard = bound.silent_ns < DR_SILENT_NS and bound.heard
+            heard = self._replicator.has_heard_primary(DR_SILENT_NS)
             silent_ms = bound.silent_ns // NS_PER_MS if bound.heard else NEVER_MS
             since = _ago(silent_ms)
             return DrStatus(
