@@ -40,6 +40,7 @@ from exchange.client.transport.caller import CLIENT_CLOSED, Caller, Metadata
 from exchange.client.transport.retry import Attempts
 from exchange.client.transport.route import SILENT
 from exchange.client.transport.streams import CallEndedError, read_message
+from exchange.link.commands import put_command
 
 if TYPE_CHECKING:
     from exchange.api.v1.order_service_pb2_grpc import OrderServiceAsyncStub
@@ -378,19 +379,6 @@ class OrderSession:
             raise self._failure
         if self._reader is None:
             raise RuntimeError("the session is not open")
-
-
-def put_command(item: pb.OrderCommand, number: int, command: Command) -> None:
-    """Fill in a command of a message."""
-    item.request_no = number
-    if isinstance(command, pb.NewOrder):
-        item.submit.CopyFrom(command)
-    elif isinstance(command, pb.CancelOrder):
-        item.cancel.CopyFrom(command)
-    elif isinstance(command, pb.ReplaceOrder):
-        item.replace.CopyFrom(command)
-    else:
-        item.mass_cancel.CopyFrom(command)
 
 
 def _key(item: pb.OrderCommand) -> str:

@@ -16,10 +16,11 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.channel.order_channel import Ending, Lane, LaneKey, OrderChannel
 from exchange.client.errors import ClientError, Fault, OverloadedError, UnavailableError, read_fault
 from exchange.client.orders.commands import Command
-from exchange.client.orders.session import LOGON_S, OrderSession, put_command
+from exchange.client.orders.session import LOGON_S, OrderSession
 from exchange.client.transport.caller import CLIENT_CLOSED, Caller
 from exchange.client.transport.retry import Attempts
 from exchange.client.transport.route import Line, is_cancelled
+from exchange.link.commands import AnyCommand, PlainCancel, put_command
 
 UNANSWERED_MAX = 4096
 """In-flight command limit per session; cancels get twice the limit."""
@@ -48,7 +49,7 @@ class SharedSession:
         self._posts: deque[tuple[int, Done]] = deque()
         self._results: list[pb.CommandResult] = []
 
-    def post(self, commands: Sequence[Command] | bytes, done: Done, count: int = 0) -> None:
+    def post(self, commands: Sequence[AnyCommand] | bytes, done: Done, count: int = 0) -> None:
         """Send commands in a later turn of the loop. `done` gets their results, in posting order.
 
         `commands` may be a serialized OrderSessionRequest with `count` commands.
@@ -84,10 +85,12 @@ class SharedSession:
     def _leave(self) -> None:
         raise NotImplementedError
 
-    def _refuse_unless_cancels(self, commands: Sequence[Command] | bytes) -> None:
+    def _refuse_unless_cancels(self, commands: Sequence[AnyCommand] | bytes) -> None:
         if isinstance(commands, bytes):
             commands = _commands_in(commands)
-        are_cancels = all(isinstance(one, pb.CancelOrder | pb.MassCancel) for one in commands)
+        are_cancels = all(
+            isinstance(one, PlainCancel | pb.CancelOrder | pb.MassCancel) for one in commands
+        )
         if not are_cancels or self.unanswered >= 2 * UNANSWERED_MAX:
             text = f"{self.unanswered} commands of this session are unanswered; nothing was sent"
             raise OverloadedError(Fault("RESOURCE_EXHAUSTED", "QUEUE_FULL", text))

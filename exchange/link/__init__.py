@@ -1,0 +1,1 @@
+"""The gateway link's wire format, which docs/internals/gateway-link.md describes."""
