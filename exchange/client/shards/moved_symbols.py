@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 from exchange.api.v1 import common_pb2 as api
-from exchange.api.v1.order_service_pb2 import CommandResult, ExecutionReport
+from exchange.api.v1.order_service_pb2 import CommandResult
+from exchange.link.reports import AnyReport
 from exchange.model.store.shards import WRONG_SHARD
+
+Report = TypeVar("Report", bound=AnyReport)
 
 
 def is_misrouted(result: CommandResult) -> bool:
@@ -30,7 +33,7 @@ def has_moved(answer: Any) -> bool:
     )
 
 
-def is_duplicate(reports: Sequence[ExecutionReport]) -> bool:
+def is_duplicate(reports: Sequence[AnyReport]) -> bool:
     """Whether a new order was rejected for its id, which may have been used before a move."""
     return any(
         report.reject_reason == api.REJECT_REASON_DUPLICATE_CL_ORD_ID
@@ -39,7 +42,7 @@ def is_duplicate(reports: Sequence[ExecutionReport]) -> bool:
     )
 
 
-def without_moves(reports: Sequence[ExecutionReport]) -> list[ExecutionReport]:
+def without_moves(reports: Sequence[Report]) -> list[Report]:
     """Collapse a moved order's reports into one restatement with its terms and new order id.
 
     The shards report it as canceled on one and new on the other. Rejections that only ask for a
@@ -73,5 +76,5 @@ def newest_rows(orders: Sequence[api.Order]) -> list[api.Order]:
     return [x for x in orders if newest.get(identity(x), x.order_id) == x.order_id]
 
 
-def _is_move(report: ExecutionReport, exec_type: int) -> bool:
+def _is_move(report: AnyReport, exec_type: int) -> bool:
     return report.cancel_reason == api.CANCEL_REASON_MOVED and report.exec_type == exec_type

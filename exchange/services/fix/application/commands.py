@@ -7,11 +7,14 @@ from functools import lru_cache
 from operator import attrgetter
 from typing import NamedTuple
 
+from msgspec import structs
+
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.decimals import INT64_MAX
 from exchange.fix.codec import FIX42, Message, timestamp_ns, whole_number
 from exchange.fix.tags import TERM_TAGS, Tag, named
+from exchange.link.commands import PlainCancel, PlainOrder
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.term_table import LOW_FLAGS, NAMED_TERMS, Term, Unit
@@ -79,25 +82,38 @@ class LiveOrder(NamedTuple):
         return self.first_order_id or self.order_id
 
 
-def new_order(message: Message, instrument: Instrument, listings: Listings) -> pb.NewOrder:
-    """A NewOrderSingle. Plain ones start from a cached translation of their recurring tags."""
+def new_order(
+    message: Message, instrument: Instrument, listings: Listings
+) -> PlainOrder | pb.NewOrder:
+    """A NewOrderSingle. Ordinary ones start from a cached translation of their recurring tags."""
+    get = message.get
     is_special = message[40] in {"P", "J"} or not _SPECIAL.isdisjoint(message.tags)
     if is_special or len(message.raw) > _TEMPLATE_BYTES_MAX:
         order = _translate(message, instrument)
         _add_expiry(order, message, listings.zone(instrument))
         return order
-    template, px, qty = _template(instrument, *map(message.get, _TEMPLATE_TAGS))
-    order = pb.NewOrder.FromString(template)
-    order.cl_ord_id = message[11]
-    order.order_qty = units(38, message.get(38), qty)
-    order.price = price(44, message.get(44), px)
+    template, terms, px, qty = _template(instrument, *map(get, _TEMPLATE_TAGS))
+    plain = structs.replace(
+        template,
+        cl_ord_id=message[11],
+        order_qty=units(38, get(38), qty),
+        price=price(44, get(44), px),
+    )
+    if terms is None:
+        return plain
+    order = plain.message()
+    order.terms.CopyFrom(terms)
     return order
 
 
 @lru_cache(maxsize=4096)
-def _template(instrument: Instrument, *texts: str | None) -> tuple[bytes, PriceScale, int]:
+def _template(
+    instrument: Instrument, *texts: str | None
+) -> tuple[PlainOrder, api.OrderTerms | None, PriceScale, int]:
     message = Message((tag, text) for tag, text in zip(_TEMPLATE_TAGS, texts, strict=True) if text)
-    return _translate(message, instrument).SerializeToString(), *scales(instrument)
+    order = _translate(message, instrument)
+    plain = PlainOrder(*(getattr(order, name) for name in PlainOrder.__struct_fields__))
+    return plain, order.terms if order.HasField("terms") else None, *scales(instrument)
 
 
 def _translate(message: Message, instrument: Instrument) -> pb.NewOrder:
@@ -239,10 +255,9 @@ def _add_trigger(
     terms.stop_price = price(1102, required(message, 1102), px)
 
 
-def cancel(message: Message) -> pb.CancelOrder:
+def cancel(message: Message) -> PlainCancel:
     """An OrderCancelRequest."""
-    orig_cl_ord_id, order_id = target(message, 41)
-    return pb.CancelOrder(cl_ord_id=message[11], orig_cl_ord_id=orig_cl_ord_id, order_id=order_id)
+    return PlainCancel(message[11], *target(message, 41))
 
 
 def target(message: Message, tag: int) -> tuple[str, int]:

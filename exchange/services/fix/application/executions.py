@@ -29,6 +29,7 @@ from exchange.client.shards.arrivals import Arrivals
 from exchange.fix.codec import Message, timestamp
 from exchange.fix.session import State
 from exchange.fix.tags import Tag
+from exchange.link.reports import AnyReport
 from exchange.model.orders.forced import forced_cause
 from exchange.model.store.histories import Fork
 from exchange.model.store.shard_transfer import SESSION_BITS
@@ -349,7 +350,7 @@ class Executions:
             found.append((report.exec_id, query))
         return found
 
-    def _has_canceled(self, request: Message, report: pb.ExecutionReport) -> bool | None:
+    def _has_canceled(self, request: Message, report: AnyReport) -> bool | None:
         """Whether a cancel report answers the request of its id; None if only a lookup can tell.
 
         Such a report has the order's scope, not the request's, so another session may have sent it.
@@ -366,7 +367,7 @@ class Executions:
             return request.get(41) == report.orig_cl_ord_id or None
         return False if request.get(41) in self.live else None
 
-    def _answers(self, report: pb.ExecutionReport, meant: api.Order | None) -> bool:
+    def _answers(self, report: AnyReport, meant: api.Order | None) -> bool:
         """Whether an acknowledgement is that of the request that waits under its id."""
         if (request := self.waiting.get(report.cl_ord_id)) is None:
             return False
@@ -443,7 +444,7 @@ class Executions:
 
     def _on_event(
         self,
-        report: pb.ExecutionReport,
+        report: AnyReport,
         terms: dict[int, pb.ExecutionReport],
         meant: api.Order | None,
     ) -> None:
@@ -471,10 +472,10 @@ class Executions:
             self.reporter.note_terms(report)
         self.reporter.report(report)
 
-    def _is_forced(self, report: pb.ExecutionReport) -> bool:
+    def _is_forced(self, report: AnyReport) -> bool:
         return bool(forced_cause(report)) and self.peer.config.forced_reports
 
-    def _on_refusal(self, report: pb.ExecutionReport, original: api.Order | None) -> None:
+    def _on_refusal(self, report: AnyReport, original: api.Order | None) -> None:
         peer, reason, text = self.peer, report.reject_reason, report.text
         is_duplicate = report.poss_dup or reason == _DUPLICATE
         is_order = report.exec_type == api.EXEC_TYPE_REJECTED and not report.poss_dup
@@ -504,7 +505,7 @@ class Executions:
                 order_id = identity(original)
             reject(peer, request, reason, text, event=event, order_id=order_id, status=status)
 
-    def _is_awaited(self, row: pb.ExecutionReport | pb.MassCancelReport) -> bool:
+    def _is_awaited(self, row: AnyReport | pb.MassCancelReport) -> bool:
         request = self.waiting.get(row.cl_ord_id)
         return request is not None and self.naming.is_for(request, row)
 
@@ -543,6 +544,6 @@ def _is_of(shard: Shard, session_id: int) -> bool:
     return not shard.name or session_id >> SESSION_BITS == shard.number
 
 
-def live_order(order: pb.ExecutionReport | api.Order) -> LiveOrder:
+def live_order(order: AnyReport | api.Order) -> LiveOrder:
     """What is cached of an order."""
     return tuple.__new__(LiveOrder, _live_fields(order))

@@ -12,10 +12,10 @@ from functools import partial
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError, UnavailableError
-from exchange.client.orders.commands import Command
 from exchange.client.orders.shared_session import SharedSession
 from exchange.client.shards.moved_symbols import is_misrouted
 from exchange.fix.codec import Message
+from exchange.link.commands import AnyCommand
 from exchange.services.fix.application.executions import Executions
 from exchange.services.fix.application.mass_cancel_parts import Part
 from exchange.services.fix.application.member_reports import RETRY_S
@@ -23,7 +23,7 @@ from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import STALE, RefusalError
 from exchange.services.runtime import Shard
 
-Entry = tuple[Message, Command]
+Entry = tuple[Message, AnyCommand]
 
 
 class Lane:

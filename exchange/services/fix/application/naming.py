@@ -11,8 +11,9 @@ from typing import NamedTuple
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client.orders.commands import Command
 from exchange.fix.codec import Message, whole_number
+from exchange.link.commands import AnyCommand, PlainOrder
+from exchange.link.reports import AnyReport
 from exchange.model.enums import InstrumentStatus
 from exchange.model.orders.identity import is_session_scope, session_scope
 from exchange.model.store.namespaces import SESSION_SCOPES
@@ -85,12 +86,12 @@ class Naming:
             if not shard.directory.records.version(SESSION_SCOPES, key):
                 await shard.client.put_record(SESSION_SCOPES, key, b"{}")
 
-    def complete(self, command: Command, message: Message) -> None:
+    def complete(self, command: AnyCommand, message: Message) -> None:
         """Add the scope, and what identifies or describes the order. Raises RefusalError."""
         if not self.form.has_identity:
             return
         command.id_scope = self.scope
-        if isinstance(command, pb.NewOrder):
+        if isinstance(command, (PlainOrder, pb.NewOrder)):
             command.source = self._source
             must_fit = self._peer.ctx.config.reject_long_parties
             if self.form.has_parties and (tags := tags_of(message, self._kept, must_fit=must_fit)):
@@ -118,7 +119,7 @@ class Naming:
         """Whether ids of a scope can be this session's."""
         return scope == self.scope if self.scope else not is_session_scope(scope)
 
-    def is_for(self, request: Message, row: pb.ExecutionReport | pb.MassCancelReport) -> bool:
+    def is_for(self, request: Message, row: AnyReport | pb.MassCancelReport) -> bool:
         """Whether a report with a request's id is in the request's scope."""
         if row.id_scope == self.scope:
             return True
@@ -149,6 +150,6 @@ class Naming:
         return symbol
 
 
-def identity(order: pb.ExecutionReport | api.Order) -> int:
+def identity(order: AnyReport | api.Order) -> int:
     """OrderID (37): the id under which an order was first accepted."""
     return order.first_order_id or order.order_id

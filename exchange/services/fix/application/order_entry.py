@@ -14,9 +14,9 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError, NotFoundError
 from exchange.client.decimals import INT64_MAX
-from exchange.client.orders.commands import Command
 from exchange.fix.codec import Message, parse
 from exchange.fix.tags import Tag
+from exchange.link.commands import AnyCommand, PlainOrder
 from exchange.model.market.instrument import Instrument
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.fix.application import commands
@@ -162,7 +162,7 @@ class OrderEntry(Desk):
         await self.peer.know([order.symbol])
         return order
 
-    async def _command(self, message: Message) -> Command | None:
+    async def _command(self, message: Message) -> AnyCommand | None:
         """None if the request has been answered instead."""
         msg_type = message[35]
         if msg_type == "D":
@@ -287,10 +287,10 @@ class OrderEntry(Desk):
                 except ClientError as error:
                     self.refuse(message, RefusalError(str(error)))
 
-    async def _symbol(self, message: Message, command: Command) -> str:
+    async def _symbol(self, message: Message, command: AnyCommand) -> str:
         """The symbol whose shard takes a command; "" for all shards."""
         ctx, live = self.peer.ctx, self.executions.live
-        if isinstance(command, pb.NewOrder | pb.MassCancel):
+        if isinstance(command, PlainOrder | pb.NewOrder | pb.MassCancel):
             return self._own_symbol(command)
         if order := live.get(command.orig_cl_ord_id):
             return self.naming.symbol({55: order.symbol})
@@ -300,7 +300,7 @@ class OrderEntry(Desk):
             return symbol
         return (await self.find(message, 41)).symbol
 
-    def _own_symbol(self, command: pb.NewOrder | pb.MassCancel) -> str:
+    def _own_symbol(self, command: PlainOrder | pb.NewOrder | pb.MassCancel) -> str:
         ctx, used = self.peer.ctx, self.executions.live.get(command.cl_ord_id)
         if used and ctx.shard_of(used.symbol) is not ctx.shard_of(command.symbol):
             text = f"ClOrdID (11) {command.cl_ord_id} has been used; choose another"
@@ -356,6 +356,8 @@ class OrderEntry(Desk):
             required(message, 54)
             required(message, 40)
             new = commands.new_order(message, instrument, self.peer.listings)
+            if isinstance(new, PlainOrder):
+                new = new.message()
             changed = conversion(message, new, order, now)
             if converts := changed.ByteSize() and await self._can_convert(order.symbol):
                 order, now = converted(changed, order, now)

@@ -8,9 +8,10 @@ from typing import NamedTuple
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.shards.arrivals import split_at_arrivals
 from exchange.client.shards.moved_symbols import without_moves
+from exchange.link.reports import AnyReport
 from exchange.services.runtime import Shard
 
-Row = pb.ExecutionReport | pb.MassCancelReport
+Row = AnyReport | pb.MassCancelReport
 
 
 class Stretch(NamedTuple):

@@ -14,6 +14,7 @@ from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.fix.codec import Field, clean, fields, timestamp
 from exchange.fix.layout import Kind, Step, Writer, writer
 from exchange.fix.session import FULL_ROUTE, reverse_route
+from exchange.link.reports import AnyReport
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.forced import forced_cause
@@ -64,7 +65,7 @@ _ORD_TYPE[api.ORD_TYPE_LIMIT_IF_TOUCHED] = "J"
 _TIME_IN_FORCE: dict[int, str] = {value: code for code, value in TIMES_IN_FORCE.items()}
 _PEG = {value: code for code, value in PEGS.items()}
 _REPRICED, _PARTIAL_DECLINE, _EXCHANGE_OPTION = 3, 5, 8
-_RESTATEMENT_REASONS = {
+_RESTATEMENT_REASONS: dict[int, int] = {
     api.CANCEL_REASON_CORPORATE_ACTION: 0,
     api.CANCEL_REASON_UNSPECIFIED: _REPRICED,
     api.CANCEL_REASON_PEG_REPRICED: _REPRICED,
@@ -83,7 +84,7 @@ _CANCEL_CAUSES = {
 _FIX50_SUFFIXES = frozenset({None, "CD", "WI"})  # its dictionary rejects any other
 _NO_TERMS = api.OrderTerms()
 
-OrderState = ExecutionReport | api.Order
+OrderState = AnyReport | api.Order
 
 
 class Adjustment(NamedTuple):
@@ -94,19 +95,19 @@ class Adjustment(NamedTuple):
     order_qty: int = 0
 
 
-def exec_id(report: ExecutionReport) -> str:
+def exec_id(report: AnyReport) -> str:
     """The ExecID of a fill, bust or correction: the same on every session and gateway."""
     if report.exec_type == api.EXEC_TYPE_TRADE:
         return fill_id(report)
     return f"{report.exec_id}{'B' if report.side == api.SIDE_BUY else 'S'}"
 
 
-def fill_id(report: ExecutionReport) -> str:
+def fill_id(report: AnyReport) -> str:
     """The ExecID of the original fill of this side of a trade."""
     return f"T{report.trade_id}{'B' if report.side == api.SIDE_BUY else 'S'}"
 
 
-def commission(report: ExecutionReport) -> list[Field]:
+def commission(report: AnyReport) -> list[Field]:
     """The fee of a fill as an absolute amount; negative for a rebate."""
     if not report.commission:
         return []
@@ -141,11 +142,11 @@ class Reporter:
         """Whether an open order of this session has terms beyond price, quantity and flags."""
         return order_id in self._terms
 
-    def note_terms(self, report: ExecutionReport) -> None:
+    def note_terms(self, report: AnyReport) -> None:
         """Remember an order's terms, which the API reports only when they change."""
         self._terms.put(identity(report), report.terms.SerializeToString())
 
-    def observe(self, report: ExecutionReport) -> None:
+    def observe(self, report: AnyReport) -> None:
         """Follow an event of any of the member's orders, also one that is not reported here."""
         if report.revised:
             return
@@ -163,9 +164,13 @@ class Reporter:
             declined = report.order_qty - report.cum_qty + old.cum_qty
             self._adjustments.put(identity(report), old._replace(order_qty=declined))
 
-    def report(self, report: ExecutionReport) -> None:
+    def report(self, report: AnyReport) -> None:
         """Send the report of an event."""
-        if self._is_native and (body := self._natively(report)):
+        if (
+            self._is_native
+            and isinstance(report, ExecutionReport)
+            and (body := self._natively(report))
+        ):
             self._send(report, body)
             return
         kind = EXEC_TYPES[report.exec_type]
@@ -257,7 +262,7 @@ class Reporter:
         kept = self._peer.parties(order.tags, order.source, names_session=is_copy)
         return fields(*kept.secondary, *kept.parties)
 
-    def _change(self, report: ExecutionReport, kind: str) -> str:
+    def _change(self, report: AnyReport, kind: str) -> str:
         reason, text = report.cancel_reason, report.text
         code: Field = (378, None)
         if reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
@@ -274,7 +279,7 @@ class Reporter:
             (17, report.exec_id), (150, kind), (41, report.orig_cl_ord_id), code, (58, text)
         )
 
-    def _amend_trade(self, report: ExecutionReport, kind: str) -> None:
+    def _amend_trade(self, report: AnyReport, kind: str) -> None:
         before = self.adjustment(identity(report)).order_qty
         self.observe(report)
         freed = max(0, self.adjustment(identity(report)).order_qty - before)
@@ -304,7 +309,7 @@ class Reporter:
         self._known[symbol] = instrument.symbol, *scales(instrument)
         return self._known[symbol]
 
-    def _fill(self, report: ExecutionReport) -> str:
+    def _fill(self, report: AnyReport) -> str:
         _, px, qty = self._known.get(report.symbol) or self._listed(report)
         text = (
             f"32={decimal(report.last_qty, qty)}\x0131={price_text(report.last_px, px)}\x01"

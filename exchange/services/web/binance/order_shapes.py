@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from exchange.api.v1 import common_pb2 as api
-from exchange.client.messages import ExecutionReport, Order
+from exchange.client.messages import Order
+from exchange.link.reports import AnyReport
 from exchange.model.enums import (
     CancelReason,
     OrderFlag,
@@ -17,6 +18,7 @@ from exchange.model.orders.forced import forced_cause
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.market.account_views import client_order_id
+from exchange.services.web.market.venue_reports import with_order_terms
 from exchange.services.web.trading.tags import Row, list_id, order_id, read_tags
 
 ORDER_TYPES = {
@@ -111,15 +113,13 @@ def order_fields(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
     }
 
 
-def canceled_fields(
-    pair: Pair, report: ExecutionReport, request_id: str, order: Order | None
-) -> Json:
+def canceled_fields(pair: Pair, report: AnyReport, request_id: str, order: Order | None) -> Json:
     """An order in the answer to a cancel. On a strict venue `clientOrderId` is the cancel's.
 
     `order` is its state before, which has the terms that the report lacks.
     """
     if order is not None:
-        report.terms.CopyFrom(order.terms)
+        report = with_order_terms(report, order.terms)
     fields = order_fields(pair, report)
     if order is not None:
         fields["selfTradePreventionMode"] = STP_NAMES[order.stp_mode or pair.instrument.stp_default]
@@ -130,7 +130,7 @@ def canceled_fields(
     }
 
 
-def fill_fields(pair: Pair, report: ExecutionReport) -> Json:
+def fill_fields(pair: Pair, report: AnyReport) -> Json:
     """A fill, for `myTrades` and the `fills` of a new order."""
     return {
         "symbol": pair.name,

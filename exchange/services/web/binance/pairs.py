@@ -8,8 +8,9 @@ from collections import Counter
 from typing import Any, NamedTuple
 
 from exchange.api.v1.order_history_service_pb2 import DisplayTerms
-from exchange.client.messages import ExecutionReport, Order, Trade
+from exchange.client.messages import Order, Trade
 from exchange.errors import invalid
+from exchange.link.reports import AnyReport
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import decimal_places, decimal_text
@@ -86,7 +87,7 @@ class Pair(Market):
             return perpetual_base(row)
         return row.base_asset or re.sub(rf"[-/_]{row.currency}$", "", row.symbol)
 
-    def at(self, row: ExecutionReport | Trade | Order) -> Pair:
+    def at(self, row: AnyReport | Trade | Order) -> Pair:
         """The pair with the units that it had at a report, trade or finished order."""
         then = super().at(row)
         return self if then is self else self._with(then.instrument)

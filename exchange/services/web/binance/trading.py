@@ -34,6 +34,7 @@ from exchange.services.web.decoding import Amount, ClientId, Id
 from exchange.services.web.market.history_views import too_late
 from exchange.services.web.market.order_entry import check_accepted
 from exchange.services.web.market.order_requests import Amendment
+from exchange.services.web.market.venue_reports import with_order_terms
 from exchange.services.web.problems import Problem, problem_of
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.checks import check_filters, check_trigger
@@ -189,7 +190,7 @@ async def amend(call: Caller, params: Reduction) -> Json:
     name = params.new_client_order_id or new_id()
     change = Amendment(order.order_id, quantity=params.new_qty, client_order_id=name)
     reports = await call.gateway.orders.send(call.principal, change.command(pair, order))
-    reports[-1].terms.CopyFrom(order.terms)
+    reports[-1] = with_order_terms(reports[-1], order.terms)
     fields = order_fields(pair, reports[-1])
     return {
         "transactTime": fields["transactTime"],

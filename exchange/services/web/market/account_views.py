@@ -11,6 +11,7 @@ import msgspec
 
 from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.client import messages
+from exchange.link.reports import AnyReport
 from exchange.model.enums import (
     CancelReason,
     ExecType,
@@ -40,7 +41,10 @@ TRADE_STATUSES: dict[int, str] = {
     ExecType.TRADE_CANCEL: "BUSTED",
     ExecType.TRADE_CORRECT: "CORRECTED",
 }
-LIQUIDITY = {common_pb2.LIQUIDITY_MAKER: "MAKER", common_pb2.LIQUIDITY_TAKER: "TAKER"}
+LIQUIDITY: dict[int, str] = {
+    common_pb2.LIQUIDITY_MAKER: "MAKER",
+    common_pb2.LIQUIDITY_TAKER: "TAKER",
+}
 ACCOUNT_TYPES = {
     risk_service_pb2.ACCOUNT_TYPE_CASH: "CASH",
     risk_service_pb2.ACCOUNT_TYPE_MARGIN: "MARGIN",
@@ -173,14 +177,14 @@ def name_of(kind: type[IntEnum], number: int) -> str | None:
     return _name(kind, number) if number else None
 
 
-def client_order_id(row: messages.Order | messages.ExecutionReport) -> str:
+def client_order_id(row: messages.Order | AnyReport) -> str:
     """The order's own id, where a cancel report carries the request's."""
-    if isinstance(row, messages.ExecutionReport) and row.exec_type == common_pb2.EXEC_TYPE_CANCELED:
+    if not isinstance(row, messages.Order) and row.exec_type == common_pb2.EXEC_TYPE_CANCELED:
         return row.orig_cl_ord_id or row.cl_ord_id
     return row.cl_ord_id
 
 
-def order_view(market: Market, row: messages.Order | messages.ExecutionReport) -> Order:
+def order_view(market: Market, row: messages.Order | AnyReport) -> Order:
     """An order from a query or a report."""
     market = market.at(row)
     order = Order(
@@ -215,7 +219,7 @@ def order_view(market: Market, row: messages.Order | messages.ExecutionReport) -
 
 
 def outcome_view(
-    market: Market, reports: Sequence[messages.ExecutionReport], *, was_triggered: bool = False
+    market: Market, reports: Sequence[AnyReport], *, was_triggered: bool = False
 ) -> Order:
     """An order after the reports of one command."""
     order = order_view(market, reports[-1])
@@ -246,7 +250,7 @@ def _add_terms(order: Order, market: Market, terms: common_pb2.OrderTerms) -> No
     _add_flags(order, terms.more_flags)
 
 
-def fill_view(market: Market, report: messages.ExecutionReport) -> Fill:
+def fill_view(market: Market, report: AnyReport) -> Fill:
     """The fill of a report that has a trade id."""
     market = market.at(report)
     return Fill(

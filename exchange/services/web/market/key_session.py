@@ -11,12 +11,13 @@ from typing import Any
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import AsyncClient, ClientError, OverloadedError
 from exchange.client.orders.shared_session import SharedSession
+from exchange.link.commands import PlainCommand
 
 IDLE_S = 30.0
 BATCH_MAX = 256
 """Commands that the node admits or refuses together."""
 
-Command = pb.NewOrder | pb.CancelOrder | pb.ReplaceOrder
+Command = PlainCommand | pb.NewOrder | pb.CancelOrder | pb.ReplaceOrder
 Result = pb.CommandResult | ClientError | None
 """An error means that the command had no effect; None, that its outcome is unknown."""
 

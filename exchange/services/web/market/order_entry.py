@@ -15,6 +15,8 @@ from exchange.api.v1.common_pb2 import ORD_STATUS_CANCELED
 from exchange.client import AsyncClient, ClientError, OutcomeUnknownError
 from exchange.client.rejections import explain_rejection
 from exchange.client.shards.moved_symbols import is_duplicate, is_misrouted
+from exchange.link.commands import PlainCancel, PlainCommand, PlainOrder
+from exchange.link.reports import AnyReport
 from exchange.model.enums import OrdType, Side
 from exchange.model.reject import RejectReason
 from exchange.model.store.shards import shard_number
@@ -37,20 +39,20 @@ REJECT_STATUSES: dict[int, int] = {
     RejectReason.ORDER_RATE_EXCEEDED: 429,
 }
 
-Reports = list[pb.ExecutionReport]
+Reports = list[AnyReport]
 
 
 class Rejection(Problem):
     """A rejection by the engine. `is_repeat`: it answered an earlier request with the same id."""
 
-    def __init__(self, report: pb.ExecutionReport | pb.MassCancelReport) -> None:
+    def __init__(self, report: AnyReport | pb.MassCancelReport) -> None:
         reason = RejectReason(report.reject_reason)
         status = REJECT_STATUSES.get(reason, 422)
         super().__init__(status, reason.name, report.text, clientOrderId=report.cl_ord_id)
         self.is_repeat = report.poss_dup
 
 
-def check_accepted(report: pb.ExecutionReport | pb.MassCancelReport) -> None:
+def check_accepted(report: AnyReport | pb.MassCancelReport) -> None:
     """Raise the Problem of a report that is a rejection."""
     if report.reject_reason:
         raise Rejection(report)
@@ -93,7 +95,7 @@ class OrderEntry:
             problem = error.code if isinstance(error, Problem) else error.reason
             raise
         finally:
-            name = f"web {type(command).__name__}"
+            name = f"web {type(_message(command)).__name__}"
             self._ctx.traces.gateway(name, principal.member, command.cl_ord_id, start_ns, problem)
 
     async def _send(
@@ -102,7 +104,9 @@ class OrderEntry:
         started, shard, waiting = time.monotonic(), self._shard(command), self._waiting
         if shard.is_down:
             raise problem_of(shard.outage())
-        if waiting[principal] >= WAITING_MAX * (2 if isinstance(command, pb.CancelOrder) else 1):
+        if waiting[principal] >= WAITING_MAX * (
+            2 if isinstance(command, PlainCancel | pb.CancelOrder) else 1
+        ):
             raise Problem(429, "QUEUE_FULL", f"{WAITING_MAX} orders of this key are waiting")
         waiting[principal] += 1
         try:
@@ -113,7 +117,7 @@ class OrderEntry:
                 result = await self._session(principal, shard).send(command, ANSWER_S)
                 reports = self._reports_in(result, command)
             if reports is None:
-                reports = (await self._client(principal).send(command)).reports
+                reports = (await self._client(principal).send(_message(command))).reports
         except OutcomeUnknownError:
             raise _unknown(command) from None
         finally:
@@ -131,7 +135,7 @@ class OrderEntry:
 
     def _shard(self, command: Command) -> Shard:
         ctx = self._ctx
-        if isinstance(command, pb.NewOrder):
+        if isinstance(command, PlainOrder | pb.NewOrder):
             return ctx.shard_of(command.symbol)
         return next((s for s in ctx.shards if s.number == shard_number(command.order_id)), ctx.home)
 
@@ -162,6 +166,10 @@ class OrderEntry:
     def _close(self) -> None:
         for session in self._sessions.values():
             session.close()
+
+
+def _message(command: Command) -> pb.NewOrder | pb.CancelOrder | pb.ReplaceOrder:
+    return command.message() if isinstance(command, PlainCommand) else command
 
 
 def _may_have_moved(result: pb.CommandResult) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from exchange.client.messages import ExecutionReport, Order
+from exchange.link.reports import AnyReport
 from exchange.model.enums import ExecType, OrdStatus, OrdType
 
 _WITHOUT_LIMIT: set[int] = {OrdType.STOP, OrdType.TRAILING_STOP, OrdType.MARKET_IF_TOUCHED}
@@ -16,7 +17,7 @@ _WORKING: set[int] = {OrdStatus.NEW, OrdStatus.PARTIALLY_FILLED}
 _RELEASED: set[int] = {ExecType.TRIGGERED, ExecType.TRADE}
 
 
-def is_triggered(row: Order | ExecutionReport, *, was_triggered: bool = False) -> bool:
+def is_triggered(row: Order | AnyReport, *, was_triggered: bool = False) -> bool:
     """A later report on a stop with a limit does not show it, and needs `was_triggered`."""
     if row.ord_type not in _STOPS or row.ord_status not in _WORKING:
         return False

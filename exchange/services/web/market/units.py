@@ -11,8 +11,9 @@ from decimal import Decimal
 from google.protobuf.timestamp_pb2 import Timestamp
 from msgspec.structs import replace
 
-from exchange.client.messages import ExecutionReport, Order, Trade
+from exchange.client.messages import Order, Trade
 from exchange.errors import invalid
+from exchange.link.reports import AnyReport
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import INT64_MAX, decimal_text, field_units
 from exchange.model.notation.price_scale import PriceScale
@@ -55,7 +56,7 @@ class Market:
         self.scale = PriceScale.of(instrument)
         self.order_flags = self.scale.order_flags
 
-    def at(self, row: ExecutionReport | Trade | Order) -> Market:
+    def at(self, row: AnyReport | Trade | Order) -> Market:
         """The market at the time of a report, trade or finished order."""
         if not row.HasField("former_terms"):
             return self

@@ -1,10 +1,12 @@
-"""A member's execution reports from all shards."""
+"""A member's execution reports from all shards, and what is added to them."""
 
 from __future__ import annotations
 
 from typing import Any
 
+from exchange.api.v1.common_pb2 import OrderTerms
 from exchange.client.messages import ExecutionReport
+from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.store.shards import id_base, shard_number
 from exchange.services.runtime import Context
 
@@ -15,4 +17,14 @@ def make_unique(ctx: Context[Any], report: ExecutionReport) -> ExecutionReport:
         report.exec_id += id_base(shard_number(report.order_id))
     else:
         report.exec_id += ctx.shard_of(report.symbol).id_base
+    return report
+
+
+def with_order_terms(report: AnyReport, terms: OrderTerms) -> AnyReport:
+    """A report with its order's terms, which the API reports only when they change."""
+    if isinstance(report, PlainReport):
+        if not terms.ByteSize():
+            return report
+        report = report.message()
+    report.terms.CopyFrom(terms)
     return report

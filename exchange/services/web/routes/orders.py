@@ -11,7 +11,8 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.algo_service_pb2 import SubmitParentResponse
 from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest, OrderRecord
 from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
-from exchange.client import ClientError, NotFoundError, cancel_order
+from exchange.client import ClientError, NotFoundError, new_id
+from exchange.link.commands import PlainCancel
 from exchange.model.enums import OrdStatus, Side
 from exchange.model.store.namespaces import MOVES
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token
@@ -218,7 +219,7 @@ async def cancel_one_order(call: Call, params: CancelRef) -> Order:
         await _check_stated(call, params)
     try:
         reports = await call.gateway.orders.send(
-            call.principal, cancel_order(order_id=params.order_id)
+            call.principal, PlainCancel(new_id(), order_id=params.order_id)
         )
     except (Problem, ClientError) as error:
         if problem_of(error).code not in {"TOO_LATE", "UNKNOWN_ORDER", "SYMBOL_MOVED"}:

@@ -12,15 +12,18 @@ from exchange.api.v1.order_history_service_pb2 import (
     ListOrderHistoryRequest,
     OrderRecord,
 )
-from exchange.client import NotFoundError, RefusedError, cancel_order
-from exchange.client.messages import ExecutionReport, Order
+from exchange.client import NotFoundError, RefusedError, new_id
+from exchange.client.messages import Order
 from exchange.errors import invalid
+from exchange.link.commands import PlainCancel
+from exchange.link.reports import AnyReport
 from exchange.model.orders.identity import REUSE_ID, is_session_scope
 from exchange.model.orders.retirement import DEFAULT_WINDOW
 from exchange.services.web.gateway import Call
 from exchange.services.web.market.history_views import goes_by, too_late
 from exchange.services.web.market.order_entry import Rejection, Reports
 from exchange.services.web.market.units import Market
+from exchange.services.web.market.venue_reports import with_order_terms
 from exchange.services.web.problems import Problem
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.tags import list_id, read_tags
@@ -178,13 +181,13 @@ def name_shard(call: Call, market: Market, rejection: Rejection) -> None:
 def with_terms(command: pb.NewOrder, reports: Reports) -> Reports:
     """An order's reports, the last of them with its terms."""
     if command.HasField("terms") and not reports[-1].HasField("terms"):
-        reports[-1].terms.CopyFrom(command.terms)
+        reports[-1] = with_order_terms(reports[-1], command.terms)
     return reports
 
 
-async def withdraw(call: Call, record: OrderRecord, request_id: str = "") -> ExecutionReport:
+async def withdraw(call: Call, record: OrderRecord, request_id: str = "") -> AnyReport:
     """Cancel one order."""
-    command = cancel_order(order_id=record.order.order_id, cl_ord_id=request_id or None)
+    command = PlainCancel(request_id or new_id(), order_id=record.order.order_id)
     try:
         report = (await call.gateway.orders.send(call.principal, command))[-1]
     except Problem as problem:
@@ -192,6 +195,6 @@ async def withdraw(call: Call, record: OrderRecord, request_id: str = "") -> Exe
             raise await too_late(call.markets, record) from None
         if problem.code != "DUPLICATE_CL_ORD_ID" or not request_id:
             raise
-        command = cancel_order(order_id=record.order.order_id)  # Binance takes any id here
+        command = PlainCancel(new_id(), order_id=record.order.order_id)  # Binance takes any id here
         report = (await call.gateway.orders.send(call.principal, command))[-1]
     return report

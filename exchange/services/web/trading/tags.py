@@ -7,13 +7,14 @@ from urllib.parse import parse_qsl, urlencode
 
 import msgspec
 
-from exchange.client.messages import ExecutionReport, Order
+from exchange.client.messages import Order
+from exchange.link.reports import AnyReport
 
 PREFIX = "binance:"
 FUTURES_KINDS = FUTURES, CLOSE_POSITION = "F", "C"
 NO_LIST = -1
 
-Row = Order | ExecutionReport
+Row = Order | AnyReport
 
 
 class Tags(msgspec.Struct, frozen=True, omit_defaults=True):

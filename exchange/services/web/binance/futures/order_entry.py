@@ -10,8 +10,9 @@ from typing import Any, Literal
 
 from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client import ClientError
-from exchange.client.messages import ExecutionReport, Order
+from exchange.client.messages import Order
 from exchange.errors import ClientFault, invalid
+from exchange.link.reports import AnyReport
 from exchange.model.enums import OrderFlag, Side
 from exchange.model.notation.spelling import one_of
 from exchange.services.runtime import Permission
@@ -31,6 +32,7 @@ from exchange.services.web.binance.selection import AnySymbol, OneSymbol
 from exchange.services.web.decoding import Amount, ClientId, Id, Name, Params, convert, json_object
 from exchange.services.web.market.history_views import too_late
 from exchange.services.web.market.order_requests import Amendment
+from exchange.services.web.market.venue_reports import with_order_terms
 from exchange.services.web.problems import Problem
 from exchange.services.web.trading.checks import check_filters
 from exchange.services.web.trading.orders import find, list_open, withdraw
@@ -122,8 +124,8 @@ async def cancel(call: Caller, params: OrderRef) -> Json:
     return _changed(pair, record.order, await withdraw(call, record))
 
 
-def _changed(pair: Pair, order: Order, report: ExecutionReport) -> Json:
-    report.terms.CopyFrom(order.terms)
+def _changed(pair: Pair, order: Order, report: AnyReport) -> Json:
+    report = with_order_terms(report, order.terms)
     return order_view(pair, report) | {"time": pair.style.time(order.entry_time.ToNanoseconds())}
 
 
