@@ -75,7 +75,7 @@ class Projections:
         self.history.on_batch(batch)
         if self._record_changes != self.directory.records.changes:
             self._follow_forks()
-        self.events.notify()
+        self.events.notify([batch])
         self.executions.on_batch(batch)
         self.trades.on_batch(batch)
         self.indications.on_batch(batch)
@@ -89,7 +89,7 @@ class Projections:
             self.history.on_batch(batch)
             self.executions.on_batch(batch)
             self.trades.on_batch(batch)
-        self.events.notify()
+        self.events.notify(batches)
 
     def _follow_forks(self) -> None:
         records, history = self.directory.records, self.history

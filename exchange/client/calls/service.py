@@ -56,10 +56,21 @@ class ServiceCalls(ShardRouting):
         return Api(partial(self._invoke, stub))
 
     def events(
-        self, after: Position | int = 0, *, kinds: Kinds | None = None, linger_ms: int = 0
+        self,
+        after: Position | int = 0,
+        *,
+        kinds: Kinds | None = None,
+        linger_ms: int = 0,
+        quiet_ms: int = 0,
     ) -> ResumingStream[Page]:
-        """Every event batch after a position, without gaps, across failovers."""
-        cursor, stub = EventCursor(after, kinds, linger_ms), self._route.stub("EventService")
+        """Every event batch after a position, without gaps, across failovers.
+
+        With `kinds`, a page without batches comes only after `quiet_ms` without any page.
+        """
+        cursor, stub = (
+            EventCursor(after, kinds, linger_ms, quiet_ms),
+            self._route.stub("EventService"),
+        )
         start = cursor.position.seq + 1
         messages = messages_of(
             self, lambda _: stub.SubscribeEvents(cursor.request(), metadata=self._metadata), start

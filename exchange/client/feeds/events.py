@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import NamedTuple
 
 from exchange.api.v1 import runtime_service_pb2 as pb
@@ -24,20 +25,45 @@ class Page(NamedTuple):
 
 
 class EventCursor:
-    """Reassembles pages and remembers where to resume, across connections."""
+    """Reassembles pages and remembers where to resume, across connections.
 
-    def __init__(self, after: Position | int, kinds: Kinds | None, linger_ms: int) -> None:
+    Attributes:
+        awaited_seq: somebody waits for the events up to this one.
+        on_hurry: called when `awaited_seq` has moved beyond the position.
+    """
+
+    def __init__(
+        self, after: Position | int, kinds: Kinds | None, linger_ms: int, quiet_ms: int = 0
+    ) -> None:
         self.position = Position(after) if isinstance(after, int) else after
         self._kinds = [kind for kind, flag in enumerate(kinds.flags) if flag] if kinds else []
-        self._linger_ms = linger_ms
+        self._linger_ms, self._quiet_ms = linger_ms, quiet_ms
+        self.awaited_seq = 0
+        self.on_hurry: Callable[[], None] | None = None
         self._fragments: list[bytes] = []
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether somebody waits for its next page."""
+        return self.position.seq < self.awaited_seq
+
+    def hurry(self, seq: int) -> None:
+        """Ask for the events up to `seq` without the usual pause."""
+        self.awaited_seq = max(self.awaited_seq, seq)
+        if self.on_hurry and self.is_awaited:
+            self.on_hurry()
 
     def request(self) -> pb.SubscribeEventsRequest:
         """Return the request that resumes the stream, discarding any partial batch."""
         self._fragments.clear()
         seq, ts_ns = self.position
         return pb.SubscribeEventsRequest(
-            after_seq=seq, after_ts_ns=ts_ns, kinds=self._kinds, linger_ms=self._linger_ms
+            after_seq=seq,
+            after_ts_ns=ts_ns,
+            kinds=self._kinds,
+            linger_ms=self._linger_ms,
+            quiet_ms=self._quiet_ms,
+            awaited_seq=self.awaited_seq,
         )
 
     def page(self, message: pb.SubscribeEventsResponse) -> Page:

@@ -3,19 +3,37 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+
+from exchange.model.batches.batch import EventBatch, kinds_in
+from exchange.model.wire.codec import BatchHead
 
 
 class EventReader:
-    """One open stream."""
+    """One open stream.
+
+    Attributes:
+        skipped: the last batch that its latest wait has passed over.
+    """
 
     def __init__(self) -> None:
         self.wake = asyncio.Event()
         self.is_closed = False
+        self.skipped: BatchHead | None = None
+        self._mask = 0
 
-    async def wait(self, timeout_s: float) -> bool:
-        """Wait for the next batch or the end of the feed; False on timeout."""
+    def notify(self, batches: Sequence[EventBatch]) -> None:
+        """End the wait, unless it is for other kinds of event."""
+        if self.wake.is_set() or not self._mask or kinds_in(batches) & self._mask:
+            self.wake.set()
+        else:
+            heads = (batch.head for batch in reversed(batches) if batch.head.event_count)
+            self.skipped = next(heads, self.skipped)
+
+    async def wait(self, timeout_s: float, mask: int = 0) -> bool:
+        """Wait for a batch with one of some kinds (0 = any) or the feed's end; False on timeout."""
+        self._mask, self.skipped = mask, None
         self.wake.clear()
         try:
             async with asyncio.timeout(timeout_s):
@@ -45,13 +63,13 @@ class EventFeed:
         finally:
             self._readers.discard(reader)
 
-    def notify(self) -> None:
-        """The history has a new batch."""
+    def notify(self, batches: Sequence[EventBatch]) -> None:
+        """The history has new batches."""
         for reader in self._readers:
-            reader.wake.set()
+            reader.notify(batches)
 
     def close(self) -> None:
         """End all open streams."""
         for reader in self._readers:
             reader.is_closed = True
-        self.notify()
+            reader.wake.set()

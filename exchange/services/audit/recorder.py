@@ -25,14 +25,14 @@ from exchange.services.audit.heads import Head, NotAuthentic
 from exchange.services.audit.schema import SEGMENTS
 from exchange.services.audit.trail import TrailReader, TrailWriter
 from exchange.services.runtime import Context, Position
-from exchange.services.runtime.shard import Diverged
+from exchange.services.runtime.shard import LONG_PAGE_MS, Diverged
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_rewind import Rewound
 from storage.durable import new_file
 
 BLOCK_RECORDS = 32_768
-LINGER_MS = 100
+LINGER_MS = LONG_PAGE_MS
 FLUSH_S = 1.0
 FRESH_S = 3.0
 SEAL_CHECK_S = 60.0
@@ -84,7 +84,7 @@ class Recorder:
         if self._ctx.connected:
             with suppress(TimeoutError):
                 async with asyncio.timeout(FRESH_S):
-                    seq = (await self._ctx.client.status()).last_seq
+                    seq = await self._ctx.home.hurry()
                     ends = await self._ctx.unread_access_logs(self._cursors)
                     while self._position.seq < seq or any(
                         self._cursors.get(log_id, 0) < end for log_id, end in ends.items()

@@ -28,13 +28,17 @@ from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.fold import KINDS, fold
 from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.folding.merged_events import merged_events
+from exchange.services.runtime.shard import LONG_PAGE_MS
 from exchange.services.runtime.state.store import Store
 
 T = TypeVar("T")
 BACKLOG_BYTES = 128 << 20
 """Events read ahead. A backlog is applied in one transaction, which makes catching up cheap."""
 
-LINGER_MS = 100
+LINGER_MS = LONG_PAGE_MS
+MERGED_LINGER_MS = 100
+"""A merge waits for the next page of every shard, even in a hurry."""
+
 IDLE_SAVE_S = 30
 
 
@@ -90,7 +94,7 @@ class Bookkeeper:
         """Wait until the books show all that the primaries have acknowledged, where they are up."""
 
         async def reach(shard: Shard) -> None:
-            await self._reach(shard.number, (await shard.client.status()).last_seq)
+            await self._reach(shard.number, await shard.hurry())
 
         await asyncio.gather(*(shard.if_up(reach(shard)) for shard in self.ctx.shards))
 
@@ -204,7 +208,8 @@ class Bookkeeper:
             self.positions = self._received = self.positions | opened
 
     async def _receive(self) -> None:
-        async for page in merged_events(self.ctx.shards, self.positions, KINDS, LINGER_MS):
+        linger_ms = min(LINGER_MS, MERGED_LINGER_MS) if self.ctx.is_sharded else LINGER_MS
+        async for page in merged_events(self.ctx.shards, self.positions, KINDS, linger_ms):
             self._backlog += page.batches
             self._backlog_bytes += sum(len(batch.raw) for _, batch in page.batches)
             self._received = page.positions

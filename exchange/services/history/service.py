@@ -19,14 +19,16 @@ from exchange.rpc.call import Call
 from exchange.services.runtime import Context, Permission, Position, Service, require
 from exchange.services.runtime.folding.starting import is_pruned
 from exchange.services.runtime.history.files import NAME, PUBLIC_TABLES, TABLES, Store, open_store
+from exchange.services.runtime.shard import LONG_PAGE_MS
 
 if TYPE_CHECKING:
     from exchange.services.history.writer import HistoryWriter
 
 T = TypeVar("T")
 
-LINGER_MS = 200
+LINGER_MS = LONG_PAGE_MS
 RETRY_S = 2.0
+FRESH_POLL_S = 0.05
 FRESH_S = 5.0
 """How long a reader waits for the newest events to be written."""
 
@@ -158,11 +160,11 @@ class History:
     async def _freshen(self) -> None:
         with suppress(TimeoutError):  # what is stored stays readable while writing lags or fails
             async with asyncio.timeout(FRESH_S):
-                seq = (await self._ctx.client.status()).last_seq
+                seq = await self._ctx.home.hurry()
                 while self._stored_seq < seq:
                     if (self._ctx.seq or 0) >= seq:
                         self._wanted.set()
-                    await asyncio.sleep(LINGER_MS / 4000)
+                    await asyncio.sleep(FRESH_POLL_S)
 
     async def ReadHistoryFile(
         self, request: pb.ReadHistoryFileRequest, call: Call

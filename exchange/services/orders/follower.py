@@ -13,9 +13,10 @@ from exchange.services.orders.fold import KINDS, write_page
 from exchange.services.orders.read_ahead import JOINED_BYTES, joined
 from exchange.services.orders.seed import seed
 from exchange.services.runtime import Position, Shard
+from exchange.services.runtime.shard import LONG_PAGE_MS
 from exchange.services.runtime.state.store import Store
 
-LINGER_MS = 25
+LINGER_MS = LONG_PAGE_MS
 COLLECT_S = 0.25
 """The pause after a write, which makes the next one larger. A query or a backlog ends it."""
 
@@ -54,7 +55,7 @@ class Follower:
         async with self._asking:
             if self._asks_done < needed:
                 self._asks_begun += 1
-                self._newest = (await self.shard.client.status()).last_seq
+                self._newest = await self.shard.hurry()
                 self._asks_done = self._asks_begun
         newest = self._newest
         while self.seq < newest:

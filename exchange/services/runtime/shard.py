@@ -36,6 +36,8 @@ from exchange.services.runtime.link.shard_logs import Log
 T = TypeVar("T")
 
 CLIENTS_CACHED = 4096
+LONG_PAGE_MS = 250
+"""The `linger_ms` of services that read every event and publish nothing live."""
 
 
 class Diverged(RefusedError):
@@ -203,10 +205,17 @@ class Shard(Clients):
         """Wait until `directory` has caught up with the primary."""
         await self._reference.sync()
 
+    async def hurry(self) -> int:
+        """The primary's newest event. The service's `events` get there without lingering."""
+        seq: int = (await self.client.status()).last_seq
+        for cursor in self._progress:
+            cursor.hurry(seq)
+        return seq
+
     async def snapshot(self) -> tuple[Engine, Position]:
         """An engine in the market's current state, and the position to pass to `events`."""
         engine, position = await take_snapshot(self._link)
-        await self._reference.reach(position.seq)
+        await self._reference.hurry_to(position.seq)
         return engine, position
 
     async def events(
@@ -225,7 +234,7 @@ class Shard(Clients):
         Args:
             after: 0 starts at the first event.
             kinds: skip batches without an event of these kinds.
-            linger_ms: collect for this long between pages, which saves CPU.
+            linger_ms: collect for this long between pages, which saves CPU. See `hurry`.
             prefer: read from a node in this role (primary, standby, dr) if there is one.
 
         Raises:

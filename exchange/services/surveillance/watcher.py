@@ -29,6 +29,7 @@ from exchange.model.units import NS_PER_S
 from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.link.venue_directory import venue_id
 from exchange.services.runtime.peers.history_reading import with_archive
+from exchange.services.runtime.shard import LONG_PAGE_MS
 from exchange.services.runtime.state.store import Store
 from exchange.services.surveillance import watch_lists
 from exchange.services.surveillance.backtest import investigate
@@ -38,7 +39,7 @@ from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.notifier import Notifier
 from exchange.services.surveillance.schema import ALERTS, INQUIRIES, save_checkpoint
 
-LINGER_MS = 100
+LINGER_MS = LONG_PAGE_MS
 CHECKPOINT_S = 30.0
 RETRY_S = 5.0
 IMPORT_S = 0.5

@@ -54,26 +54,32 @@ class EventServicer:
         with core.feeds.events.subscribe() as reader:
             await self._check_start(reader, seq, ts_ns)
             yield self._message(seq, ts_ns, heartbeat=True)
+            sent_seq, quiet_until = seq, 0.0
             while not reader.is_closed:
-                if seq >= core.last_seq:
+                quiet_s = quiet_until - time.monotonic() if sent_seq >= request.awaited_seq else 0
+                if seq < (newest := core.last_seq):
+                    async with core.feeds.turns.slice() as end:
+                        batches = self._read(seq, end)
+                        messages = self._messages(batches, mask, seq, ts_ns)
+                    seq, ts_ns = messages[-1].seq, messages[-1].ts_ns
+                    if quiet_s > 0 and not messages[-1].batches:
+                        continue
+                elif quiet_s > 0:
+                    await reader.wait(quiet_s, mask)
+                    if (head := reader.skipped) and head.last_seq > seq:
+                        seq, ts_ns = head.last_seq, head.ts_ns
+                    continue
+                elif seq > sent_seq:
+                    batches, messages = [], [self._message(seq, ts_ns)]
+                else:
                     if not await reader.wait(self._heartbeat_s):
                         yield self._message(seq, ts_ns, heartbeat=True)
                     continue
-                async with core.feeds.turns.slice() as end:
-                    newest, batches = core.last_seq, self._read(seq, end)
-                    wanted = [batch.raw for batch in batches if not mask or batch.kinds & mask]
-                    if max(map(len, wanted), default=0) > FRAGMENT_BYTES:
-                        messages = self._fragmented(batches, mask, seq, ts_ns)
-                    else:
-                        messages = [
-                            self._message(batches[-1].head.last_seq, batches[-1].head.ts_ns)
-                        ]
-                        messages[0].batches.extend(wanted)
-                    seq, ts_ns = messages[-1].seq, messages[-1].ts_ns
                 for message in messages:
                     yield message
+                sent_seq, quiet_until = seq, time.monotonic() + request.quiet_ms / 1000
                 linger_ms = max(request.linger_ms, BUSY_LINGER_MS * (len(batches) >= BUSY_BATCHES))
-                if linger_ms and seq >= newest:
+                if linger_ms and batches and seq >= max(newest, request.awaited_seq):
                     await asyncio.sleep(linger_ms / 1000)
         raise call.end_of_stream()
 
@@ -138,6 +144,16 @@ class EventServicer:
             seq = more[-1].head.last_seq
         return batches
 
+    def _messages(
+        self, batches: list[EventBatch], mask: int, seq: int, ts_ns: int
+    ) -> list[pb.SubscribeEventsResponse]:
+        wanted = [batch.raw for batch in batches if not mask or batch.kinds & mask]
+        if max(map(len, wanted), default=0) > FRAGMENT_BYTES:
+            return self._fragmented(batches, mask, seq, ts_ns)
+        message = self._message(batches[-1].head.last_seq, batches[-1].head.ts_ns)
+        message.batches.extend(wanted)
+        return [message]
+
     def _fragmented(
         self, batches: list[EventBatch], mask: int, seq: int, ts_ns: int
     ) -> list[pb.SubscribeEventsResponse]:
@@ -169,7 +185,8 @@ class EventServicer:
 
 
 def _check(request: pb.SubscribeEventsRequest) -> None:
-    if request.linger_ms > LINGER_MS_MAX:
-        raise invalid("linger_ms", f"{request.linger_ms} is above {LINGER_MS_MAX}")
+    for name in ("linger_ms", "quiet_ms"):
+        if (pause_ms := getattr(request, name)) > LINGER_MS_MAX:
+            raise invalid(name, f"{pause_ms} is above {LINGER_MS_MAX}")
     if max(request.kinds, default=0) > KIND_MAX:
         raise invalid("kinds", f"{max(request.kinds)} is above {KIND_MAX}")

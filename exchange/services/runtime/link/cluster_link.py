@@ -33,6 +33,8 @@ HEARTBEAT_S = 1.0
 HEARTBEAT_TIMEOUT_S = 3.0
 ARBITER_S = 30.0
 RETRY_S = 0.1
+RENEW_MS = 25
+"""A stream that pauses longer is opened again for an awaited event, at most this often."""
 DOWN_S = 3.0
 """A shard without a primary for longer than a failover takes counts as down."""
 REFUSED = frozenset({"UNAUTHENTICATED", "PERMISSION_DENIED"})
@@ -56,13 +58,43 @@ class NodeLink:
         self._revocations_version = ""
         self._streams: set[Any] = set()
 
-    async def stream(self, method: str, request: object) -> AsyncGenerator[Any, None]:
+    def stream(self, method: str, request: object) -> AsyncGenerator[Any, None]:
         """The messages of an EventService stream, until the node or its heartbeat fails.
 
         Raises ClientError if asking this node again would not help.
         """
+        return self._messages(self._call(method, request))
+
+    async def events(self, cursor: EventCursor) -> AsyncGenerator[Any, None]:
+        """As `stream`, for a cursor that the caller advances with each message."""
+        is_renewed = True
+
+        def renew() -> None:
+            nonlocal is_renewed
+            pauses = max(request.linger_ms, request.quiet_ms) > RENEW_MS
+            # Each call gets as far as it was asked to, so that constant hurry still makes progress.
+            if pauses and cursor.is_awaited and cursor.position.seq >= request.awaited_seq:
+                is_renewed = True
+                call.cancel()
+
+        while is_renewed and self.role:
+            request, is_renewed, began = cursor.request(), False, time.monotonic()
+            call, cursor.on_hurry = self._call("SubscribeEvents", request), renew
+            try:
+                async with aclosing(self._messages(call)) as messages:
+                    async for message in messages:
+                        yield message
+                        renew()
+            finally:
+                cursor.on_hurry = None
+            if is_renewed:
+                await asyncio.sleep(began + RENEW_MS / 1000 - time.monotonic())
+
+    def _call(self, method: str, request: object) -> Any:
         stub = self.client.line.stub(EventServiceStub)
-        call = getattr(stub, method)(request, metadata=self.client.metadata)
+        return getattr(stub, method)(request, metadata=self.client.metadata)
+
+    async def _messages(self, call: Any) -> AsyncGenerator[Any, None]:
         self._streams.add(call)
         try:
             with suppress(CallEndedError):
@@ -215,7 +247,7 @@ class ClusterLink:
                 nodes.append(node)
                 began = time.monotonic()
                 try:
-                    async with aclosing(node.stream("SubscribeEvents", cursor.request())) as stream:
+                    async with aclosing(node.events(cursor)) as stream:
                         is_first = True
                         async for message in stream:
                             yield cursor.page(message)

@@ -18,6 +18,9 @@ from exchange.model.store.namespaces import HISTORIES
 from exchange.services.runtime.link.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink, log
 
 LINGER_MS = 25
+QUIET_MS = 500
+"""Without a change of the directory or a call of `sync`, its position may be this old."""
+
 SNAPSHOT_S = 120.0
 
 
@@ -62,6 +65,7 @@ class ReferenceData:
         self._edition = ""
         self._is_forking = False
         self._link = link
+        self._cursor = EventCursor(0, DIRECTORY_KINDS, LINGER_MS, QUIET_MS)
         self._advanced = asyncio.Condition()
         self._syncing = asyncio.Lock()
         self._syncs_begun = self._syncs_done = 0
@@ -81,11 +85,12 @@ class ReferenceData:
             except SeqNotAvailableError as error:
                 log.warning("loading the reference data again: %s", error.message)
                 await self._begin_fork()
+                self._cursor.awaited_seq = 0
                 await self.load()
 
     async def _follow(self) -> None:
-        cursor = EventCursor(self.position, DIRECTORY_KINDS, LINGER_MS)
-        async with aclosing(self._link.pages(cursor, PRIMARY)) as pages:
+        self._cursor.position = self.position
+        async with aclosing(self._link.pages(self._cursor, PRIMARY)) as pages:
             async for batches, position in pages:
                 if any(batch.fork for batch in batches):
                     await self._begin_fork()
@@ -124,11 +129,16 @@ class ReferenceData:
         async with self._advanced:
             await self._advanced.wait_for(lambda: self.position.seq >= seq)
 
+    async def hurry_to(self, seq: int) -> None:
+        """As `reach`, for an event that need not concern the directory."""
+        self._cursor.hurry(seq)
+        await self.reach(seq)
+
     async def sync(self) -> None:
         """Catch up with the primary. Concurrent callers share one request."""
         needed = self._syncs_begun + 1
         async with self._syncing:
             if self._syncs_done < needed:
                 self._syncs_begun += 1
-                await self.reach((await self._link.client.status()).last_seq)
+                await self.hurry_to((await self._link.client.status()).last_seq)
                 self._syncs_done = self._syncs_begun

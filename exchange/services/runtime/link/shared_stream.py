@@ -1,8 +1,9 @@
 """One read of the event stream for all services of a process.
 
 A reader starts on a stream of its own, where the node checks its position, and moves to the shared
-one when it has caught up. The shared stream runs at the pace of its fastest reader. One that falls
-BUFFER_BYTES behind goes back to its own stream, so it holds up nobody and memory stays bounded.
+one when it has caught up. The shared stream runs at the pace of its fastest reader, and each takes
+pages from it at its own. One that falls BUFFER_BYTES behind goes back to its own stream, so it
+holds up nobody and memory stays bounded.
 After any error all go back, and each gets from the node the answer for its own position.
 """
 
@@ -13,11 +14,12 @@ import time
 from bisect import bisect_right
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
+from functools import partial
 from typing import NamedTuple
 
 from exchange.client import ClientError
 from exchange.client.feeds.events import EventCursor, Page, Position
-from exchange.model.batches.batch import EventBatch, having
+from exchange.model.batches.batch import EventBatch, having, raws_of
 from exchange.model.batches.event_scan import Kinds
 from exchange.services.runtime.link.cluster_link import STANDBY, ClusterLink, log
 
@@ -46,7 +48,19 @@ class Reader:
         self.cursor, self.kinds, self.linger_ms, self.prefer = cursor, kinds, linger_ms, prefer
         self.offset = 0
         self.left_at = -1
-        self.wake = asyncio.Event()
+        self.wake, self.hurried = asyncio.Event(), asyncio.Event()
+
+    async def pause(self, took_s: float) -> None:
+        """A page has a fixed cost, so a reader that needs long for one gets fewer of them."""
+        rest_s = min(REST_FACTOR * took_s, REST_S_MAX) if self.linger_ms else 0
+        pause_s = max(self.linger_ms / 1000 - took_s, rest_s)
+        if pause_s >= PAUSE_S_MIN and not self.cursor.is_awaited:
+            self.hurried.clear()
+            timer = asyncio.get_running_loop().call_later(pause_s, self.hurried.set)
+            try:
+                await self.hurried.wait()
+            finally:
+                timer.cancel()
 
 
 class SharedStream:
@@ -59,6 +73,7 @@ class SharedStream:
         self._start = self._last = Chunk(Page([], Position()), 0)
         self._task: asyncio.Task[None] | None = None
         self._options = (0, STANDBY)
+        self._cursor = EventCursor(0, None, 0)
         self._taken = asyncio.Event()
 
     async def pages(
@@ -85,8 +100,13 @@ class SharedStream:
                         is_aligned, began = True, time.monotonic()
                         is_current = reader.offset == self._last.end
                         yield shared
-                        await asyncio.sleep(self._pause_s(reader, began) if is_current else 0)
+                        await (
+                            reader.pause(time.monotonic() - began)
+                            if is_current
+                            else asyncio.sleep(0)
+                        )
             finally:
+                cursor.on_hurry = None
                 self._leave(reader)
             reader.left_at = cursor.position.seq
 
@@ -96,12 +116,9 @@ class SharedStream:
             task.cancel()
             await asyncio.wait([task])
 
-    def _pause_s(self, reader: Reader, began: float) -> float:
-        """A page has a fixed cost, so a reader that needs long for one gets fewer of them."""
-        took_s = time.monotonic() - began
-        linger_s = reader.linger_ms / 1000 if reader.linger_ms > self._options[0] else 0
-        pause_s = max(linger_s - took_s, min(REST_FACTOR * took_s, REST_S_MAX))
-        return pause_s if pause_s >= PAUSE_S_MIN else 0
+    def _hurry(self, reader: Reader) -> None:
+        reader.hurried.set()
+        self._cursor.hurry(reader.cursor.awaited_seq)
 
     def _may_join(self, reader: Reader) -> bool:
         seq, heard = reader.cursor.position.seq, self._link.latest.last_seq
@@ -121,6 +138,7 @@ class SharedStream:
             self._start = self._last = Chunk(Page([], position), 0)
         read = bisect_right(self._chunks, position.seq, key=lambda chunk: chunk.page.position.seq)
         reader.offset = (self._chunks[read - 1] if read else self._start).end
+        reader.cursor.on_hurry = partial(self._hurry, reader)
         self._readers.add(reader)
         self._adjust()
 
@@ -141,7 +159,9 @@ class SharedStream:
             self._chunks.clear()
         elif not self._task:
             self._options = linger_ms, prefer
-            self._task = asyncio.create_task(self._read(linger_ms, prefer), name="event stream")
+            self._cursor = EventCursor(self._last.page.position, None, linger_ms)
+            self._task = asyncio.create_task(self._read(self._cursor, prefer), name="event stream")
+        self._cursor.hurry(max((one.cursor.awaited_seq for one in self._readers), default=0))
         self._taken.set()
 
     def _take(self, reader: Reader, *, is_aligned: bool) -> Page | None:
@@ -169,8 +189,7 @@ class SharedStream:
         reader.cursor.position = last.page.position
         return Page(having(batches, reader.kinds) if reader.kinds else batches, last.page.position)
 
-    async def _read(self, linger_ms: int, prefer: str) -> None:
-        cursor = EventCursor(self._last.page.position, None, linger_ms)
+    async def _read(self, cursor: EventCursor, prefer: str) -> None:
         try:
             async with aclosing(self._link.pages(cursor, prefer)) as pages:
                 async for page in pages:
@@ -194,7 +213,7 @@ class SharedStream:
         return self._last.end - max(one.offset for one in self._readers)
 
     def _add(self, page: Page) -> None:
-        size = sum(len(batch.raw) for batch in page.batches) + BATCH_BYTES * (len(page.batches) + 1)
+        size = sum(map(len, raws_of(page.batches))) + BATCH_BYTES * (len(page.batches) + 1)
         for reader in [one for one in self._readers if self._last.end - one.offset > BUFFER_BYTES]:
             self._leave(reader)
         self._last = Chunk(page, self._last.end + size)

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from exchange.client import ClientError, SeqNotAvailableError
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import Kinds
+from exchange.services.runtime.link.reference_data import QUIET_MS
 from exchange.services.runtime.shard import Shard
 
 RETRY_S = 1.0
@@ -25,7 +26,7 @@ async def follow_live(
             if not seq:
                 await shard.sync()
                 seq = shard.directory_position.seq
-            async with shard.client.events(seq, kinds=kinds) as pages:
+            async with shard.client.events(seq, kinds=kinds, quiet_ms=QUIET_MS) as pages:
                 async for page in pages:
                     if page.batches and page.position.seq > shard.directory_position.seq:
                         await shard.sync()  # an event may be of an account that is new

@@ -16,7 +16,7 @@ class StandingNode:
     def __init__(self, role, seq):
         self.role, self.seq = role, seq
 
-    async def stream(self, _method, _request):
+    async def events(self, _cursor):
         for _ in itertools.count():
             yield SubscribeEventsResponse(seq=self.seq, heartbeat=True)
 

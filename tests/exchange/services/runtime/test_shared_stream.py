@@ -6,12 +6,15 @@ import asyncio
 
 import pytest
 
+from exchange.gateway.services.runtime import event_servicer
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Trade
 from exchange.services.runtime import Service
-from exchange.services.runtime.link import shared_stream
+from exchange.services.runtime.link import reference_data, shared_stream
 from tests.service_rig import venue
 from tests.waiting import eventually
+
+HOUR_MS = 3_600_000
 
 
 class Tap:
@@ -23,6 +26,7 @@ class Tap:
         self.after, self.options = after, options
 
     async def run(self, ctx):
+        self.shard = ctx.home
         ctx.ready()
         async for page in ctx.events(self.after, **self.options):
             await self.may_read.wait()
@@ -108,3 +112,47 @@ async def test_a_reader_may_start_at_or_inside_a_batch_that_is_buffered(tmp_path
     assert [x.raw for x in late.batches] == [
         x.raw for x in quick.batches if x.head.last_seq > late.after
     ]
+
+
+@pytest.fixture
+def endless_pauses(monkeypatch):
+    monkeypatch.setattr(event_servicer, "LINGER_MS_MAX", HOUR_MS)
+    monkeypatch.setattr(reference_data, "QUIET_MS", HOUR_MS)
+
+
+@pytest.mark.usefixtures("endless_pauses")
+@pytest.mark.parametrize("stream", ["own", "shared", "live"])
+async def test_a_lingering_reader_gets_an_awaited_event_at_once(tmp_path, stream):
+    slow = Tap(linger_ms=HOUR_MS, kinds=kinds_of(Trade) if stream == "own" else None)
+    others = {"quick": Service(Tap().run)} if stream == "live" else {}
+    async with venue(tmp_path, slow=Service(slow.run), **others) as v:
+        for _ in range(4):
+            traded = await trade(v)
+            assert await slow.shard.hurry() >= traded
+            await slow.reach(traded)
+            await slow.shard.sync()
+            assert slow.shard.directory_position.seq >= traded
+        assert await trade(v) > slow.seqs[-1]
+
+    assert slow.seqs == sorted(set(slow.seqs))
+    assert sum(len(one.of_kinds(kinds_of(Trade))) for one in slow.batches) == 4
+
+
+@pytest.mark.usefixtures("endless_pauses")
+async def test_a_quiet_stream_sends_wanted_batches_at_once_and_its_position_later(tmp_path):
+    async with venue(tmp_path, tap=Service(Tap().run)) as v:
+        client, kinds = v.host.shared.link.client, kinds_of(Trade)
+        start = await trade(v) - 1
+        async with (
+            client.events(start, kinds=kinds, quiet_ms=HOUR_MS) as silent,
+            client.events(start, kinds=kinds, quiet_ms=20) as quiet,
+        ):
+            await anext(page async for page in silent if page.batches)
+            for _ in range(3):
+                await v.client("alice").submit_order("ABC", "buy", 1, "99")
+                head = v.node.core.feeds.history.batch_at(v.node.core.last_seq).head
+                while (page := await anext(quiet)).position.seq < head.last_seq:
+                    pass
+                assert page.position == (head.last_seq, head.ts_ns)
+                traded = await trade(v)
+                assert [one.head.last_seq for one in (await anext(silent)).batches] == [traded]
