@@ -25,7 +25,7 @@ LIBRARIES: dict[str, str] = {
     "grpc_health": r"exchange\.(services|rpc|gateway|client|node)(\.\w+)*",
     "grpc_reflection": r"exchange\.(services|rpc|gateway|node)(\.\w+)*",
     "grpc_status": r"exchange\.(services|rpc|gateway|client)(\.\w+)*",
-    "google.protobuf": r"exchange\.(codegen|venue|services|rpc|gateway|client|api)(\.\w+)*"
+    "google.protobuf": r"exchange\.(codegen|venue|services|rpc|gateway|client|link|api)(\.\w+)*"
     r"|exchange\.older_rules\.\w+"
     r"|replication(\.\w+)+",
     "google.rpc": r"exchange\.(services|rpc|gateway|client)(\.\w+)*",
