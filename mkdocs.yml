@@ -121,6 +121,7 @@ nav:
       - internals/architecture.md
       - internals/replication.md
       - internals/native-path.md
+      - internals/gateway-link.md
       - internals/storage.md
       - internals/formats.md
       - internals/web-extending.md

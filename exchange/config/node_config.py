@@ -268,6 +268,8 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         codec: the order session codec: "auto" (native where it is built), "python" or "native".
         order_path: "auto" (the native path where it is built), "python", or "native", with which
             a node that lacks it does not start.
+        link_listen: HOST:PORT of the binary link for the venue's gateways; beyond loopback it needs
+            `[tls]`. "auto" = a free port on loopback; "" = none. Without it, gateways use gRPC.
         durability: with "sync", an acknowledged entry survives power loss. The obsolete value
             "metasync_off" is treated as "sync", with a warning.
         log_map_bytes: maximum size of the log file; by default only the disk limits it.
@@ -306,6 +308,7 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     expected_services: tuple[str, ...] = ()
     edition: str | float = ""
     order_path: Literal["auto", "python", "native"] = "auto"
+    link_listen: str = "auto"
 
     def first_edition(self) -> str:
         """`edition` in its usual spelling. Raises OperatorFault for an unknown one."""
@@ -410,7 +413,8 @@ def check_config(config: NodeConfig) -> None:
                 f"listen = {config.listen!r} is reachable from outside and has no TLS; set "
                 "tls.certificate_file and tls.key_file"
             )
-    _check_ouch(config.ouch.listen, tls)
+    _check_port("ouch.listen", config.ouch.listen, tls)
+    _check_port("link_listen", config.link_listen, tls)
     parse_cores(config.cpu.cores)
     _check_limits(config.limits)
     _check_retention(config.retention)
@@ -423,12 +427,12 @@ def check_config(config: NodeConfig) -> None:
         )
 
 
-def _check_ouch(listen: str, tls: TlsConfig) -> None:
-    if listen in {"", "auto"} or is_loopback(parse_address("ouch.listen", listen)[0]):
+def _check_port(key: str, listen: str, tls: TlsConfig) -> None:
+    if listen in {"", "auto"} or is_loopback(parse_address(key, listen)[0]):
         return
     if not tls.certificate_file:
         raise OperatorFault(
-            f"ouch.listen = {listen!r} is reachable from outside and has no TLS; set "
+            f"{key} = {listen!r} is reachable from outside and has no TLS; set "
             "tls.certificate_file and tls.key_file"
         )
 

@@ -23,6 +23,7 @@ from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
 from exchange.gateway.admission import build_door
 from exchange.gateway.cluster_ports import ClusterControl
+from exchange.gateway.link.listener import LinkListener
 from exchange.gateway.ouch.listener import OuchListener
 from exchange.gateway.policies.approvals import Approvals
 from exchange.gateway.policies.kyc_gate import KycGate
@@ -153,6 +154,7 @@ class GatewayServer:
         status = ClusterServicer(core, authenticator.mode, cluster)
         self._market = None if only_status else cast("Core", core)
         self._ouch: OuchListener | None = None
+        self._links: LinkListener | None = None
         policies: tuple[Policy, ...] = ()
         servicers: Servicers = {Audience.ANYONE: {}}
         if self._market is not None:
@@ -195,6 +197,10 @@ class GatewayServer:
             self._config.expected_services,
         )
         bounds = SessionBounds(limits.session_commands, limits.message_bytes)
+        if core.native is not None and self._config.link_listen:
+            self._links = LinkListener(core, core.native, self._config, self._shutdown)
+        offer = self._links.offer if self._links else None
+        orders = OrderServicer(core, codec, bounds, heartbeat_s=heartbeat_s, offer=offer)
         gate, approvals, shards = KycGate(core), Approvals(core), ShardGuard(core)
         servicers: Servicers = {
             Audience.TRADING: {
@@ -208,7 +214,7 @@ class GatewayServer:
                 "MarginService": MarginServicer(core),
                 "PerpetualService": PerpetualServicer(core),
                 "MatchingService": MatchingServicer(core),
-                "OrderService": OrderServicer(core, codec, bounds, heartbeat_s=heartbeat_s),
+                "OrderService": orders,
                 "RecordService": RecordServicer(core),
                 "RiskService": RiskServicer(core),
                 "RunawayService": RunawayServicer(core),
@@ -267,6 +273,8 @@ class GatewayServer:
                 "what uses it, or choose another (`listen`; port 0 = any free one)"
             ) from error
         logging.getLogger(GRPC_LOGGER).addFilter(_is_of_concern)
+        if self._links is not None:
+            await self._links.start()
         await self._server.start()
         if self._market is not None and self._config.ouch.listen:
             self._ouch = OuchListener(
@@ -305,6 +313,8 @@ class GatewayServer:
         if not await self._shutdown.settled(STOP_GRACE_S):
             log.warning("calls still run after %s s and are cut off", STOP_GRACE_S)
         await self._server.stop(LAST_WORDS_S)
+        if self._links is not None:
+            self._links.stop()
 
     def end_streams(self) -> None:
         """Cut the streams of the market: what they tell may be overtaken without a sign."""

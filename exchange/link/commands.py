@@ -6,7 +6,7 @@ They have the field names of the API's messages, and `message` gives those.
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import msgspec
 from msgspec.structs import asdict
@@ -108,7 +108,7 @@ PlainCommand = PlainOrder | PlainCancel | PlainReplace
 AnyCommand = PlainCommand | pb.NewOrder | pb.CancelOrder | pb.ReplaceOrder | pb.MassCancel
 
 
-def put_command(item: pb.OrderCommand, number: int, command: AnyCommand) -> None:
+def put_command(item: pb.OrderCommand, number: int, command: AnyCommand | pb.OrderCommand) -> None:
     """Fill in a command of a message."""
     item.request_no = number
     if isinstance(command, pb.NewOrder):
@@ -119,6 +119,8 @@ def put_command(item: pb.OrderCommand, number: int, command: AnyCommand) -> None
         item.replace.CopyFrom(command)
     elif isinstance(command, PlainCommand):
         put_command(item, number, command.message())
+    elif isinstance(command, pb.OrderCommand):
+        item.CopyFrom(command)
     else:
         item.mass_cancel.CopyFrom(command)
 
@@ -157,3 +159,11 @@ def _pack(texts: str, *numbers: int) -> bytes:
         return _HEAD.pack(_HEAD.size + len(raw), *numbers) + raw
     except struct.error as error:
         raise ValueError(str(error)) from None
+
+
+def message_of(commands: Iterable[AnyCommand], first_no: int) -> bytes:
+    """A serialized OrderSessionRequest."""
+    message = pb.OrderSessionRequest()
+    for number, command in enumerate(commands, first_no):
+        put_command(message.commands.add(), number, command)
+    return message.SerializeToString()

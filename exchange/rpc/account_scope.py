@@ -86,7 +86,7 @@ class AccountScope:
         for name in filter(None, names):
             await self._own_order(pb.GetOrderRequest(cl_ord_id=name), call)
         response = await handler(request, call)
-        if response.reports and not _keep(response.reports, {"", call.principal.account}):
+        if response.reports and not keep_accounts(response.reports, {"", call.principal.account}):
             raise ClientFault("ALREADY_EXISTS", f"cl_ord_id {command.cl_ord_id!r} is in use")
         return response
 
@@ -109,7 +109,7 @@ async def _order_list(handler: Handler, request: pb.SubmitOrderListRequest, call
         _refuse_session_fields(order)
         _pin(order, call)
     response = await handler(request, call)
-    _keep(response.reports, {"", call.principal.account})
+    keep_accounts(response.reports, {"", call.principal.account})
     return response
 
 
@@ -128,7 +128,7 @@ def _pinned(handler: Handler, request: Any, call: Call) -> Any:
     return handler(request, call)
 
 
-def _keep(rows: Any, accounts: set[str]) -> bool:
+def keep_accounts(rows: Any, accounts: set[str]) -> bool:
     """Drop the rows of other accounts; whether any are left."""
     for index in reversed(range(len(rows))):
         if rows[index].account not in accounts:
@@ -140,13 +140,13 @@ async def _executions(handler: Handler, request: Any, call: Call) -> AsyncIterat
     async with aclosing(handler(request, call)) as messages:
         async for raw in messages:
             message = pb.SubscribeExecutionsResponse.FromString(raw)
-            _keep(message.reports, {call.principal.account})
-            _keep(message.mass_cancel_reports, {call.principal.account})
+            keep_accounts(message.reports, {call.principal.account})
+            keep_accounts(message.mass_cancel_reports, {call.principal.account})
             yield message
 
 
 async def _ledger_entries(handler: Handler, request: Any, call: Call) -> Any:
     response = await _pinned(handler, request, call)
     for entry in response.entries:
-        _keep(entry.postings, {"", call.principal.account})
+        keep_accounts(entry.postings, {"", call.principal.account})
     return response

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 from exchange.engine.capture import Captured
@@ -187,8 +187,28 @@ class LentSession(Protocol):
         """The last commands that the loop submitted are answered, or never will be."""
 
 
+class Links(Protocol):
+    """The gateway links as the native path sees them; see `gateway/link/hub.py`."""
+
+    @property
+    def count(self) -> int:
+        """How many are connected."""
+
+    def read_by(self, loop: Any) -> None:
+        """Leave their input to the loop of a grant, or with None take it back."""
+
+    def on_batches(self, batches: Sequence[EventBatch]) -> None:
+        """Takes every entry in log order, once the directory has it."""
+
+    def abandon(self, error: ExchangeError) -> None:
+        """The entry that a grant left in flight has no outcome here."""
+
+
 class Borrower(Protocol):
-    """The native path as an OUCH connection sees it."""
+    """The native path as OUCH connections and gateway links see it."""
+
+    def serve(self, links: Links | None) -> None:
+        """Read and answer these links under every grant. Call it once, and with None at the end."""
 
     @property
     def is_serving(self) -> bool:

@@ -478,18 +478,22 @@ class OrderSessionResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., logon: _Optional[_Union[LogonAck, _Mapping]] = ..., results: _Optional[_Iterable[_Union[CommandResult, _Mapping]]] = ...) -> None: ...
 
 class LaneOpen(_message.Message):
-    __slots__ = ("delegation", "routing", "session", "stream_rpc", "stream_request")
+    __slots__ = ("delegation", "routing", "session", "stream_rpc", "stream_request", "tail", "omit_reports")
     DELEGATION_FIELD_NUMBER: _ClassVar[int]
     ROUTING_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
     STREAM_RPC_FIELD_NUMBER: _ClassVar[int]
     STREAM_REQUEST_FIELD_NUMBER: _ClassVar[int]
+    TAIL_FIELD_NUMBER: _ClassVar[int]
+    OMIT_REPORTS_FIELD_NUMBER: _ClassVar[int]
     delegation: str
     routing: str
     session: Logon
     stream_rpc: str
     stream_request: bytes
-    def __init__(self, delegation: _Optional[str] = ..., routing: _Optional[str] = ..., session: _Optional[_Union[Logon, _Mapping]] = ..., stream_rpc: _Optional[str] = ..., stream_request: _Optional[bytes] = ...) -> None: ...
+    tail: bool
+    omit_reports: bool
+    def __init__(self, delegation: _Optional[str] = ..., routing: _Optional[str] = ..., session: _Optional[_Union[Logon, _Mapping]] = ..., stream_rpc: _Optional[str] = ..., stream_request: _Optional[bytes] = ..., tail: _Optional[bool] = ..., omit_reports: _Optional[bool] = ...) -> None: ...
 
 class LaneRequest(_message.Message):
     __slots__ = ("lane", "open", "commands", "credit", "close")
@@ -541,15 +545,29 @@ class ChannelLimits(_message.Message):
     message_bytes_max: int
     def __init__(self, commands_max: _Optional[int] = ..., message_bytes_max: _Optional[int] = ...) -> None: ...
 
+class LinkOffer(_message.Message):
+    __slots__ = ("version", "host", "port", "ticket")
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    HOST_FIELD_NUMBER: _ClassVar[int]
+    PORT_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
+    version: int
+    host: str
+    port: int
+    ticket: bytes
+    def __init__(self, version: _Optional[int] = ..., host: _Optional[str] = ..., port: _Optional[int] = ..., ticket: _Optional[bytes] = ...) -> None: ...
+
 class OrderChannelResponse(_message.Message):
-    __slots__ = ("limits", "lanes", "end")
+    __slots__ = ("limits", "lanes", "end", "link")
     LIMITS_FIELD_NUMBER: _ClassVar[int]
     LANES_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
+    LINK_FIELD_NUMBER: _ClassVar[int]
     limits: ChannelLimits
     lanes: _containers.RepeatedCompositeFieldContainer[LaneResponse]
     end: LaneStatus
-    def __init__(self, limits: _Optional[_Union[ChannelLimits, _Mapping]] = ..., lanes: _Optional[_Iterable[_Union[LaneResponse, _Mapping]]] = ..., end: _Optional[_Union[LaneStatus, _Mapping]] = ...) -> None: ...
+    link: LinkOffer
+    def __init__(self, limits: _Optional[_Union[ChannelLimits, _Mapping]] = ..., lanes: _Optional[_Iterable[_Union[LaneResponse, _Mapping]]] = ..., end: _Optional[_Union[LaneStatus, _Mapping]] = ..., link: _Optional[_Union[LinkOffer, _Mapping]] = ...) -> None: ...
 
 class QuoteEntry(_message.Message):
     __slots__ = ("symbol", "bid_size", "bid_px", "offer_size", "offer_px", "flags")

@@ -23,7 +23,8 @@ _RULES_BY_KIND = {int(EVENT_KIND[event]): _DROP for event in (Accepted, Trade, E
 # Its record ends with `request_cl_ord_id`, so in a zero length if nobody asked for the cancel.
 _RULES_BY_KIND[EVENT_KIND[Canceled]] = _KEEP_IF_REQUESTED
 RULES = bytes(_RULES_BY_KIND.get(kind, _KEEP) for kind in range(256))
-_LIQUIDATION, _DELEVERAGING = (bytes([len(name)]) + name.encode() for name in FORCED_SOURCES)
+FORCED_MARKS = tuple(bytes([len(name)]) + name.encode() for name in FORCED_SOURCES)
+_LIQUIDATION, _DELEVERAGING = FORCED_MARKS
 
 
 def of_source(excerpt: Excerpt, prefix: bytes) -> Excerpt | None:

@@ -171,6 +171,6 @@ class WireAcceptor(asyncio.Protocol):
                 wire = self._wires(own, server_side=True, queue_bytes=QUEUE_BYTES_MAX)
             WireTransport(wire, transport.get_extra_info("peername"), self._make)
         except OSError as error:
-            log.warning("cannot take an OUCH connection: %s", error)
+            log.warning("cannot take a connection: %s", error)
         finally:
             cast("asyncio.Transport", transport).abort()

@@ -13,11 +13,12 @@ from google.protobuf.message import DecodeError
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, ExchangeError, invalid
-from exchange.gateway.session.lane import Lane
+from exchange.gateway.session.lane import Lane, Rights
 from exchange.gateway.session.pending import Pending
 from exchange.model.enums import ExecType, OrderFlag
 from exchange.model.reject import RejectReason
 from exchange.rpc.access.access_log import ORIGIN
+from exchange.rpc.account_scope import keep_accounts
 from exchange.rpc.translate.command_count import check_command_count
 from exchange.rpc.translate.field_checks import check_count, malformed
 from exchange.rpc.translate.order_codec import SessionMessage
@@ -62,9 +63,24 @@ class CallLane(Lane):
             trunk.commands_left += len(message.request_nos)
             self._one_by_one(commands)
         elif message.record_count:
-            trunk.unanswered += message.record_count
-            pending = Pending(message, trunk.held, self._on_done)
-            trunk.unsubmitted.append((pending, self.member_id, self.origin))
+            trunk.unsubmitted.append((self.expect(message), self.member_id, self.origin))
+
+    def expect(self, message: SessionMessage) -> Pending:
+        """Answer a message, in any order."""
+        self.owe(message.record_count)
+        return Pending(message, self.trunk.held, self._on_done)
+
+    def rights(self) -> Rights | None:
+        """Those of a member, or of an independent account, whose ids no other account shares."""
+        try:
+            self.authorize()
+            self.find_member()
+        except ExchangeError:  # its next command gets the refusal
+            return None
+        if not (name := self.call.principal.account):
+            return Rights(self.member_id)
+        own = self.trunk.core.directory.account_by_name(self.member_id, name)
+        return Rights(self.member_id, 0, own.account_id) if own and own.independent else None
 
     def _parse(self, commands: bytes) -> Iterable[pb.OrderCommand]:
         check_command_count(commands, self.trunk.commands_left)
@@ -90,7 +106,7 @@ class CallLane(Lane):
 
     def _one_by_one(self, commands: bytes) -> None:
         for item in self._parse(commands):
-            self.trunk.unanswered += 1
+            self.owe(1)
             self.call.shutdown.finish(self._carry_out(item))
 
     async def _carry_out(self, item: pb.OrderCommand) -> None:
@@ -113,13 +129,13 @@ class CallLane(Lane):
 
     def _refuse(self, request_nos: list[int], error: Exception) -> None:
         if request_nos:
-            self.trunk.unanswered += len(request_nos)
+            self.owe(len(request_nos))
             self.trunk.put(
                 partial(self._written, self._status(request_nos, error), len(request_nos))
             )
 
     def _written(self, part: pb.LaneResponse, count: int) -> tuple[pb.LaneResponse]:
-        self.trunk.unanswered -= count
+        self.owe(-count)
         return (part,)
 
     def _status(self, request_nos: Iterable[int], error: Exception) -> pb.LaneResponse:
@@ -132,7 +148,7 @@ class CallLane(Lane):
 
     def _answers(self, pending: Pending) -> Iterator[pb.LaneResponse]:
         numbers = pending.message.request_nos
-        self.trunk.unanswered -= len(numbers)
+        self.owe(-len(numbers))
         try:
             message, outcome = pending.take()
         except ExchangeError as error:
@@ -141,7 +157,8 @@ class CallLane(Lane):
         if pending.error is not None:
             yield self._status([numbers[row.position] for row in message.refused], pending.error)
             message = _without_refused(message)
-        for part in self.results(message, outcome) if outcome else ():
+        for whole in self.results(message, outcome) if outcome else ():
+            part = _confined(whole, own) if (own := self.call.principal.account) else whole
             if self.trunk.core.directory.shards.own:
                 yield from self._redirected(part)
             else:
@@ -162,6 +179,14 @@ class CallLane(Lane):
         if len(kept) < len(response.results):
             part = pb.OrderSessionResponse(header=response.header, results=kept).SerializeToString()
         yield pb.LaneResponse(lane=self.number, message=part)
+
+
+def _confined(part: bytes, account: str) -> bytes:
+    """Without the reports of the member's other accounts."""
+    response = pb.OrderSessionResponse.FromString(part)
+    for result in response.results:
+        keep_accounts(result.reports, {"", account})
+    return response.SerializeToString()
 
 
 def _without_refused(message: SessionMessage) -> SessionMessage:

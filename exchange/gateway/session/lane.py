@@ -7,6 +7,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
+from typing import NamedTuple, Protocol
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, ExchangeError, invalid
@@ -26,6 +27,35 @@ TRUST_S = 0.1
 Answers = Callable[[], Iterable[pb.LaneResponse]]
 
 
+class Rights(NamedTuple):
+    """As whom the native loop enters a lane's commands. `account_id` confines it to an account."""
+
+    member_id: int
+    session_id: int = 0
+    account_id: int = 0
+    omits_reports: bool = False
+
+
+class Link(Protocol):
+    """A channel's gateway link; `exchange/gateway/link/connection.py` explains the methods."""
+
+    on_news: Callable[[list[int]], None]
+
+    # ruff: disable[D102]
+    async def read(self) -> list[bytes]: ...
+    def write(self, response: bytes) -> None: ...
+    async def drain(self) -> None: ...
+    def permit(self, lane: Lane) -> None: ...
+    def revoke(self, lane: int) -> None: ...
+    def follow(self, lane: int, member_id: int, source_prefix: str) -> Callable[[], None]: ...
+    def tell_positions(self) -> None: ...
+    def owed_lanes(self) -> set[int]: ...
+    def stop(self) -> bool: ...
+    def close(self) -> None: ...
+
+    # ruff: enable[D102]
+
+
 class Trunk:
     """The state that the lanes of one channel share.
 
@@ -35,6 +65,8 @@ class Trunk:
         unanswered: commands that were taken and whose answers are not yet written.
         unsubmitted: of the message that is being read, with each lane's member and origin.
         commands_left: how many more the message that is being read may hold.
+        link: carries the channel's messages, once the gateway has connected it.
+        idle: lanes that may get a permit on the link, once what is ready has been written.
     """
 
     def __init__(
@@ -45,6 +77,9 @@ class Trunk:
         self.lanes: dict[int, Lane] = {}
         self.sessions: set[Lane] = set()
         self.streams: set[Lane] = set()
+        self.tails: set[Lane] = set()
+        self.link: Link | None = None
+        self.idle: set[Lane] = set()
         self.ready: deque[Answers] = deque()
         self.progress = asyncio.Event()
         self.held = HeldEvents()
@@ -78,7 +113,7 @@ class Lane:
 
     def __init__(self, trunk: Trunk, number: int, terms: pb.LaneOpen) -> None:
         self.trunk, self.number, self.terms = trunk, number, terms
-        self.member_id = 0
+        self.member_id = self.unanswered = 0
         self.origin: Origin | None = None
         self.cleanup = ExitStack()
         self._checked_changes, self._checked_until = -1, 0.0
@@ -97,6 +132,27 @@ class Lane:
         """Carry out a serialized OrderSessionRequest."""
         self.fail(invalid("commands", "a stream's lane takes none"))
 
+    def owe(self, count: int) -> None:
+        """Count commands that were taken or, with a negative count, are being answered."""
+        self.unanswered += count
+        self.trunk.unanswered += count
+        if not self.unanswered and self.trunk.link:
+            self.trunk.idle.add(self)
+
+    def expect(self, message: SessionMessage) -> Pending:
+        """Answer a message of commands once it has an outcome."""
+        raise NotImplementedError
+
+    def adopt(self, request_nos: list[int]) -> Pending:
+        """The same for commands that the native loop took, and cannot answer."""
+        return self.expect(
+            SessionMessage(None, request_nos, b"", len(request_nos), [], frozenset())
+        )
+
+    def rights(self) -> Rights | None:
+        """Check the caller; None if Python must see its commands."""
+        return None
+
     def grant(self, credit: int) -> None:
         """Let a stream send more bytes."""
 
@@ -104,6 +160,8 @@ class Lane:
         """Take no more requests. Safe to call twice."""
         if self.trunk.lanes.get(self.number) is self:
             del self.trunk.lanes[self.number]
+            if self.trunk.link:
+                self.trunk.link.revoke(self.number)
         self.cleanup.close()
 
     def fail(self, error: Exception, reason: str = "stream broke a rule") -> None:

@@ -5,25 +5,36 @@
 
 A caller at its limit gets refusals in its own lane, so the channel keeps being read. Reading stops
 only while the client does not read its answers.
+
+A service may move its channel to a gateway link. The same lanes then get only what the native loop
+leaves to Python.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncGenerator, AsyncIterator, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, aclosing, nullcontext
+from functools import partial
+from itertools import count
 from typing import Any, cast
 
 from google.protobuf.message import DecodeError
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ExchangeError, NotLeader, NotServing, invalid
+from exchange.feeds.readers.subscription import SlowReader
 from exchange.gateway.session.call_lane import CallLane
-from exchange.gateway.session.lane import Lane, Trunk
+from exchange.gateway.session.lane import Lane, Link, Trunk
 from exchange.gateway.session.pending import RESPONSE_BYTES_MAX, submit_all
 from exchange.gateway.session.session_lane import SessionLane
 from exchange.gateway.session.stream_lane import StreamLane
+from exchange.gateway.session.tail_lane import TailLane
+from exchange.rpc.access.access_log import ORIGIN
+from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.call import Call, NestedCalls
+from exchange.rpc.market_data.live_reader import HEARTBEAT_S
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.field_checks import check_count, check_size, malformed
 from exchange.rpc.translate.order_codec import OrderCodec
@@ -32,64 +43,131 @@ TICK_S = 0.5
 """Between checks of the lanes' credentials, and between signs of life while commands wait."""
 
 CUT_OFF_LOOKS = 5
+HEARTBEAT_TICKS = round(HEARTBEAT_S / TICK_S)
 
 UNWRITTEN_MAX = 1 << 17
 """Commands and statuses that wait to be written. It is above what the sequencer admits."""
+
+Offer = Callable[[str, Callable[[Link], None]], AbstractContextManager[pb.LinkOffer | None]]
+"""As `LinkListener.offer`."""
 
 
 class OrderChannel:
     """One channel; iterate `run` once."""
 
-    def __init__(self, core: Core, codec: OrderCodec, limits: pb.ChannelLimits, call: Call) -> None:
-        self._core, self._limits, self._call = core, limits, call
+    def __init__(
+        self,
+        core: Core,
+        codec: OrderCodec,
+        limits: pb.ChannelLimits,
+        call: Call,
+        offer: Offer | None = None,
+    ) -> None:
+        self._core, self._limits, self._call, self._offer = core, limits, call, offer
         self._trunk = Trunk(core, codec, cast("NestedCalls", call.nested), limits.commands_max)
-        self._may_read = asyncio.Event()
-        self._is_tick_due = self._has_written = False
+        self._may_read, self._has_link = asyncio.Event(), asyncio.Event()
+        self._is_tick_due = self._has_written = self._holds_requests = False
 
     async def run(self, messages: AsyncIterator[bytes]) -> AsyncGenerator[bytes, None]:
         """Answer the messages of a stream until it ends."""
         trunk = self._trunk
         self._refuse_unless_leading()
         reader = asyncio.create_task(self._read(messages), name="channel-reader")
+        link = asyncio.create_task(self._read_link(), name="channel-link")
         stop = asyncio.create_task(self._call.shutdown.wait(), name="channel-stop")
         lost = asyncio.create_task(self._core.leadership_lost(), name="channel-lost")
         tick = asyncio.create_task(self._tick(), name="channel-tick")
-        tasks: list[asyncio.Task[Any]] = [reader, stop, lost, tick]
+        tasks: list[asyncio.Task[Any]] = [reader, link, stop, lost, tick]
+        ended: list[asyncio.Task[Any]] = []
         for task in tasks:
-            task.add_done_callback(lambda _: trunk.progress.set())
+            task.add_done_callback(partial(self._on_end, ended))
         reason = "connection lost"
         try:
-            yield pb.OrderChannelResponse(limits=self._limits).SerializeToString()
-            is_ending = False
-            while not (is_ending and not trunk.unanswered):
-                await trunk.progress.wait()
-                if trunk.streams:  # the reports of an entry go out with its results
-                    _ = self._core.feeds  # folds the entry, which wakes the streams
-                    await asyncio.sleep(0)
-                trunk.progress.clear()
-                if is_ending := reader.done() or stop.done() or lost.done() or tick.done():
-                    reader.cancel()
-                for response in self._responses():
-                    yield response
-                self._may_read.set()
-            error: BaseException | None
+            with self._offered() as offer:
+                yield pb.OrderChannelResponse(limits=self._limits, link=offer).SerializeToString()
+                async with aclosing(self._write(ended, (reader, link))) as responses:
+                    async for response in responses:
+                        yield response
+            error = ended[0].exception()
             if stop.done() or lost.done():
                 reason = "node is stopping"
                 error = self._call.end_of_stream() if stop.done() else lost.result()
-            elif tick.done():
-                error = tick.exception()
-            else:
-                error = reader.exception()
+            elif ended[0] is not tick and not isinstance(error, NotServing):
                 reason = "stream broke a rule" if error else "logged off"
             if isinstance(error, ExchangeError):
-                yield pb.OrderChannelResponse(end=trunk.status(error)).SerializeToString()
+                last = pb.OrderChannelResponse(end=trunk.status(error)).SerializeToString()
+                if trunk.link is None:
+                    yield last
+                else:
+                    trunk.link.write(last)
             if error is not None:
                 raise error
         finally:
-            for task in tasks:
-                task.cancel()
-            for lane in list(trunk.lanes.values()):
-                lane.close(reason)
+            self._close(tasks, reason)
+
+    def _on_end(self, ended: list[asyncio.Task[Any]], task: asyncio.Task[Any]) -> None:
+        if not task.cancelled():
+            task.exception()  # only the first cause of the end is reported
+        ended.append(task)
+        self._trunk.progress.set()
+
+    def _close(self, tasks: list[asyncio.Task[Any]], reason: str) -> None:
+        for task in tasks:
+            task.cancel()
+        for lane in list(self._trunk.lanes.values()):
+            lane.close(reason)
+        if self._trunk.link:
+            self._trunk.link.close()
+
+    async def _write(
+        self, ended: list[asyncio.Task[Any]], readers: Iterable[asyncio.Task[None]]
+    ) -> AsyncGenerator[bytes, None]:
+        """Until a task has ended, and all that was admitted is answered."""
+        trunk, is_settled = self._trunk, False
+        while trunk.unanswered or not is_settled:
+            await trunk.progress.wait()
+            if trunk.streams:  # the reports of an entry go out with its results
+                _ = self._core.feeds  # folds the entry, which wakes the streams
+                await asyncio.sleep(0)
+            trunk.progress.clear()
+            if ended:
+                for reader in readers:
+                    reader.cancel()
+                is_settled = trunk.link is None or trunk.link.stop()
+            if trunk.link is None:
+                for response in self._responses():
+                    yield response
+            else:
+                await self._write_link(trunk.link)
+            self._may_read.set()
+
+    async def _write_link(self, link: Link) -> None:
+        """Permits come behind the answers, so that the loop's next ones cannot overtake those."""
+        trunk = self._trunk
+        for response in self._responses():
+            link.write(response)
+            if len(response) >= RESPONSE_BYTES_MAX:
+                await link.drain()
+        while trunk.idle and not self._holds_requests:
+            lane = trunk.idle.pop()
+            if not lane.unanswered and trunk.lanes.get(lane.number) is lane:
+                link.permit(lane)
+        await link.drain()
+
+    def _offered(self) -> AbstractContextManager[pb.LinkOffer | None]:
+        origin = ORIGIN.get()
+        if self._offer and origin and allows(self._call.principal, Permission.SERVICE):
+            return self._offer(origin.address, self._attach)
+        return nullcontext()
+
+    def _attach(self, link: Link) -> None:
+        self._trunk.link, link.on_news = link, self._on_news
+        self._has_link.set()
+
+    def _on_news(self, cut_tails: list[int]) -> None:
+        for lane in filter(None, map(self._trunk.lanes.get, cut_tails)):
+            lane.fail(SlowReader(0))
+        self._trunk.progress.set()
 
     def _refuse_unless_leading(self) -> None:
         try:
@@ -99,26 +177,40 @@ class OrderChannel:
                 raise
 
     async def _read(self, messages: AsyncIterator[bytes]) -> None:
-        trunk, limits = self._trunk, self._limits
         async for raw in messages:
-            check_size(len(raw), limits.message_bytes_max)
-            try:
-                requests = pb.OrderChannelRequest.FromString(raw).lanes
-            except DecodeError as error:
-                raise malformed("OrderChannelRequest", error) from error
-            check_count(len(requests), limits.commands_max)
-            if trunk.sessions:  # a refusal would end them, which may cancel their orders
-                await self._core.until_leased()
-            trunk.commands_left = limits.commands_max
-            try:
+            check_size(len(raw), self._limits.message_bytes_max)
+            if self._trunk.link is None:
+                await self._take_all([raw])
+            elif raw:
+                raise invalid("lanes", "this channel has moved to its gateway link")
+
+    async def _read_link(self) -> None:
+        await self._has_link.wait()
+        while link := self._trunk.link:
+            await self._take_all(await link.read())
+
+    async def _take_all(self, messages: list[bytes]) -> None:
+        trunk, limits = self._trunk, self._limits
+        if trunk.sessions:  # a refusal would end them, which may cancel their orders
+            self._holds_requests = True
+            await self._core.until_leased()
+            self._holds_requests = False
+        try:
+            for raw in messages:
+                try:
+                    requests = pb.OrderChannelRequest.FromString(raw).lanes
+                except DecodeError as error:
+                    raise malformed("OrderChannelRequest", error) from error
+                check_count(len(requests), limits.commands_max)
+                trunk.commands_left = limits.commands_max
                 for request in requests:
                     self._take(request)
-            finally:
-                taken, trunk.unsubmitted = trunk.unsubmitted, []
-                submit_all(self._core, taken)
-            while trunk.unanswered + len(trunk.ready) > UNWRITTEN_MAX or trunk.held.is_full:
-                self._may_read.clear()
-                await self._may_read.wait()
+        finally:
+            taken, trunk.unsubmitted = trunk.unsubmitted, []
+            submit_all(self._core, taken)
+        while trunk.unanswered + len(trunk.ready) > UNWRITTEN_MAX or trunk.held.is_full:
+            self._may_read.clear()
+            await self._may_read.wait()
 
     def _take(self, request: pb.LaneRequest) -> None:
         lane = self._trunk.lanes.get(request.lane)
@@ -137,7 +229,9 @@ class OrderChannel:
 
     def _open(self, number: int, terms: pb.LaneOpen) -> Lane | None:
         kind: type[Lane] = CallLane
-        if terms.stream_rpc or terms.HasField("session"):
+        if terms.tail:
+            kind = TailLane
+        elif terms.stream_rpc or terms.HasField("session"):
             kind = StreamLane if terms.stream_rpc else SessionLane
         lane = kind(self._trunk, number, terms)
         try:
@@ -150,25 +244,37 @@ class OrderChannel:
     async def _tick(self) -> None:
         """Raises ClientFault when the channel's own credentials are no longer valid."""
         trunk = self._trunk
-        while True:
+        for ticks in count(1):
             self._has_written = False
             await self._wait_a_tick()
             trunk.calls.admit("OrderChannel", "", "")
-            if trunk.unanswered and not self._has_written and self._core.may_tell:
+            is_owed = self._owed_lanes() or trunk.unanswered
+            if is_owed and not self._has_written and self._core.may_tell:
                 self._is_tick_due = True
                 trunk.progress.set()
-            for lane in [*trunk.sessions, *trunk.streams]:
+            for lane in [*trunk.sessions, *trunk.streams, *trunk.tails]:
                 lane.recheck()
                 await asyncio.sleep(0)  # there may be thousands
+            if trunk.link:
+                trunk.idle |= trunk.sessions  # renews their permits
+                trunk.progress.set()
+                if not ticks % HEARTBEAT_TICKS:
+                    trunk.link.tell_positions()
 
     async def _wait_a_tick(self) -> None:
-        """Meanwhile end the sessions that wait for answers which an isolated node cannot give."""
-        looks = CUT_OFF_LOOKS if self._trunk.sessions else 1
+        """Meanwhile end the lanes that wait for what an isolated node cannot give."""
+        trunk = self._trunk
+        looks = CUT_OFF_LOOKS if trunk.sessions or trunk.tails else 1
         for _ in range(looks):
             await asyncio.sleep(TICK_S / looks)
             if not self._core.may_tell:
-                for lane in [one for one in self._trunk.sessions if one.is_owed]:
+                owed = self._owed_lanes()
+                waiting = [one for one in trunk.sessions if one.is_owed or one.number in owed]
+                for lane in (*waiting, *trunk.tails):
                     lane.fail(self._call.end_of_stream(), "connection lost")
+
+    def _owed_lanes(self) -> set[int]:
+        return self._trunk.link.owed_lanes() if self._trunk.link else set()
 
     def _responses(self) -> Iterator[bytes]:
         """What is ready now. Later answers wait for the next call, so the channel can end."""

@@ -8,11 +8,12 @@ from collections.abc import Iterator
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, ExchangeError
-from exchange.gateway.session.lane import Lane, Trunk
+from exchange.gateway.session.lane import Lane, Rights, Trunk
 from exchange.gateway.session.logged_session import close_session, open_session
 from exchange.gateway.session.pending import Pending
 from exchange.gateway.session.session_machine import IN_FLIGHT_MESSAGES
 from exchange.rpc.translate.header import response_header
+from exchange.rpc.translate.order_codec import SessionMessage
 
 
 class SessionLane(Lane):
@@ -50,10 +51,21 @@ class SessionLane(Lane):
         except ClientFault as error:
             self.fail(error)
             return
+        self.trunk.unsubmitted.append((self.expect(message), self.member_id, self.origin))
+
+    def expect(self, message: SessionMessage) -> Pending:
+        """Answer a message after the earlier ones."""
         pending = Pending(message, self.trunk.held, self._on_done)
         self._pending.append(pending)
-        self.trunk.unanswered += len(message.request_nos) or 1
-        self.trunk.unsubmitted.append((pending, self.member_id, self.origin))
+        self.owe(len(message.request_nos) or 1)
+        return pending
+
+    def rights(self) -> Rights | None:
+        """Those of the session, while it lasts."""
+        self.recheck()
+        if self._closed.done() or not self._session_id:
+            return None
+        return Rights(self.member_id, self._session_id, omits_reports=self.terms.omit_reports)
 
     def close(self, reason: str) -> None:
         """Take no more commands, and log the end once the earlier ones are done."""
@@ -81,6 +93,7 @@ class SessionLane(Lane):
         header = response_header(core, outcome.batch.head.log_index)
         logon = pb.OrderSessionResponse(header=header, logon=ack).SerializeToString()
         self.trunk.put(lambda: (pb.LaneResponse(lane=self.number, message=logon),))
+        self.owe(0)
         killed = asyncio.create_task(core.session_closed(self._session_id))
         await asyncio.wait((killed, self._closed), return_when=asyncio.FIRST_COMPLETED)
         if not self._closed.done():
@@ -98,7 +111,7 @@ class SessionLane(Lane):
     def _answers(self) -> Iterator[pb.LaneResponse]:
         while self._pending and self._pending[0].is_done:
             pending = self._pending.popleft()
-            self.trunk.unanswered -= len(pending.message.request_nos) or 1
+            self.owe(-(len(pending.message.request_nos) or 1))
             try:
                 message, outcome = pending.take()
             except ExchangeError as error:  # at once: a later result would be taken for this one's

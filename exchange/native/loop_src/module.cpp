@@ -1,7 +1,7 @@
 // The CPython module `_loop`. exchange/native/_loop.pyi describes its classes.
 //
 // Nothing below these bindings calls Python, so a caller may wait for their locks with the GIL.
-#include "log/convert.hpp"
+#include "handle.hpp"
 
 #include "io/loop.hpp"
 
@@ -11,43 +11,6 @@
 
 namespace lockstep::loop {
 namespace {
-
-using py::Ref;
-using py::Utf8;
-
-// The state of a Python object, which its method `open` makes.
-template <class T>
-struct Handle {
-  static inline PyObject* type = nullptr;
-  std::shared_ptr<T> held;
-  Ref owner;  // of memory that `held` points to
-
-  T* operator->() const { return held ? held.get() : throw std::logic_error("it is not open"); }
-
-  static std::shared_ptr<T> of(PyObject* object) {
-    if (!Py_IS_TYPE(object, reinterpret_cast<PyTypeObject*>(type)) || !py::Instance<Handle>::of(object)->held)
-      py::raise(PyExc_TypeError, "an open object of another class was expected");
-    return py::Instance<Handle>::of(object)->held;
-  }
-  static void add(PyObject* module, const char* name, PyMethodDef* methods) {
-    py::add_class<Handle>(module, name, methods);
-    type = py::attribute(module, std::strrchr(name, '.') + 1).release();
-  }
-};
-
-// Runs `work`, without the GIL if it `is_long`. Errors of the system and of TLS become OSError.
-auto perform(bool is_long, auto&& work) {
-  try {
-    py::Unlocked unlocked(is_long);
-    return work();
-  } catch (const std::system_error& error) {
-    errno = error.code().value();
-    PyErr_SetFromErrno(PyExc_OSError);
-    throw py::Raised();
-  } catch (const TlsError& error) {
-    py::raise(PyExc_OSError, error.what());
-  }
-}
 
 namespace tls {
 using Self = Handle<SSL_CTX>;
@@ -60,7 +23,7 @@ Ref open(Self& self, View certificate, View key, View ca) {
 PyMethodDef methods[] = {py::def<open>("open"), {}};
 }  // namespace tls
 
-namespace wire {
+namespace socket {
 using Self = Handle<Wire>;
 
 Ref open(Self& self, int fd, PyObject* context, bool is_server, size_t queue_bytes_max) {
@@ -103,7 +66,7 @@ PyMethodDef methods[] = {
     py::def<closed>("closed"),   py::def<queued>("queued"),     py::def<received_ns>("received_ns"),
     py::def<sent_ns>("sent_ns"), py::def<loop_bytes>("loop_bytes"), {},
 };
-}  // namespace wire
+}  // namespace socket
 
 namespace session {
 using Self = Handle<Session>;
@@ -223,6 +186,9 @@ Ref take_progress(Self& self) {
   }));
 }
 
+Ref serve(Self& self, PyObject* gateways) {
+  return perform(false, [&] { self->serve(Handle<Gateways>::of(gateways)); }), py::none();
+}
 Ref ring_fd(Self& self) { return py::make(self->ring_fd()); }
 Ref set_clock(Self& self, int64_t offset_ns) { return self->set_clock(offset_ns), py::none(); }
 Ref submit(Self& self, View body, uint32_t count) { return self->submit(body, count), py::none(); }
@@ -237,6 +203,12 @@ Ref draft_of(const OrderMachine::Draft& one) {
                    one.submissions ? py::tuple(times.sequenced, times.written, times.committed, times.matched) : Ref(PyTuple_New(0)));
 }
 
+// The gateways' rows have no session, and reach the access log through `Gateways`.
+Ref rows_of(std::vector<Origin> origins) {
+  std::erase_if(origins, [](const Origin& one) { return !one.session_id; });
+  return py::packed(origins);
+}
+
 Ref take_page(Self& self) {
   OrderMachine::Page page = self->take_page();
   if (page.entries.empty() && page.returned.empty()) return py::none();
@@ -246,12 +218,12 @@ Ref take_page(Self& self) {
     return py::tuple(draft_of(one.draft), py::bytes(one.batch), py::bytes(one.events_digest.view()), one.rules_version);
   });
   return py::tuple(entries, py::list(page.returned, [](auto one) { return py::tuple(one.place, one.session_id, one.in_flight); }),
-                   py::list(page.packets, [](auto one) { return py::tuple(one.first, one.second); }), py::packed(origins));
+                   py::list(page.packets, [](auto one) { return py::tuple(one.first, one.second); }), rows_of(std::move(origins)));
 }
 
 Ref remainder(Self& self) {
   auto [submissions, last_ts_ns, draft] = self->remainder();
-  return py::tuple(submissions, last_ts_ns, draft ? draft_of(*draft) : py::none(), draft ? py::packed(draft->origins) : py::bytes(""));
+  return py::tuple(submissions, last_ts_ns, draft ? draft_of(*draft) : py::none(), draft ? rows_of(draft->origins) : py::bytes(""));
 }
 
 PyMethodDef methods[] = {
@@ -260,7 +232,7 @@ PyMethodDef methods[] = {
     py::def<renew>("renew"),   py::def<ring_fd>("ring_fd"), py::def<take_progress>("take_progress"),
     py::def<submit>("submit"), py::def<recall>("recall"),   py::def<set_clock>("set_clock"),
     py::def<lend>("lend"),     py::def<take_page>("take_page"), py::def<remainder>("remainder"),
-    py::def<is_noting>("is_noting"), {},
+    py::def<serve>("serve"),   py::def<is_noting>("is_noting"), {},
 };
 }  // namespace driver
 
@@ -282,11 +254,11 @@ PyMODINIT_FUNC PyInit__loop() {
     py::Ref module(PyModule_Create(&definition));
     py::check(PyModule_AddStringConstant(module, "SOURCES_ID", SOURCES_ID));
     tls::Self::add(module, "exchange.native._loop.TlsContext", tls::methods);
-    wire::Self::add(module, "exchange.native._loop.Wire", wire::methods);
+    loop::socket::Self::add(module, "exchange.native._loop.Wire", loop::socket::methods);
     session::Self::add(module, "exchange.native._loop.Session", session::methods);
     market::Self::add(module, "exchange.native._loop.Market", market::methods);
     driver::Self::add(module, "exchange.native._loop.Loop", driver::methods);
-    bind_log_machine(module);
+    bind_log_machine(module), bind_gateways(module);
     return module.release();
   });
 }

@@ -550,6 +550,8 @@ class MarketCore:
         if self.on_batch:
             for one in run:
                 self.on_batch(one.batch)
+        if self.native and self.native.links:
+            self.native.links.on_batches([one.batch for one in run])
         self._answers.answer(applied)
         applied.draft.times.answered = time.monotonic_ns()
         self._late.put(run)

@@ -19,7 +19,7 @@ from exchange.native.loop import LOOP, new_loop
 from exchange.node.market.inbox import Inbox
 from exchange.node.market.member_rates import BURST_S
 from exchange.rpc.access.access_log import Origin, record_rows
-from exchange.rpc.ports import LentSession
+from exchange.rpc.ports import LentSession, Links
 from exchange.sequencer.applier import Applied
 from exchange.sequencer.granted import Granted
 from exchange.sequencer.latency import BOUNDS_NS
@@ -81,6 +81,7 @@ class NativePath:
         self._page_timer: asyncio.TimerHandle | None = None
         self._review_timer = self._loop.call_later(REVIEW_S, self._review_on)
         self._is_delivering = False
+        self.links: Links | None = None
 
     @property
     def closed_gate(self) -> str:
@@ -106,7 +107,18 @@ class NativePath:
             record_rows(origins, self._origin_of)
             self._settle(None)
 
-        return Submission(b"", 0, done, self._settle)
+        def failed(error: ExchangeError) -> None:
+            self._settle(error)
+            if self.links is not None:
+                self.links.abandon(error)
+
+        return Submission(b"", 0, done, failed)
+
+    def serve(self, links: Links | None) -> None:
+        """Read and answer these links under every grant."""
+        self.links = links
+        if links is not None:
+            links.read_by(self._granted and self._granted.loop)
 
     @property
     def is_serving(self) -> bool:
@@ -153,12 +165,14 @@ class NativePath:
     def _begin(self, granted: Granted) -> None:
         self._granted = granted
         self._loop.add_reader(granted.loop.ring_fd(), self.catch_up)
+        self.serve(self.links)
         self.review()
 
     def _end(self, granted: Granted) -> None:
         self.catch_up()
         self._loop.remove_reader(granted.loop.ring_fd())
         self._granted = None
+        self.serve(self.links)
 
     def _on_page_timer(self) -> None:
         self._page_timer = None

@@ -44,6 +44,7 @@ class CoreCollector(Collector):
         yield from _health(status, peers)
         yield from _paths(status, self._core.commands_by_path)
         statistics = self._core.statistics
+        links = self._core.native and self._core.native.links
         gauges = (
             ("exchange_log_durable_index", "Log index that is on disk", status.durable_seq),
             ("exchange_log_applied_index", "Log index that was applied", status.applied_seq),
@@ -55,6 +56,7 @@ class CoreCollector(Collector):
             ("exchange_open_orders", "Open orders", status.open_orders),
             ("exchange_pending_commands", "Commands not yet answered", status.pending_commands),
             ("exchange_subscribers", "Readers of all feeds", status.subscribers),
+            ("exchange_gateway_links", "Connected gateway links", links.count if links else 0),
             ("exchange_disk_free_bytes", "Free disk", status.disk_free_bytes),
             ("exchange_memory_needed_bytes", "Use and reserve", status.memory_needed_bytes),
             ("exchange_memory_limit_bytes", "Tightest memory limit", status.memory_limit_bytes),

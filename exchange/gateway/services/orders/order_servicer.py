@@ -8,17 +8,17 @@ from typing import NamedTuple
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import REJECT_REASON_ORDER_LIST_REJECTED, ResponseHeader
-from exchange.errors import invalid
 from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.gateway.services.orders.order_queries import OrderQueries
-from exchange.gateway.session.order_channel import OrderChannel
+from exchange.gateway.session.order_channel import Offer, OrderChannel
 from exchange.gateway.session.order_session import OrderSession
 from exchange.gateway.session.pending import RESPONSE_BYTES_MAX
 from exchange.gateway.session.session_machine import SessionMachine
+from exchange.gateway.session.tail_lane import followed_member_id
 from exchange.model.command import MassCancel
 from exchange.model.enums import OrderFlag
 from exchange.model.wire.codec import encode_command
-from exchange.rpc.access.principal import EVERY_MEMBER, member_id_of, readable_member_id
+from exchange.rpc.access.principal import member_id_of
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.excerpt_stream import ExcerptStream
 from exchange.rpc.ports import Core
@@ -39,7 +39,6 @@ from exchange.rpc.translate.quotes import mass_quote, quote_protection
 
 NO_SESSION = 0
 QUOTE_REPORTS_MAX = 8192
-SOURCE_BYTES_MAX = 32
 
 
 class SessionBounds(NamedTuple):
@@ -53,7 +52,13 @@ class OrderServicer(OrderQueries):
     """Answers OrderService."""
 
     def __init__(
-        self, core: Core, codec: OrderCodec, bounds: SessionBounds, *, heartbeat_s: float
+        self,
+        core: Core,
+        codec: OrderCodec,
+        bounds: SessionBounds,
+        *,
+        heartbeat_s: float,
+        offer: Offer | None = None,
     ) -> None:
         super().__init__(core)
         self._executions = ExcerptStream(
@@ -65,6 +70,7 @@ class OrderServicer(OrderQueries):
         )
         self._codec = codec
         self._bounds = bounds
+        self._offer = offer
 
     async def SubmitOrder(
         self, request: pb.SubmitOrderRequest, call: Call
@@ -173,19 +179,15 @@ class OrderServicer(OrderQueries):
     def OrderChannel(self, messages: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         """The orders, sessions and streams of many callers; bytes in, bytes out."""
         limits = pb.ChannelLimits(**self._bounds._asdict())
-        return OrderChannel(self._core, self._codec, limits, call).run(messages)
+        return OrderChannel(self._core, self._codec, limits, call, self._offer).run(messages)
 
     def SubscribeExecutions(
         self, request: pb.SubscribeExecutionsRequest, call: Call
     ) -> AsyncIterator[bytes]:
         """Reports of one member in order of exec_id; SLOW_READER or SEQ_NOT_AVAILABLE end it."""
         core = self._core
-        member_id = readable_member_id(call.principal, request.member, core.directory)
-        if member_id == EVERY_MEMBER:
-            raise invalid("member", "an operator names whose executions")
+        member_id = followed_member_id(request, call, core)
         account_id = self._account_id(member_id, call.principal.account)
-        if (size := len(request.source_prefix.encode())) > SOURCE_BYTES_MAX:
-            raise invalid("source_prefix", f"has {size} bytes; the limit is {SOURCE_BYTES_MAX}")
         subscribe = partial(
             core.feeds.executions.subscribe,
             member_id,

@@ -4,10 +4,10 @@
 // during a wait, a disk write or the engine's work, so `end` returns at once whatever hangs. Frames
 // and reports are sent under it, so none leaves after `end`.
 //
-// Lock order: engine, this, a wire.
+// Lock order: engine, this, the gateways, a wire.
 #pragma once
 
-#include "io/wire.hpp"
+#include "io/gateways.hpp"
 #include "log/wal.hpp"
 #include "orders/machine.hpp"
 
@@ -113,6 +113,14 @@ class Loop {
     });
   }
 
+  // Reads and answers the gateway links from now on.
+  void serve(std::shared_ptr<Gateways> gateways) {
+    change([&] {
+      if (!everything_.add(gateways->input_fd(), kGateways)) throw_errno();
+      gateways_ = std::move(gateways);
+    });
+  }
+
   bool lend(std::shared_ptr<Session> session, std::shared_ptr<Wire> wire) {
     Lock held(lock_);
     if (!log().is_on() || !wire->lend()) return false;
@@ -148,7 +156,7 @@ class Loop {
 
  private:
   using Lock = std::unique_lock<std::mutex>;
-  static constexpr uint64_t kWake = uint64_t{1} << 32, kFirstLink = kWake + 1;  // lower keys are sessions
+  static constexpr uint64_t kWake = uint64_t{1} << 32, kGateways = kWake + 1, kFirstLink = kWake + 2;  // lower keys are sessions
   static constexpr uint64_t kHeldUpNs = 5'000'000, kNoteAfterNs = 25'000'000, kLongestWaitNs = 1'000'000'000;
 
   LogMachine& log() { return log_.value(); }
@@ -285,8 +293,22 @@ class Loop {
       return !wire.queued();
     };
     orders_->answer(result, send, monotonic_ns);
+    if (gateways_) gateways_->change([&](LinkMachine& machine) { answer_gateways(machine); });
     if (links_.empty()) note_due_ns_ = 0;  // no other copy would show that this entry was acknowledged
     return true;
+  }
+
+  // Also the ring's earlier entries, if they had to wait for one that Python answered.
+  void answer_gateways(LinkMachine& machine) {
+    const auto& ring = orders_->ring();
+    uint64_t at = machine.answered_index + 1 - ring.front().draft.index;  // it wraps if Python has that entry
+    while (at < ring.size() && log().is_on() && machine.answer(ring[at].batch, nullptr)) ++at;
+    orders_->is_urgent |= at != ring.size();
+  }
+
+  bool has_work() {
+    if (orders_->has_work()) return true;
+    return gateways_ && !orders_->is_ring_full() && gateways_->look([](LinkMachine& machine) { return machine.has_work(); });
   }
 
   uint64_t until_timer_ns() const {
@@ -299,7 +321,7 @@ class Loop {
     if (wal_->needs_note()) wait_ns = note_due_ns_ - std::min(note_due_ns_, now_ns);
     if (has_room) wait_ns = std::min(wait_ns, until_timer_ns());
     bool is_polling = now_ns < poll_until_ns_;
-    if (is_polling || (may_draft && orders_->has_work())) wait_ns = 0;
+    if (is_polling || (may_draft && has_work())) wait_ns = 0;
     is_waiting_ = true;
     held.unlock();
     auto events = (has_room ? everything_ : only_links_).wait(static_cast<int>((wait_ns + 999'999) / 1'000'000));
@@ -312,17 +334,22 @@ class Loop {
       uint64_t key = event.data.u64;
       if (!log().is_on()) break;
       if (key >= kFirstLink) read_link(key - kFirstLink);
+      else if (key == kGateways) gateways_->read();
       else if (key != kWake) read_session(static_cast<uint32_t>(key), now_ns);
     }
     settle();
   }
 
   void draft(Lock& held) {
-    if (!orders_ || orders_->in_flight() || !log().is_on() || (!orders_->has_work() && until_timer_ns())) return;
+    if (!orders_ || orders_->in_flight() || !log().is_on() || (!has_work() && until_timer_ns())) return;
     Lock engine(market_->engine_lock, std::try_to_lock);
     if (!engine) away(held, [&] { engine.lock(); });
     timer_ns_ = market_->engine->next_timer_ns();
-    if (log().may_propose(boot_ns()) && orders_->draft(log().last_index() + 1, unix_ns(), monotonic_ns()))
+    uint64_t log_ns = unix_ns(), now_ns = monotonic_ns();
+    auto admit_gateways = [&](OrderMachine::Draft& next, uint64_t epoch) {
+      if (gateways_) gateways_->change([&](LinkMachine& machine) { machine.admit(*market_, next, epoch, log_ns, now_ns); });
+    };
+    if (log().may_propose(boot_ns()) && orders_->draft(log().last_index() + 1, log_ns, now_ns, admit_gateways))
       log().propose(orders_->in_flight()->entry);
   }
 
@@ -333,6 +360,7 @@ class Loop {
   std::optional<WalFramer> wal_;
   std::vector<WalFramer::Written> written_;
   std::shared_ptr<Market> market_;
+  std::shared_ptr<Gateways> gateways_;
   std::optional<OrderMachine> orders_;
   Wires links_;
   std::unordered_map<uint32_t, std::shared_ptr<Wire>> sockets_;

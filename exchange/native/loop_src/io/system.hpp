@@ -88,6 +88,7 @@ class Signal {
 
 class Poller {
  public:
+  int fd() const { return fd_; }
   bool add(int fd, uint64_t key) {
     epoll_event event{EPOLLIN, {.u64 = key}};
     return !epoll_ctl(fd_, EPOLL_CTL_ADD, fd, &event);

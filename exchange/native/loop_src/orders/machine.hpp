@@ -84,6 +84,7 @@ class OrderMachine {
       : market_(market), epoch_(epoch), last_ts_ns_(last_ts_ns) {}
 
   std::optional<Draft>& in_flight() { return in_flight_; }
+  const std::vector<Applied>& ring() const { return ring_.entries; }
   uint64_t last_ts_ns() const { return last_ts_ns_; }
   uint64_t drafted_submissions() const { return drafted_submissions_; }
   bool has_news() const { return !ring_.entries.empty() || !ring_.returned.empty(); }
@@ -138,10 +139,10 @@ class OrderMachine {
   }
 
   // Makes `in_flight` if anything waits or a timer is due. Needs the engine.
-  bool draft(uint64_t index, uint64_t unix_ns, uint64_t now_ns) {
+  bool draft(uint64_t index, uint64_t unix_ns, uint64_t now_ns, auto&& admit_gateways) {
     Draft& next = in_flight_.emplace(std::exchange(queue_, {}));
     next.index = index, next.ts_ns = std::max(unix_ns, last_ts_ns_), next.times.sequenced = now_ns;
-    if (!is_ring_full()) admit(next, unix_ns, now_ns);
+    if (!is_ring_full()) admit_gateways(next, epoch_), admit(next, unix_ns, now_ns);
     if (!next.count && !next.submissions && market_.engine->next_timer_ns() > next.ts_ns) return in_flight_.reset(), false;
     std::string head;
     append(head, uint32_t{}, uint16_t{1}, uint16_t{}, index, epoch_, next.ts_ns, next.count,

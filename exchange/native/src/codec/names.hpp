@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "bytes.hpp"
 
@@ -30,7 +31,8 @@ struct Accounts {
 
 class Names {
  public:
-  void instrument(uint32_t id, std::string_view symbol) {
+  void instrument(uint32_t id, std::string_view symbol, bool is_scaled = false) {
+    if (is_scaled) scaled_.insert(id);
     instruments_.erase(symbols_[id]);  // its former symbol
     symbols_[id] = symbol;
     instruments_[std::string(symbol)] = id;
@@ -50,6 +52,7 @@ class Names {
     auto found = by_member_.find(member_id);
     return found == by_member_.end() ? none : found->second;
   }
+  bool is_scaled(uint32_t id) const { return scaled_.contains(id); }
   std::string_view symbol(uint32_t id) const { return text(symbols_, id); }
   std::string_view account_name(uint32_t id) const { return text(accounts_, id); }
 
@@ -64,6 +67,7 @@ class Names {
   NameOf symbols_;
   NameOf accounts_;
   IdOf instruments_;
+  std::unordered_set<uint32_t> scaled_;
   std::unordered_map<uint32_t, Accounts> by_member_;
 };
 

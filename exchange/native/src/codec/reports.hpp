@@ -5,9 +5,8 @@
 // caller take the other codec.
 #pragma once
 
-#include <array>
-
 #include "batch_index.hpp"
+#include "digits.hpp"
 #include "messages.gen.hpp"
 #include "names.hpp"
 
@@ -15,6 +14,7 @@ namespace lockstep::codec {
 
 constexpr size_t kReportRoom = 4096;  // of a report with everything in it, and of a result's head
 constexpr uint64_t kDarkBook = 2;     // BookKind of the API
+constexpr uint8_t kMaker = 1, kTaker = 2;
 
 // The sentence for each reject reason.
 class ReasonTexts {
@@ -61,13 +61,11 @@ struct MassReport {
   uint32_t side = 0, canceled_count = 0, reject_reason = 0, id_scope = 0;
 };
 
-// The two digits of each number below 100.
-inline constexpr auto kPairs = [] {
-  std::array<std::array<char, 2>, 100> pairs{};
-  for (size_t i = 0; i < pairs.size(); ++i)
-    pairs[i] = {static_cast<char>('0' + i / 10), static_cast<char>('0' + i % 10)};
-  return pairs;
-}();
+inline uint64_t average_price(const OrderState& o) {
+  auto qty = static_cast<uint64_t>(o.cum_qty);
+  if (!qty) return 0;
+  return o.cum_notional >> 64 == 0 ? static_cast<uint64_t>(o.cum_notional) / qty : static_cast<uint64_t>(o.cum_notional / qty);
+}
 
 class ReportWriter {
  public:
@@ -353,7 +351,8 @@ class ReportWriter {
     pen.number<15>(f.last_qty);
     pen.number<16>(f.last_px);
     pen.number<17>(o.price);
-    notional(pen, o);
+    pen.text<18>(Digits().whole(o.cum_notional));
+    pen.number<19>(average_price(o));
     pen.number<20>(f.trade_id);
     pen.number<21>(uint64_t{f.liquidity});
     pen.number<22>(uint64_t{f.reject_reason});
@@ -382,52 +381,8 @@ class ReportWriter {
   static void commission(wire::Pen& pen, const Trade& e, const OrderState& o) {
     const Int256& fee = &o == &e.buy ? e.buy_fee : e.sell_fee;
     if (!fee) return;
-    cash<38>(pen, fee);
+    pen.text<38>(Digits().cash(fee));
     pen.text<39>(e.currency);
-  }
-
-  // Cash units as a decimal number without trailing zeros.
-  template <uint32_t field>
-  static void cash(wire::Pen& pen, const Int256& amount) {
-    char digits[96];
-    char *end = digits + sizeof digits, *at = end;
-    Int256 rest = abs(amount);
-    for (int group = 0; group < 2 || rest; ++group) {
-      uint64_t low = 0;
-      for (int i = 3; i >= 0; --i) rest.w[i] = divide_word(low, rest.w[i], 1'000'000'000'000'000'000);
-      for (int i = 0; i < 9; ++i, low /= 100) std::memcpy(at -= 2, &kPairs[low % 100], 2);
-      if (!group) *--at = '.';
-    }
-    while (at[0] == '0' && at[1] != '.') ++at;
-    while (end[-1] == '0') --end;
-    if (end[-1] == '.') --end;
-    if (amount.negative()) *--at = '-';
-    pen.text<field>({at, static_cast<size_t>(end - at)});
-  }
-
-  // cum_notional as a decimal number, and the average price.
-  static void notional(wire::Pen& pen, const OrderState& o) {
-    if (!o.cum_notional) {
-      pen.text<18>("0");
-    } else {
-      char digits[40];
-      char* end = digits + sizeof digits;
-      char* at = end;
-      u128 rest = o.cum_notional;
-      for (; rest >> 64; rest /= 10) *--at = static_cast<char>('0' + static_cast<int>(rest % 10));
-      auto low = static_cast<uint64_t>(rest);
-      for (; low >= 100; low /= 100) std::memcpy(at -= 2, &kPairs[low % 100], 2);
-      if (low >= 10)
-        std::memcpy(at -= 2, &kPairs[low], 2);
-      else
-        *--at = static_cast<char>('0' + low);
-      pen.text<18>({at, static_cast<size_t>(end - at)});
-    }
-    if (!o.cum_qty) return;
-    auto qty = static_cast<uint64_t>(o.cum_qty);
-    uint64_t average = o.cum_notional >> 64 == 0 ? static_cast<uint64_t>(o.cum_notional) / qty
-                                                 : static_cast<uint64_t>(o.cum_notional / qty);
-    pen.number<19>(average);
   }
 
   static void terms(wire::Pen& pen, const OrderTerms& t) {
@@ -436,7 +391,7 @@ class ReportWriter {
       if constexpr (std::is_same_v<T, std::string_view>) {
         pen.text<field>(value);
       } else if constexpr (std::is_same_v<T, u128>) {
-        if (value) cash<field>(pen, value);
+        if (value) pen.text<field>(Digits().cash(value));
       } else {
         pen.number<field>(static_cast<uint64_t>(value));
       }
@@ -456,8 +411,6 @@ class ReportWriter {
     }
     return whose_;
   }
-
-  static constexpr uint32_t kMaker = 1, kTaker = 2;
 
   const Names& names_;
   ReasonTexts& texts_;

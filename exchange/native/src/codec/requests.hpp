@@ -34,6 +34,8 @@ class RequestReader {
  public:
   // On a shard, Python decides whether an unknown symbol belongs to another one.
   bool refers_unknown_symbols = false;
+  // Outside a session, Python refuses an order for a scaled instrument that lacks the flag.
+  bool refers_unscaled_prices = false;
 
   RequestReader(const Names& names, uint32_t member_id, uint32_t session_id, Out& body)
       : names_(names),
@@ -58,6 +60,81 @@ class RequestReader {
       }
     }
     return true;
+  }
+
+  Taken put(const WireNewOrder& w) {
+    bool dark_flag = w.flags & OrderFlag::DARK_BOOK_;
+    bool fine = is_id(w.cl_ord_id) && is_Side(w.side) && is_OrdType(w.ord_type) &&
+                (!w.time_in_force || is_TimeInForce(w.time_in_force)) &&
+                (!w.stp_mode || is_StpMode(w.stp_mode)) && w.order_qty >= 0 && w.price >= 0 &&
+                w.flags <= 0xFFFF && w.book >= 0 && w.book <= kDark &&
+                !(w.book == kLit && dark_flag) && is_scope(w.id_scope) &&
+                is_id(w.source, kSourceMax) && w.tags.size() <= kTagsMax;
+    NewOrder r;
+    if (!fine || (w.expire_time_given && !expiry(w.expire_time, r.expire_ts_ns))) return Taken::odd;
+    r.member_id = member_id_;
+    r.account_id = accounts_.id(w.account);
+    r.instrument_id = instrument_id(w.symbol);
+    if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
+    if (refers_unscaled_prices && !(w.flags & OrderFlag::PRICE_SCALED_) && names_.is_scaled(r.instrument_id)) return Taken::odd;
+    r.side = static_cast<uint8_t>(w.side);
+    r.ord_type = static_cast<uint8_t>(w.ord_type);
+    r.time_in_force = static_cast<uint8_t>(w.time_in_force ? w.time_in_force : TimeInForce::DAY_);
+    r.stp = static_cast<uint8_t>(w.stp_mode);
+    r.flags = static_cast<uint16_t>(w.flags | (w.book == kDark ? OrderFlag::DARK_BOOK_ : 0));
+    r.order_qty = w.order_qty;
+    r.price = w.price;
+    r.cl_ord_id = w.cl_ord_id;
+    r.id_scope = w.id_scope;
+    r.source = w.source;
+    r.tags = w.tags;
+    if (!w.terms_given) {
+      record(CommandKind::NEW_ORDER_, r);
+      return Taken::record;
+    }
+    OrderTerms terms;
+    if (!take(w.terms, terms)) return Taken::odd;
+    if (terms == OrderTerms{}) {
+      record(CommandKind::NEW_ORDER_, r);
+    } else {
+      record(CommandKind::NEW_ORDER_WITH_TERMS_, NewOrderWithTerms{r, terms});
+    }
+    return Taken::record;
+  }
+
+  Taken put(const WireCancelOrder& w) {
+    CancelOrder r{member_id_, w.order_id, w.cl_ord_id, w.orig_cl_ord_id};
+    if (!names_an_order(w) || !target(w, r)) return Taken::odd;
+    record(CommandKind::CANCEL_ORDER_, r);
+    return Taken::record;
+  }
+
+  Taken put(const WireReplaceOrder& w) {
+    ReplaceOrderWithTerms r{{member_id_, w.order_id, w.order_qty, w.price, w.cl_ord_id, w.orig_cl_ord_id}, {}};
+    if (!names_an_order(w) || w.order_qty < 0 || w.price < 0 || !take(w.terms, r.terms) || !target(w, r.replace))
+      return Taken::odd;
+    if (r.terms == ChangedTerms{}) {
+      record(CommandKind::REPLACE_ORDER_, r.replace);
+    } else {
+      record(CommandKind::REPLACE_ORDER_WITH_TERMS_, r);
+    }
+    return Taken::record;
+  }
+
+  Taken put(const WireMassCancel& w) {
+    if (!is_id(w.cl_ord_id) || (w.side && !is_Side(w.side)) || !is_scope(w.id_scope)) return Taken::odd;
+    MassCancel r{member_id_, 0, 0, static_cast<uint8_t>(w.side), w.cl_ord_id, w.quotes_only, w.id_scope};
+    if (!w.account.empty()) {
+      r.account_id = accounts_.id(w.account);
+      if (!r.account_id) r.account_id = kUnknownId;
+    }
+    if (!w.symbol.empty()) {
+      r.instrument_id = instrument_id(w.symbol);
+      if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
+      if (!r.instrument_id) r.instrument_id = kUnknownId;
+    }
+    record(CommandKind::MASS_CANCEL_, r);
+    return Taken::record;
   }
 
  private:
@@ -95,10 +172,10 @@ class RequestReader {
       }
     }
     auto position = static_cast<uint32_t>(to.request_nos.size());
-    Taken taken = kind == 2   ? new_order(content)
-                  : kind == 3 ? cancel_order(content)
-                  : kind == 4 ? replace_order(content)
-                  : kind == 5 ? mass_cancel(content)
+    Taken taken = kind == 2   ? parse<WireNewOrder>(content)
+                  : kind == 3 ? parse<WireCancelOrder>(content)
+                  : kind == 4 ? parse<WireReplaceOrder>(content)
+                  : kind == 5 ? parse<WireMassCancel>(content)
                               : Taken::odd;
     if (taken == Taken::refused) return false;
     to.request_nos.push_back(request_no);
@@ -112,86 +189,10 @@ class RequestReader {
     return true;
   }
 
-  Taken new_order(std::string_view raw) {
-    WireNewOrder w;
-    if (!codec::read(raw, w)) return Taken::refused;
-    bool dark_flag = w.flags & OrderFlag::DARK_BOOK_;
-    bool fine = is_id(w.cl_ord_id) && is_Side(w.side) && is_OrdType(w.ord_type) &&
-                (!w.time_in_force || is_TimeInForce(w.time_in_force)) &&
-                (!w.stp_mode || is_StpMode(w.stp_mode)) && w.order_qty >= 0 && w.price >= 0 &&
-                w.flags <= 0xFFFF && w.book >= 0 && w.book <= kDark &&
-                !(w.book == kLit && dark_flag) && is_scope(w.id_scope) &&
-                is_id(w.source, kSourceMax) && w.tags.size() <= kTagsMax;
-    NewOrder r;
-    if (!fine || (w.expire_time_given && !expiry(w.expire_time, r.expire_ts_ns))) return Taken::odd;
-    r.member_id = member_id_;
-    r.account_id = accounts_.id(w.account);
-    r.instrument_id = instrument_id(w.symbol);
-    if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
-    r.side = static_cast<uint8_t>(w.side);
-    r.ord_type = static_cast<uint8_t>(w.ord_type);
-    r.time_in_force = static_cast<uint8_t>(w.time_in_force ? w.time_in_force : TimeInForce::DAY_);
-    r.stp = static_cast<uint8_t>(w.stp_mode);
-    r.flags = static_cast<uint16_t>(w.flags | (w.book == kDark ? OrderFlag::DARK_BOOK_ : 0));
-    r.order_qty = w.order_qty;
-    r.price = w.price;
-    r.cl_ord_id = w.cl_ord_id;
-    r.id_scope = w.id_scope;
-    r.source = w.source;
-    r.tags = w.tags;
-    if (!w.terms_given) {
-      record(CommandKind::NEW_ORDER_, r);
-      return Taken::record;
-    }
-    OrderTerms terms;
-    if (!take(w.terms, terms)) return Taken::odd;
-    if (terms == OrderTerms{}) {
-      record(CommandKind::NEW_ORDER_, r);
-    } else {
-      record(CommandKind::NEW_ORDER_WITH_TERMS_, NewOrderWithTerms{r, terms});
-    }
-    return Taken::record;
-  }
-
-  Taken cancel_order(std::string_view raw) {
-    WireCancelOrder w;
-    if (!codec::read(raw, w)) return Taken::refused;
-    CancelOrder r{member_id_, w.order_id, w.cl_ord_id, w.orig_cl_ord_id};
-    if (!names_an_order(w) || !target(w, r)) return Taken::odd;
-    record(CommandKind::CANCEL_ORDER_, r);
-    return Taken::record;
-  }
-
-  Taken replace_order(std::string_view raw) {
-    WireReplaceOrder w;
-    if (!codec::read(raw, w)) return Taken::refused;
-    ReplaceOrderWithTerms r{{member_id_, w.order_id, w.order_qty, w.price, w.cl_ord_id, w.orig_cl_ord_id}, {}};
-    if (!names_an_order(w) || w.order_qty < 0 || w.price < 0 || !take(w.terms, r.terms) || !target(w, r.replace))
-      return Taken::odd;
-    if (r.terms == ChangedTerms{}) {
-      record(CommandKind::REPLACE_ORDER_, r.replace);
-    } else {
-      record(CommandKind::REPLACE_ORDER_WITH_TERMS_, r);
-    }
-    return Taken::record;
-  }
-
-  Taken mass_cancel(std::string_view raw) {
-    WireMassCancel w;
-    if (!codec::read(raw, w)) return Taken::refused;
-    if (!is_id(w.cl_ord_id) || (w.side && !is_Side(w.side)) || !is_scope(w.id_scope)) return Taken::odd;
-    MassCancel r{member_id_, 0, 0, static_cast<uint8_t>(w.side), w.cl_ord_id, w.quotes_only, w.id_scope};
-    if (!w.account.empty()) {
-      r.account_id = accounts_.id(w.account);
-      if (!r.account_id) r.account_id = kUnknownId;
-    }
-    if (!w.symbol.empty()) {
-      r.instrument_id = instrument_id(w.symbol);
-      if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
-      if (!r.instrument_id) r.instrument_id = kUnknownId;
-    }
-    record(CommandKind::MASS_CANCEL_, r);
-    return Taken::record;
+  template <class Message>
+  Taken parse(std::string_view raw) {
+    Message w;
+    return codec::read(raw, w) ? put(w) : Taken::refused;
   }
 
   // What a cancel or replace says about its order. False leaves an unknown name to Python.
