@@ -135,6 +135,17 @@ GROUPED = {
 
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
+    "exchange.client.orders.session:COMMAND_BYTES_SPARE": "exchange.client.channel.machine",
+    "exchange.client.orders.session:MESSAGE_BYTES_SPARE": "exchange.client.channel.machine",
+    "exchange.client.orders.session:SILENT_LOOKS SILENT_S SessionCall": ".carriers",
+    "exchange.client.orders.session:put_command": "exchange.link.commands",
+    "exchange.client.orders.shared_session:MESSAGE_BYTES_SPARE": "exchange.client.channel.machine",
+    "exchange.gateway.services.orders.order_servicer:SOURCE_BYTES_MAX": (
+        "exchange.gateway.session.tail_lane"
+    ),
+    "exchange.services.web.market.key_session:BATCH_MAX": (
+        "exchange.client.orders.carriers:JOINED_MAX"
+    ),
     "exchange.gateway.services.missed_halts": "exchange.older_rules.parcel_halts",
     "chaos.day.run:Obstacles": "chaos.day.waiting",
     "chaos.faults:BAD_CLOCKS BAD_DISKS CLOCK_S DOUBLES FAULTS KILLS": ".faults.catalog",

@@ -11,9 +11,10 @@ from exchange.client.calls.generated import PlainCalls
 from exchange.client.decimals import Number, check_number, quantity_units
 from exchange.client.errors import RefusedError
 from exchange.client.orders import commands
+from exchange.client.orders.carriers import OnEnd
 from exchange.client.orders.outcome import MassCancelOutcome, OrderOutcome
 from exchange.client.orders.session import OrderSession
-from exchange.client.orders.shared_session import OnEnd, SharedSession, open_shared_session
+from exchange.client.orders.shared_session import SharedSession, open_shared_session
 from exchange.client.orders.shared_stream import SharedStream
 from exchange.client.orders.terms import Terms
 from exchange.client.shards.session import RoutedSession

@@ -13,7 +13,7 @@ import grpc
 from grpc._cython import cygrpc
 
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client.channel.call_lane import CALLS
+from exchange.client.channel.call_lane import command_in, response_to
 from exchange.client.channel.order_channel import (
     ORDER_CHANNEL,
     LaneKey,
@@ -21,6 +21,7 @@ from exchange.client.channel.order_channel import (
     error_in,
     rpc_error,
 )
+from exchange.link.commands import message_of
 
 IDLE_S = 2.0
 """Idle timeout. The stream is not read between commands, so it could otherwise go stale."""
@@ -60,11 +61,8 @@ class BlockingChannel:
 
     def call(self, request: Any, timeout: float) -> Any:
         """Send a command and return its unary response. Raises AioRpcError or NotOpenError."""
-        own, field, response_class = CALLS[type(request)]
-        commands = pb.OrderSessionRequest()
-        getattr(commands.commands.add(), field).CopyFrom(getattr(request, own))
         message = pb.OrderChannelRequest()
-        lane = message.lanes.add(lane=LANE, commands=commands.SerializeToString())
+        lane = message.lanes.add(lane=LANE, commands=message_of([command_in(request)], 0))
         self._deadline = time.monotonic() + timeout
         try:
             if not self._is_open:
@@ -83,10 +81,7 @@ class BlockingChannel:
                 self.close()
             raise error_in(part.status)
         response = pb.OrderSessionResponse.FromString(part.message)
-        result = response.results[0]
-        return response_class(
-            header=response.header, reports=result.reports, omitted_count=result.omitted_count
-        )
+        return response_to(request, response, response.results[0])
 
     def watch(self) -> bool:
         """Cancel an overdue command; return whether the channel has been idle for IDLE_S."""

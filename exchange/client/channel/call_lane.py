@@ -8,6 +8,7 @@ from typing import Any
 import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.client.channel.machine import SessionMachine
 from exchange.client.channel.order_channel import (
     Ending,
     Lane,
@@ -17,6 +18,8 @@ from exchange.client.channel.order_channel import (
     in_doubt,
     rpc_error,
 )
+from exchange.link.commands import AnyCommand, PlainOrder
+from exchange.link.reports import read_results
 
 CALLS: dict[type, tuple[str, str, Any]] = {
     pb.SubmitOrderRequest: ("order", "submit", pb.SubmitOrderResponse),
@@ -35,12 +38,27 @@ BATCH_MAX = 64
 """Commands that the node admits or refuses together."""
 
 IDLE_TICKS = 8
-_COMMAND_BYTES_MAX = 2 * REQUEST_BYTES_MAX
+
+_Call = tuple[asyncio.Future[Any], Any, asyncio.TimerHandle]
 
 
 def fits_lane(request: Any) -> bool:
-    """Whether a request can be sent in a call lane."""
+    """Whether a request fits a call lane. A PlainOrder stands for a SubmitOrderRequest."""
+    if type(request) is PlainOrder:
+        texts = request.cl_ord_id, request.symbol, request.account, request.source, request.tags
+        return len("".join(texts)) <= REQUEST_BYTES_MAX // 4
     return type(request) in CALLS and 0 < request.ByteSize() <= REQUEST_BYTES_MAX
+
+
+def command_in(request: Any) -> AnyCommand:
+    """The command of such a request."""
+    return request if type(request) is PlainOrder else getattr(request, CALLS[type(request)][0])
+
+
+def response_to(request: Any, message: pb.OrderSessionResponse, result: pb.CommandResult) -> Any:
+    """The unary response that a result stands for."""
+    make = pb.SubmitOrderResponse if type(request) is PlainOrder else CALLS[type(request)][2]
+    return make(header=message.header, reports=result.reports, omitted_count=result.omitted_count)
 
 
 class CallLane(Lane):
@@ -51,87 +69,84 @@ class CallLane(Lane):
         channel.calls[key] = self
         self._key = key
         self._loop = asyncio.get_running_loop()
-        limits = channel.limits
-        fitting = limits.message_bytes_max // _COMMAND_BYTES_MAX
-        self._batch_max = max(1, min(BATCH_MAX, limits.commands_max, fitting))
-        self._batch = pb.OrderSessionRequest()
-        self._batched = self._last_no = self._idle_ticks = 0
-        self._waiting: dict[int, tuple[asyncio.Future[Any], Any, asyncio.TimerHandle]] = {}
+        self._machine = SessionMachine[_Call]()
+        self._idle_ticks = 0
 
     def has_room(self, request: Any) -> bool:
         """Whether a request may be sent at once. Calls that timed out count until answered."""
         is_cancel = type(request) is pb.CancelOrderRequest
-        return len(self._waiting) < (2 if is_cancel else 1) * UNANSWERED_MAX
+        return self._machine.unanswered < (2 if is_cancel else 1) * UNANSWERED_MAX
 
     @property
     def is_clogged(self) -> bool:
         """Whether the backlog of timed-out calls is too large to accept more."""
-        return len(self._waiting) >= 3 * UNANSWERED_MAX
+        return self._machine.unanswered >= 3 * UNANSWERED_MAX
 
     def call(self, request: Any, timeout: float) -> asyncio.Future[Any]:
         """Queue a command; its future gets the response or AioRpcError. Client close cancels it."""
-        own, field, response_class = CALLS[type(request)]
-        self._last_no += 1
-        command = self._batch.commands.add(request_no=self._last_no)
-        getattr(command, field).CopyFrom(getattr(request, own))
-        future = self._loop.create_future()
-        timer = self._loop.call_later(timeout, _time_out, future)
-        self._waiting[self._last_no] = future, response_class, timer
-        self._batched += 1
-        if self._batched == self._batch_max:
-            self._flush()
-        elif self._batched == 1:
+        future, machine = self._loop.create_future(), self._machine
+        message = machine.encode(command_in(request))
+        machine.add(message, (future, request, self._loop.call_later(timeout, _time_out, future)))
+        if len(machine.unsent) == 1:
             self.channel.before_write.append(self._flush)
             self.channel.wake.set()
         return future
 
     def _flush(self) -> None:
-        if self._batched:
-            request = pb.LaneRequest(lane=self.number, commands=self._batch.SerializeToString())
-            self.channel.send(request, self._batched)
-            self._batch, self._batched, self._idle_ticks = pb.OrderSessionRequest(), 0, 0
+        limits, self._idle_ticks = self.channel.limits, 0
+        most = min(BATCH_MAX, limits.commands_max)
+        for message in self._machine.messages(most, limits.message_bytes_max):
+            self.channel.send_commands(self.number, message)
 
     def receive(self, response: pb.LaneResponse) -> None:
         """Resolve the futures of the calls that `response` answers."""
         for number in response.request_nos:
-            self._fail(number, error_in(response.status))
+            _fail(self._machine.settle(number).tag, error_in(response.status))
         message = pb.OrderSessionResponse.FromString(response.message)
-        header = message.header
         for result in message.results:
-            future, response_class, timer = self._waiting.pop(result.request_no)
-            timer.cancel()
-            if not future.done():
-                future.set_result(
-                    response_class(
-                        header=header, reports=result.reports, omitted_count=result.omitted_count
-                    )
-                )
+            call = self._machine.settle(result.request_no).tag
+            _resolve(call, response_to(call[1], message, result))
+
+    def receive_records(self, first_no: int, records: bytes) -> None:
+        """The same for plain orders."""
+        for number, result in enumerate(read_results(records), first_no):
+            _resolve(self._machine.settle(number).tag, result)
 
     def ended(self, ending: Ending) -> None:
         """Fail all pending calls."""
         del self.channel.calls[self._key]
         error = ending.error
-        for number in list(self._waiting):
-            self._fail(number, error if error is None or ending.is_settled else in_doubt(error))
+        self._machine.requeue()
+        for post in self._machine.drop():
+            _fail(post.tag, error if error is None or ending.is_settled else in_doubt(error))
 
     def tick(self) -> None:
         """Close the lane once it is idle, because the node counts it as an open call."""
+        machine = self._machine
         self._idle_ticks += 1
         if self.channel.is_retired:  # no new calls come, so only those that still wait count
-            is_idle = all(future.done() for future, _, _ in self._waiting.values())
+            is_idle = all(post.tag[0].done() for post in (*machine.unsent, *machine.sent.values()))
         else:
-            is_idle = not self._waiting and self._idle_ticks > IDLE_TICKS
+            is_idle = not machine.unanswered and self._idle_ticks > IDLE_TICKS
         if is_idle:
             del self.channel.calls[self._key]
             self.leave()
 
-    def _fail(self, number: int, error: Exception | None) -> None:
-        future, _, timer = self._waiting.pop(number)
-        timer.cancel()
-        if error is None:
-            future.cancel()
-        elif not future.done():
-            future.set_exception(error)
+
+def _resolve(call: _Call, response: object) -> None:
+    future, _, timer = call
+    timer.cancel()
+    if not future.done():
+        future.set_result(response)
+
+
+def _fail(call: _Call, error: Exception | None) -> None:
+    future, _, timer = call
+    timer.cancel()
+    if error is None:
+        future.cancel()
+    elif not future.done():
+        future.set_exception(error)
 
 
 def _time_out(future: asyncio.Future[Any]) -> None:

@@ -2,25 +2,31 @@
 
 Requests queued in one event loop iteration are batched into one message. The channel never
 reconnects: when it ends, each lane gets the error and decides what to retry on the next one.
+
+A service's channel moves to a gateway link if it is offered one. The call then only stays open.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.client.channel.link import Link, OnFrame
+from exchange.client.channel.machine import Message
 from exchange.client.errors import DETAILS_KEY, read_fault
+from exchange.link import frames
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY
 from exchange.model.store.shards import ROUTING_KEY
 
 Metadata = tuple[tuple[str, str], ...]
 RpcError = grpc.aio.AioRpcError
+Dial = Callable[[pb.LinkOffer, OnFrame], Awaitable[Link | None]]
 
 ORDER_CHANNEL = "/exchange.api.v1.OrderService/OrderChannel"
 DELEGATION_KEY = "lockstep-service"
@@ -41,6 +47,9 @@ REOPEN_S = 1.0
 
 LAST_WRITE_S = 0.1
 """Shutdown wait for the writer: a write on a stream cancelled before it began never returns."""
+
+LAST_FRAMES_S = 0.25
+"""How long a link is still read after its call has ended, which may overtake the last answers."""
 
 MESSAGE_BYTES_SPARE = 64
 LANE_BYTES_SPARE = 32
@@ -103,6 +112,14 @@ class Lane:
         """Handle the node's next response for this lane."""
         raise NotImplementedError
 
+    def receive_message(self, _: int, message: bytes, /) -> None:
+        """Handle a message from the node's native loop. A tail's comes with its position."""
+        self.receive(pb.LaneResponse(message=message))
+
+    def receive_records(self, number: int, records: bytes, /) -> None:
+        """Handle fixed records: results from a request number on, or reports up to a position."""
+        raise NotImplementedError
+
     def ended(self, ending: Ending) -> None:
         """Handle the end of the lane or its channel; the lane is already unregistered."""
         raise NotImplementedError
@@ -123,11 +140,13 @@ class OrderChannel:
         call: the stream, which sends bytes.
         on_silent: called before the channel leaves a node that is silent; None = never leave.
         why_cancelled: the error for a stream that this side cancelled; None = the client closed.
+        dial: connects a gateway link; None = stay on the stream.
 
     Attributes:
         limits: of one message, once the node has accepted the channel.
         is_open: the node has accepted it, and it has not ended.
         ending: set when it has ended.
+        link: carries the messages in place of the stream.
         calls: the call lanes, by caller.
         before_write: called once before the next message is put together.
     """
@@ -137,7 +156,11 @@ class OrderChannel:
         call: Any,
         on_silent: Callable[[], None] | None,
         why_cancelled: Callable[[], RpcError | None],
+        dial: Dial | None = None,
     ) -> None:
+        self.link: Link | None = None
+        self._dial = dial
+        self._frames: list[bytes] = []
         self.call = call
         self.limits = pb.ChannelLimits()
         self.is_open = self.is_retired = False
@@ -182,8 +205,30 @@ class OrderChannel:
 
     def send(self, request: pb.LaneRequest, count: int = 0) -> None:
         """Queue a request that holds `count` commands."""
-        self._queue.append((request, count))
-        self.wake.set()
+        if self.link is None:
+            self._queue.append((request, count))
+            self.wake.set()
+        else:
+            raw = pb.OrderChannelRequest(lanes=[request]).SerializeToString()
+            self._send_frame(frames.frame(frames.CHANNEL, raw))
+
+    def send_commands(self, lane: int, message: Message) -> None:
+        """Queue commands of a lane."""
+        if self.link is None:
+            self.send(pb.LaneRequest(lane=lane, commands=message.request()), message.size)
+        else:
+            kind = frames.RECORDS if message.is_fixed else frames.MESSAGE
+            self._send_frame(frames.frame(kind, message.raw, lane, message.first_no))
+
+    def _send_frame(self, frame: bytes) -> None:
+        if not self._frames:
+            self._loop.call_soon(self._write_frames)
+        self._frames.append(frame)
+
+    def _write_frames(self) -> None:
+        data, self._frames = b"".join(self._frames), []
+        if self.link is not None and not self.link.transport.is_closing():
+            self.link.transport.write(data)
 
     def end(self, ending: Ending) -> None:
         """End the stream and all lanes. Only the first call counts."""
@@ -194,6 +239,8 @@ class OrderChannel:
         self._decided.set()
         self._timer.cancel()
         self.call.cancel()
+        if self.link is not None:
+            self.link.transport.abort()
         self._queue.clear()
         self.before_write.clear()
         lanes, self.lanes = self.lanes, {}
@@ -206,9 +253,13 @@ class OrderChannel:
         try:
             while (response := await self.call.read()) is not grpc.aio.EOF:
                 self._silent_ticks = 0
+                if self._dial and response.HasField("link"):
+                    self._adopt(await self._dial(response.link, self._on_frame))
                 self._take(response)
         except RpcError as error:
             ending = Ending(error)
+            if self.link is not None:
+                await asyncio.wait([self.link.closed], timeout=LAST_FRAMES_S)
         except asyncio.CancelledError:
             ending = Ending(self._why_cancelled())
         finally:
@@ -217,8 +268,24 @@ class OrderChannel:
             await asyncio.wait([writer], timeout=LAST_WRITE_S)
             writer.cancel()
 
+    def _adopt(self, link: Link | None) -> None:
+        self.link = link
+        if link is not None:
+            lost = Ending(rpc_error(grpc.StatusCode.UNAVAILABLE, "the gateway link was lost"))
+            link.closed.add_done_callback(lambda _: self.end(lost))
+            if self.ending is not None:
+                link.transport.abort()
+
+    def _on_frame(self, kind: int, lane_no: int, number: int, content: bytes) -> None:
+        self._silent_ticks = 0
+        if kind == frames.CHANNEL:
+            self._take(pb.OrderChannelResponse.FromString(content))
+        elif (lane := self.lanes.get(lane_no)) is not None:
+            receive = lane.receive_message if kind == frames.MESSAGE else lane.receive_records
+            receive(number, content)
+
     def _take(self, response: pb.OrderChannelResponse) -> None:
-        if not self.is_open and self.ending is None:
+        if not self.is_open and self.ending is None and response.HasField("limits"):
             self.limits, self.is_open = response.limits, True
             self._decided.set()
         for part in response.lanes:

@@ -29,7 +29,7 @@ class SharedStream:
         if self._source is None:
             caller, rpc = self._caller, rpc_of(self._request)
             if opened := await caller.open_channel(self._line):
-                self._source = _StreamLane(*opened, self._request)
+                self._source = StreamLane(*opened, self._request)
             else:
                 method = getattr(self._line.stub(rpc.service.name), rpc.name)
                 self._source = method(self._request, metadata=caller.metadata)
@@ -42,32 +42,31 @@ class SharedStream:
             self._source.cancel()
 
 
-class _StreamLane(Lane):
-    def __init__(self, channel: OrderChannel, key: LaneKey, request: Any) -> None:
+class StreamLane(Lane):
+    """The lane of a stream, or of a report tail."""
+
+    def __init__(
+        self, channel: OrderChannel, key: LaneKey, request: Any, *, is_tail: bool = False
+    ) -> None:
         rpc = rpc_of(request)
         terms = pb.LaneOpen(
             delegation=key.delegation,
             routing=key.routing,
             stream_rpc=rpc.name,
             stream_request=request.SerializeToString(),
+            tail=is_tail,
         )
         super().__init__(channel, terms, WINDOW_BYTES)
         self._parse = rpc.response_class.FromString
-        self._messages: deque[bytes] = deque()
+        self._messages: deque[Any] = deque()
         self._arrived = asyncio.Event()
         self._ending: Ending | None = None
         self._consumed = 0
 
     async def read(self) -> Any:
-        while not self._messages:
-            if self._ending is not None:
-                if self._ending.error is None:
-                    raise asyncio.CancelledError
-                if self._ending.error.code() is grpc.StatusCode.OK:
-                    return grpc.aio.EOF
-                raise self._ending.error
-            self._arrived.clear()
-            await self._arrived.wait()
+        """As `SharedStream.read`."""
+        if not await self._wait():
+            return grpc.aio.EOF
         raw = self._messages.popleft()
         self._consumed += len(raw)
         if self._consumed >= WINDOW_BYTES // 2 and self._ending is None:
@@ -75,14 +74,30 @@ class _StreamLane(Lane):
             self._consumed = 0
         return self._parse(raw)
 
+    async def _wait(self) -> bool:
+        """For a message; False if the stream has ended normally."""
+        while not self._messages:
+            if self._ending is not None:
+                if self._ending.error is None:
+                    raise asyncio.CancelledError
+                if self._ending.error.code() is grpc.StatusCode.OK:
+                    return False
+                raise self._ending.error
+            self._arrived.clear()
+            await self._arrived.wait()
+        return True
+
     def cancel(self) -> None:
+        """End the stream."""
         self.leave()
         self.ended(Ending(None))
 
     def receive(self, response: pb.LaneResponse) -> None:
+        """Queue a message."""
         self._messages.append(response.message)
         self._arrived.set()
 
     def ended(self, ending: Ending) -> None:
+        """The reader learns of it after the queued messages."""
         self._ending = ending
         self._arrived.set()

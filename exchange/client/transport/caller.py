@@ -10,13 +10,18 @@ import copy
 import random
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, cast
 
 import grpc
 
 from exchange.api.v1.admin_service_pb2 import EngageKillSwitchRequest
-from exchange.api.v1.order_service_pb2 import CancelOrderRequest, MassCancelOrdersRequest
+from exchange.api.v1.order_service_pb2 import (
+    CancelOrderRequest,
+    MassCancelOrdersRequest,
+    SubmitOrderRequest,
+)
 from exchange.client.channel.call_lane import CallLane, fits_lane
+from exchange.client.channel.link import Dialer
 from exchange.client.channel.order_channel import LaneKey, OrderChannel, lane_key
 from exchange.client.errors import Fault, read_fault
 from exchange.client.transport.endpoints import (
@@ -39,6 +44,8 @@ from exchange.client.transport.route import (
 from exchange.client.transport.shard_directory import ShardDirectory
 from exchange.client.transport.unreached import why_unreached
 from exchange.client.units_warning import UnitsCheck
+from exchange.link.commands import PlainOrder
+from exchange.link.reports import AnyReport
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY, PriceScale
 from exchange.model.store.shards import PINNED, ROUTING_KEY
@@ -151,6 +158,8 @@ class Caller:
             self.endpoints, tls, self._health_service, keeps_inside=keeps_inside
         )
         self._has_tls = tls is not None
+        self._dialer = Dialer(tls.root_certificates if tls else None, has_tls=self._has_tls)
+        self.uses_link = False  # set by the services of a venue
         self._is_open = True
         self._turns, self._cancel_turns = _turns(), _turns()
         self._is_view = False
@@ -282,7 +291,9 @@ class Caller:
     def _start_channel(self, line: Line, key: LaneKey) -> OrderChannel:
         self.watch_leader()
         on_silent = partial(self.failed, SILENT, line) if self.has_choice else None
-        return line.open_order_channel(key.shared, on_silent)
+        return line.open_order_channel(
+            key.shared, on_silent, self._dialer if self.uses_link else None
+        )
 
     def _call_lane(self, request: object) -> CallLane | None:
         """The lane for an order command. Until a channel is open, commands are unary calls."""
@@ -412,6 +423,16 @@ class Caller:
     def _not_reached(self, why: str) -> Fault:
         message = f"no exchange serves at {', '.join(self.endpoints)}: {why}"
         return Fault("UNAVAILABLE", "NOT_REACHED", message)
+
+
+async def submit_plain(caller: Caller, order: PlainOrder) -> Sequence[AnyReport]:
+    """The reports of SubmitOrder, with its retries and errors. It is not routed to a shard."""
+
+    def unary(_: PlainOrder, **options: Any) -> Any:
+        return caller._orders.SubmitOrder(SubmitOrderRequest(order=order.message()), **options)
+
+    answer: Any = await Caller._command(caller, cast("Any", unary), order, order.cl_ord_id)
+    return cast("Sequence[AnyReport]", answer[0].reports)
 
 
 def _turns() -> asyncio.Semaphore:

@@ -23,6 +23,7 @@ from weakref import WeakSet
 import grpc
 
 from exchange.api.v1.order_service_pb2 import OrderChannelResponse
+from exchange.client.channel.link import Dialer
 from exchange.client.channel.order_channel import (
     ORDER_CHANNEL,
     Metadata,
@@ -79,8 +80,8 @@ class Line:
         order_channels: the newest one for each set of credentials.
     """
 
-    def __init__(self, connect: Callable[..., Any], *, is_direct: bool) -> None:
-        self.open = connect
+    def __init__(self, connect: Callable[..., Any], *, is_direct: bool, host: str = "") -> None:
+        self.open, self._host = connect, host
         self.channel: grpc.aio.Channel = connect()
         self.is_direct = is_direct
         self.was_replaced = self.has_orders = False
@@ -97,7 +98,7 @@ class Line:
         return self._stubs[name]
 
     def open_order_channel(
-        self, metadata: Metadata, on_silent: Callable[[], None] | None
+        self, metadata: Metadata, on_silent: Callable[[], None] | None, dialer: Dialer | None = None
     ) -> OrderChannel:
         """Start an order channel."""
         method: Any = self.channel.stream_stream(
@@ -105,7 +106,9 @@ class Line:
         )
         call = method(metadata=metadata)
         self.hold(call)
-        opened = self.order_channels[metadata] = OrderChannel(call, on_silent, self._why_cancelled)
+        dial = partial(dialer.connect, self._host) if dialer else None
+        opened = OrderChannel(call, on_silent, self._why_cancelled, dial)
+        self.order_channels[metadata] = opened
         opened.is_retired = self._is_left
         return opened
 
@@ -351,7 +354,7 @@ class Route:
             health_service=service,
             target="" if is_direct else self._target,
         )
-        line = Line(connect, is_direct=is_direct)
+        line = Line(connect, is_direct=is_direct, host=endpoints[0].rpartition(":")[0].strip("[]"))
         self._lines.add(line)
         return line
 

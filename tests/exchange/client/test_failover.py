@@ -14,7 +14,7 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 
 from exchange.client import AsyncClient, UnavailableError, new_order
 from exchange.client.errors import Fault, SeqNotAvailableError
-from exchange.client.orders.session import SILENT_S
+from exchange.client.orders.carriers import SILENT_S
 from exchange.client.transport.caller import ATTEMPT_S_SEVERAL
 from exchange.client.transport.endpoints import ORDER_SERVICE
 from exchange.client.transport.route import Route

@@ -28,7 +28,7 @@ from exchange.client import (
     UnavailableError,
     new_order,
 )
-from exchange.client.orders.session import SILENT_S
+from exchange.client.orders.carriers import SILENT_S
 from exchange.client.transport import route
 from exchange.client.transport.caller import ATTEMPT_S, CALLS_AT_ONCE
 from exchange.client.transport.endpoints import ORDER_SERVICE

@@ -10,8 +10,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from exchange.api.v1 import common_pb2 as api
-from exchange.client import AsyncClient, ClientError, Command, cancel_order, new_order
+from exchange.client import AsyncClient, ClientError, new_id
 from exchange.feeds.refdata.directory import Directory
+from exchange.link.commands import PlainCancel, PlainCommand, PlainOrder
+from exchange.link.reports import PlainResult
 from exchange.model.enums import OrderFlag
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
@@ -20,6 +22,7 @@ from exchange.services.algos.making.quoter import Quoter
 from exchange.services.algos.units import SIDE_NAMES, cash_units
 
 RETRY_S = 1.0
+_LIMIT_FOR_DAY = api.ORD_TYPE_LIMIT, api.TIME_IN_FORCE_DAY
 
 
 @dataclass
@@ -76,7 +79,7 @@ class LiveMaker:
                     while True:
                         await asyncio.wait([refreshing], timeout=step_s)
                         if commands := self._changes():
-                            self._check(commands, await session.send(commands))
+                            self._check(commands, await session.send(self._as_sent(commands)))
                         await asyncio.sleep(step_s)
                         if refreshing.done():
                             refreshing = tasks.create_task(_call(refresh))
@@ -84,9 +87,13 @@ class LiveMaker:
                 self._on_problem(str(errors.exceptions[0]))
             await asyncio.sleep(RETRY_S)
 
-    def _changes(self) -> list[Command]:
-        cancels: list[Command] = []
-        entries: list[Command] = []
+    def _as_sent(self, commands: list[PlainCommand]) -> list[Any]:
+        """A session that routes to shards reads messages."""
+        return [one.message() for one in commands] if self._client.is_routed else commands
+
+    def _changes(self) -> list[PlainCommand]:
+        cancels: list[PlainCommand] = []
+        entries: list[PlainCommand] = []
         for symbol, quoter in self.quoters.items():
             wanted = quoter.quotes(time.time_ns())
             room = {sign: quoter.limit - sign * quoter.inventory for sign in SIDE_NAMES}
@@ -98,24 +105,21 @@ class LiveMaker:
                     del wanted[old.sign]
                 elif not old.is_canceled:
                     old.is_canceled = True
-                    cancels.append(cancel_order(key))
+                    cancels.append(PlainCancel(new_id(), key))
             for sign, (price, qty) in wanted.items():
                 if qty <= room[sign]:
-                    order = new_order(
-                        symbol,
-                        SIDE_NAMES[sign],
-                        qty,
-                        price,
-                        flags=OrderFlag.QUOTE,
-                        scale=PriceScale.of(quoter.instrument),
-                    )
+                    terms = api.SIDE_BUY if sign > 0 else api.SIDE_SELL, *_LIMIT_FOR_DAY, qty, price
+                    flags = OrderFlag.QUOTE.value | PriceScale.of(quoter.instrument).order_flags
+                    order = PlainOrder(new_id(), symbol, *terms, flags=flags)
                     self.open[order.cl_ord_id] = OpenQuote(symbol, sign, price, qty)
                     entries.append(order)
         return cancels + entries
 
-    def _check(self, commands: list[Command], results: list[Any]) -> None:
+    def _check(self, commands: list[PlainCommand], results: list[Any]) -> None:
         problem = ""
         for command, result in zip(commands, results, strict=True):
+            if isinstance(result, PlainResult):
+                continue
             if result.HasField("fault") or result.reports[0].exec_type == api.EXEC_TYPE_REJECTED:
                 problem = result.fault.message or result.reports[0].text
                 self.open.pop(command.cl_ord_id, None)

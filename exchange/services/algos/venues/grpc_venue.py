@@ -3,21 +3,27 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.client import AsyncClient, InvalidRequestError, NotFoundError
-from exchange.model.enums import OrderFlag
+from exchange.client.decimals import price_units, quantity_units
+from exchange.client.transport.caller import submit_plain
+from exchange.link.commands import PlainOrder
+from exchange.link.reports import AnyReport
+from exchange.model.enums import OrderFlag, OrdType, Side, TimeInForce
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale, shown_price
 from exchange.model.reject import RejectReason
 from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import DARK, Levels
-from exchange.services.algos.units import SIDE_NAMES, cash_units, qty_text, qty_units, value_units
+from exchange.services.algos.units import cash_units, qty_text, qty_units, value_units
 from exchange.services.algos.venues.connector import DEPTH
 
 TERMS_CHECKED_S = 10.0
+
+_Listing = tuple[str, PriceScale, PriceScale]
 
 
 class GrpcVenue:
@@ -49,29 +55,43 @@ class GrpcVenue:
 
     async def send(self, instrument: Instrument, child: Child, **options: Any) -> Outcome:
         """Enter a child; `options` are those of `submit_order`."""
-        symbol, prices, _ = await self._listing(instrument)
-        options.setdefault("tif", "DAY" if child.is_day else "GTD" if child.expire_ns else "IOC")
+        listing = await self._listing(instrument)
         try:
-            answer = await self.client.submit_order(
-                symbol,
-                SIDE_NAMES[child.sign],
-                qty_text(instrument, child.qty),
-                shown_price(instrument, child.price),
-                cl_ord_id=child.id,
-                account=self._account,
-                expire_ns=0 if child.is_day else child.expire_ns,
-                scale=prices,
-                flags=OrderFlag.SHORT_SELL if child.is_short else 0,
-                book="dark" if child.venue == DARK else None,
-                **options,
-            )
+            reports = await self._submit(instrument, child, listing, options)
         except (ValueError, InvalidRequestError) as error:
             return Outcome(reject=str(error))
-        if answer.reject_reason:
-            return Outcome(reject=answer.reject_reason.name)
-        own = [report for report in answer.reports if report.order_id == answer.order_id]
+        if reason := reports[0].reject_reason:
+            return Outcome(reject=RejectReason(reason).name)
+        own = [report for report in reports if report.order_id == reports[0].order_id]
         fee = sum(cash_units(report.commission) for report in own)
         return (await self._outcome(instrument, child, own[-1]))._replace(fee=fee)
+
+    async def _submit(
+        self, instrument: Instrument, child: Child, listing: _Listing, options: dict[str, Any]
+    ) -> Sequence[AnyReport]:
+        symbol, prices, qtys = listing
+        side = Side.BUY if child.sign > 0 else Side.SELL
+        qty, price = qty_text(instrument, child.qty), shown_price(instrument, child.price)
+        expire_ns = 0 if child.is_day else child.expire_ns
+        tif = TimeInForce["DAY" if child.is_day else "GTD" if expire_ns else "IOC"]
+        flags = OrderFlag.SHORT_SELL.value if child.is_short else 0
+        if not (options or expire_ns or child.venue == DARK or self.client.is_routed):
+            amounts = quantity_units(qty, qtys.decimals), price_units(price, prices)
+            order = PlainOrder(child.id, symbol, side, OrdType.LIMIT, tif, *amounts, self._account)
+            order.flags = flags | prices.order_flags
+            return await submit_plain(self.client, order)
+        options.setdefault("tif", tif)
+        answer = await self.client.submit_order(
+            *(symbol, side, qty, price),
+            cl_ord_id=child.id,
+            account=self._account,
+            expire_ns=expire_ns,
+            scale=prices,
+            flags=flags,
+            book="dark" if child.venue == DARK else None,
+            **options,
+        )
+        return answer.reports
 
     async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
         """A child's state, or None if it has not arrived and now never can."""
@@ -106,7 +126,7 @@ class GrpcVenue:
                 )
         self._checked_until[instrument.symbol] = time.monotonic() + TERMS_CHECKED_S
 
-    async def _listing(self, instrument: Instrument) -> tuple[str, PriceScale, PriceScale]:
+    async def _listing(self, instrument: Instrument) -> _Listing:
         symbol = self._symbols.get(instrument.symbol, instrument.symbol)
         qtys = PriceScale(await self.client.qty_decimals(symbol))
         return symbol, await self.client.price_scale(symbol), qtys

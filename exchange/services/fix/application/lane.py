@@ -1,21 +1,22 @@
 """Send one FIX session's commands to one shard, in order, over an order session.
 
-The order sessions of all FIX sessions share one stream to the shard.
+The order sessions of all FIX sessions share one link to the shard.
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Callable
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError, UnavailableError
-from exchange.client.orders.shared_session import SharedSession
+from exchange.client.channel.machine import Post, SessionMachine
+from exchange.client.orders.carriers import Carrier, Session
 from exchange.client.shards.moved_symbols import is_misrouted
 from exchange.fix.codec import Message
 from exchange.link.commands import AnyCommand
+from exchange.link.reports import PlainResult
 from exchange.services.fix.application.executions import Executions
 from exchange.services.fix.application.mass_cancel_parts import Part
 from exchange.services.fix.application.member_reports import RETRY_S
@@ -42,22 +43,24 @@ class Lane:
         self._waiting = executions.waiting
         self._age_max_s = peer.config.order_age_max_s
         self._unanswered = peer.journal.unanswered
-        self._unsent: list[Entry] = []
-        self._sent: dict[int, list[Entry]] = {}
+        self._machine = SessionMachine[Entry]()
+        self._unsent, self._sent = self._machine.unsent, self._machine.sent
+        self._misrouted: list[Entry] = []
+        self._repeats: list[tuple[Entry, pb.CommandResult]] = []
         self._repeating, self._rerouting = asyncio.Lock(), asyncio.Lock()
         self._wake = asyncio.Event()
-        self._session: SharedSession | None = None
+        self._carrier: Carrier | None = None
         self._has_results = False
         self._has_waited = False  # a resent request may be older than the first in the queue
-        executions.queued[shard] = lambda: {command.cl_ord_id for _, command in self._unsent}
+        executions.queued[shard] = lambda: {post.tag[1].cl_ord_id for post in self._unsent}
 
     def put(self, entry: Entry) -> int:
         """Queue a command, or reject it if the shard is down. Returns how many are queued."""
         if self._shard.is_down:
             self._fail(entry, f"not entered: {self._shard.outage().message}")
         else:
-            self._unsent.append(entry)
-            if self._session is None:
+            self._machine.add(self._machine.encode(entry[1]), entry)
+            if self._carrier is None:
                 self._wake.set()
             else:
                 self._peer.connection.after_commit(self._send)
@@ -74,9 +77,8 @@ class Lane:
             except ClientError as error:
                 self._note_break(error)
                 if not isinstance(error, UnavailableError) or self._shard.is_down:
-                    for entry in self._unsent:
-                        self._fail(entry, str(error))
-                    self._unsent = []
+                    for post in self._machine.drop():
+                        self._fail(post.tag, str(error))
                 self._drop_stale()
                 await asyncio.sleep(RETRY_S)
 
@@ -84,22 +86,24 @@ class Lane:
         """Return when an order session has ended. Raises ClientError if none can be opened."""
         peer, ends = self._peer, asyncio.Queue[ClientError]()
         await self._executions.naming.register(self._shard)
-        session = await peer.shared(self._shard).shared_session(
-            cancel_on_disconnect=peer.login.cancel_on_disconnect, on_end=ends.put_nowait
-        )
+        carrier = await Session(
+            *(peer.shared(self._shard), self._machine, self._on_answer, ends.put_nowait),
+            cancel_on_disconnect=peer.login.cancel_on_disconnect,
+            omit_reports=True,
+        ).log_on()
         self._has_results = False
         try:
-            self._executions.own(session.logon)
-            await self._resolve_doubt(session.epoch)
+            self._executions.own(carrier.logon)
+            await self._resolve_doubt(carrier.epoch)
             self._has_waited = True
-            self._session = session
+            self._carrier = carrier
             peer.connection.after_commit(self._send)
             self._note_break(await ends.get())
         except ClientError as error:
             self._note_break(error)
         finally:
-            self._session = None
-            session.close()
+            self._carrier = None
+            carrier.leave()
         if not self._has_results:  # it may end again at once
             await asyncio.sleep(RETRY_S / 10)
 
@@ -112,43 +116,34 @@ class Lane:
             await self._shard.sync()
         if self._sent or self._executions.forks_ahead(self._shard):
             await self._executions.read(self._shard)
-            sent = [entry for batch in self._sent.values() for entry in batch]
-            self._unsent[:0] = filter(self._is_waiting, sent)
-            self._sent.clear()
+            self._machine.requeue()
+            self._drop_answered()
 
     def _send(self) -> None:
         """Post what is queued. Its requests and the order session's id have been committed."""
         self._drop_stale()
-        if self._session is None or not (batch := self._unsent):
-            return
-        try:
-            self._session.post([command for _, command in batch], partial(self._on_results, batch))
-        except ClientError:
-            return  # nothing was sent; the next result or the next session tries again
-        self._sent[id(batch)], self._unsent = batch, []
+        if self._carrier is not None:
+            self._carrier.flush()
 
-    def _on_results(self, batch: list[Entry], results: Sequence[pb.CommandResult]) -> None:
-        self._sent.pop(id(batch), None)
+    def _on_answer(self, post: Post[Entry]) -> None:
         self._has_results = True
-        if self._unsent:
-            self._peer.connection.after_commit(self._send)
-        repeats, misrouted, is_sharded = [], [], self._peer.ctx.is_sharded
-        for entry, result in zip(batch, results, strict=True):
-            if is_sharded and is_misrouted(result):
-                misrouted.append(entry)
-            elif result.HasField("fault"):
-                self._fail(entry, f"{result.fault.reason}: {result.fault.message}")
-            elif (
-                reports[0] if (reports := result.reports) else result.mass_cancel_report
-            ).poss_dup:
-                repeats.append((entry, result))
-        if repeats:
-            self._peer.spawn(self._answer_repeats(repeats))
-        if misrouted:
-            self._peer.spawn(self._follow_move(misrouted))
+        entry, (result,) = post.tag, post.results
+        if type(result) is PlainResult:
+            return
+        if self._peer.ctx.is_sharded and is_misrouted(result):
+            self._misrouted.append(entry)
+            if len(self._misrouted) == 1:
+                self._peer.spawn(self._follow_move())
+        elif result.HasField("fault"):
+            self._fail(entry, f"{result.fault.reason}: {result.fault.message}")
+        elif (reports[0] if (reports := result.reports) else result.mass_cancel_report).poss_dup:
+            self._repeats.append((entry, result))
+            if len(self._repeats) == 1:
+                self._peer.spawn(self._answer_repeats())
 
-    async def _follow_move(self, entries: list[Entry]) -> None:
+    async def _follow_move(self) -> None:
         """Send commands again that met a stale directory or a symbol in transit."""
+        entries, self._misrouted = self._misrouted, []
         async with self._rerouting:
             await asyncio.sleep(RETRY_S / 10)
             await self._peer.ctx.sync()
@@ -161,8 +156,9 @@ class Lane:
                 else:
                     self._fail(entry, "not entered: the symbol is moving to another shard")
 
-    async def _answer_repeats(self, repeats: list[tuple[Entry, pb.CommandResult]]) -> None:
+    async def _answer_repeats(self) -> None:
         """Answer from the results, because the stream omits repeats of long-finished orders."""
+        repeats, self._repeats = self._repeats, []
         async with self._repeating:
             if any(self._is_waiting(entry) for entry, _ in repeats):
                 await self._executions.read(self._shard)
@@ -187,11 +183,14 @@ class Lane:
 
     def _drop_stale(self) -> None:
         """Reject requests that have waited too long. The cancel of one order is never stale."""
-        limit, arrived = time.time() - self._age_max_s, self._unanswered
-        if self._unsent and (self._has_waited or arrived.get(self._unsent[0][0].raw, 0) < limit):
+        limit, arrived, unsent = time.time() - self._age_max_s, self._unanswered, self._unsent
+        if unsent and (self._has_waited or arrived.get(unsent[0].tag[0].raw, 0) < limit):
             self._has_waited = False
             text = f"not entered: the request did not reach the exchange in {self._age_max_s:g} s"
-            for entry in self._unsent:
+            for entry in [post.tag for post in unsent]:
                 if entry[0][35] != "F" and arrived.get(entry[0].raw, 0) < limit:
                     self._fail(entry, text, STALE)
-            self._unsent = list(filter(self._is_waiting, self._unsent))
+            self._drop_answered()
+
+    def _drop_answered(self) -> None:
+        self._machine.drop(lambda entry: not self._is_waiting(entry))

@@ -17,6 +17,7 @@ from weakref import WeakValueDictionary
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import MassCancelReport
 from exchange.client import AsyncClient, ClientError, OverloadedError, UnavailableError
+from exchange.client.orders.report_tail import report_pages
 from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.services.fix.application.peer import Login, Peer
 from exchange.services.fix.application.report_pages import Row, Stretch, stretches
@@ -65,10 +66,11 @@ class Member:
         owners: the sessions by the ids of their order sessions at the exchange.
         askers: the sessions by the client order ids of their unanswered requests.
         copied: the member's name if these are sessions of staff.
+        account: the one that the logins are limited to.
     """
 
-    def __init__(self, ctx: Context[Any], copied: str) -> None:
-        self.ctx, self.copied = ctx, copied
+    def __init__(self, ctx: Context[Any], copied: str, account: str = "") -> None:
+        self.ctx, self.copied, self.account = ctx, copied, account
         self.owners: Index[int] = Index()
         self.askers: Index[str] = Index()
         self._feeds: dict[tuple[Shard, str], Feed] = {}
@@ -92,7 +94,8 @@ class MemberReports:
     def of(self, login: Login) -> Member:
         """What is shared by all who may see the same reports as a login."""
         key = login.principal.member, login.principal.account, login.copied_member
-        return self._members.setdefault(key, Member(self._ctx, login.copied_member))
+        new = Member(self._ctx, login.copied_member, login.principal.account)
+        return self._members.setdefault(key, new)
 
 
 class Follower:
@@ -210,8 +213,11 @@ class Feed:
     async def _read(self) -> None:
         shard, ctx = self.shard, self._member.ctx
         start = self.seq + 1 if self.started.is_set() else 0
-        pages = self._client.execution_pages(
-            start, member=self._member.copied, shared=True, source_prefix=self._prefix
+        client, member, prefix = self._client, self._member.copied, self._prefix
+        pages = (
+            client.execution_pages(start, member=member, shared=True, source_prefix=prefix)
+            if self._member.account
+            else report_pages(client, start, member=member, source_prefix=prefix)
         )
         async with aclosing(pages):
             async for page in pages:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.client.orders.report_tail import Page, PlainPage
 from exchange.client.shards.arrivals import split_at_arrivals
 from exchange.client.shards.moved_symbols import without_moves
 from exchange.link.reports import AnyReport
@@ -30,11 +32,15 @@ class Stretch(NamedTuple):
     arrival_ns: int
 
 
-def stretches(shard: Shard, page: pb.SubscribeExecutionsResponse) -> list[Stretch]:
+def stretches(shard: Shard, page: Page) -> list[Stretch]:
     """A page, split where moved orders arrive. The page is used up."""
     found = []
-    for arrival_ns, part in split_at_arrivals(page) if shard.name else [(0, page)]:
-        rows: list[Row] = [*(without_moves(part.reports) if shard.name else part.reports)]
+    parts: Sequence[tuple[int, Page]] = [(0, page)]
+    if shard.name and not isinstance(page, PlainPage):
+        parts = split_at_arrivals(page)
+    for arrival_ns, part in parts:
+        reports: Sequence[AnyReport] = part.reports
+        rows: list[Row] = [*(without_moves(reports) if shard.name else reports)]
         if part.mass_cancel_reports:
             rows = sorted([*part.mass_cancel_reports, *rows], key=attrgetter("exec_id"))
         if base := shard.id_base:

@@ -198,7 +198,7 @@ class ClusterLink:
             routed=routed,
             units="raw",
         )
-        client.shard_directory = self.shard_directory
+        client.shard_directory, client.uses_link = self.shard_directory, True
         return client
 
     @property

@@ -3,36 +3,28 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Sequence
-from dataclasses import dataclass
-from functools import partial
+import math
+from collections.abc import Callable, Coroutine
 from typing import Any
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import AsyncClient, ClientError, OverloadedError
-from exchange.client.orders.shared_session import SharedSession
-from exchange.link.commands import PlainCommand
+from exchange.client.channel.machine import Post, SessionMachine
+from exchange.client.orders.carriers import Carrier, Session
+from exchange.client.orders.shared_session import refuse_when_full
+from exchange.link.commands import PlainCancel, PlainCommand
+from exchange.link.reports import AnyResult
 
 IDLE_S = 30.0
-BATCH_MAX = 256
-"""Commands that the node admits or refuses together."""
+DEADLINES_S = 0.05
+"""The shortest time between two searches for overdue requests."""
 
 Command = PlainCommand | pb.NewOrder | pb.CancelOrder | pb.ReplaceOrder
-Result = pb.CommandResult | ClientError | None
+Result = AnyResult | ClientError | None
 """An error means that the command had no effect; None, that its outcome is unknown."""
 
-
-@dataclass(slots=True, eq=False)
-class _Request:
-    command: Command
-    reply: asyncio.Future[Result]
-    deadline: asyncio.TimerHandle
-    is_in_doubt: bool = False
-
-    def settle(self, result: Result, *, is_refusal: bool) -> None:
-        """A refusal says nothing about an earlier attempt."""
-        self.deadline.cancel()
-        _settle(self.reply, None if is_refusal and self.is_in_doubt else result)
+_Request = tuple[asyncio.Future[Result], float]
+_CANCELS = frozenset({PlainCancel, pb.CancelOrder})
 
 
 class KeySession:
@@ -47,74 +39,78 @@ class KeySession:
         spawn: Callable[[Coroutine[Any, Any, None]], object],
         on_idle: Callable[[], object],
     ) -> None:
-        self._client, self._spawn, self._on_idle = client, spawn, on_idle
+        self._spawn, self._on_idle = spawn, on_idle
         self._loop = asyncio.get_running_loop()
-        self._session: SharedSession | None = None
-        self._is_logging_on = self._was_used = False
-        self._unsent: list[_Request] = []
-        self._sent: dict[int, list[_Request]] = {}
+        self._machine = SessionMachine[_Request]()
+        self._session = Session(client, self._machine, _answer, self._on_end)
+        self._carrier: Carrier | None = None
+        self._is_logging_on = self._was_used = self._is_closed = False
         self._idle = self._loop.call_later(IDLE_S, self._close_if_idle)
+        self._expires_at = math.inf
 
     def send(self, command: Command, timeout_s: float) -> asyncio.Future[Result]:
         """Send a command with all others of this loop turn."""
         reply: asyncio.Future[Result] = self._loop.create_future()
-        deadline = self._loop.call_later(timeout_s, _settle, reply, None)
-        self._unsent.append(_Request(command, reply, deadline))
+        machine, deadline = self._machine, self._loop.time() + timeout_s
+        try:
+            refuse_when_full(machine.unanswered, are_cancels=type(command) in _CANCELS)
+        except OverloadedError as error:
+            reply.set_result(error)
+            return reply
+        machine.add(machine.encode(command), (reply, deadline))
         self._was_used = True
-        if len(self._unsent) == 1:
+        self._expire_at(deadline)
+        if len(machine.unsent) == 1:
             self._loop.call_soon(self._flush)
         return reply
 
     def close(self) -> None:
         """Log off. Requests that wait run into their deadlines."""
         self._idle.cancel()
-        self._unsent = []
-        if self._session is not None:
-            self._session.close()
+        self._is_closed = True
+        if self._carrier is not None:
+            self._carrier.leave()
 
     def _flush(self) -> None:
-        if self._session is None:
-            if self._unsent and not self._is_logging_on:
-                self._is_logging_on = True
-                self._spawn(self._log_on())
-            return
-        unsent, self._unsent = [one for one in self._unsent if not one.reply.done()], []
-        for start in range(0, len(unsent), BATCH_MAX):
-            batch = unsent[start : start + BATCH_MAX]
-            try:
-                self._session.post([one.command for one in batch], partial(self._answer, batch))
-            except OverloadedError as error:
-                for one in batch:
-                    one.settle(error, is_refusal=True)
-            except ClientError:  # it has just ended, and `_on_end` is due
-                self._unsent += batch
-            else:
-                self._sent[id(batch)] = batch
+        if self._carrier is not None:
+            self._carrier.flush()
+        elif self._machine.unsent and not (self._is_logging_on or self._is_closed):
+            self._is_logging_on = True
+            self._spawn(self._log_on())
 
     async def _log_on(self) -> None:
         try:
-            self._session = await self._client.shared_session(on_end=self._on_end)
+            self._carrier = await self._session.log_on()
         except ClientError as error:
-            unsent, self._unsent = self._unsent, []
-            for one in unsent:
-                one.settle(error, is_refusal=True)
+            for post in self._machine.drop():
+                _settle(post, error, is_refusal=True)
         self._is_logging_on = False
+        self._machine.drop(_is_over)
+        if self._is_closed:
+            self.close()
         self._flush()
-
-    def _answer(self, batch: list[_Request], results: Sequence[pb.CommandResult]) -> None:
-        del self._sent[id(batch)]
-        for one, result in zip(batch, results, strict=True):
-            one.settle(result, is_refusal=result.HasField("fault"))
 
     def _on_end(self, _: ClientError) -> None:
-        sent = [one for batch in self._sent.values() for one in batch]
-        for one in sent:
-            one.is_in_doubt = True
-        self._session, self._sent, self._unsent = None, {}, sent + self._unsent
+        self._carrier = None
+        self._machine.requeue()
         self._flush()
 
+    def _expire_at(self, deadline: float) -> None:
+        if deadline < self._expires_at:
+            self._expires_at = deadline
+            self._loop.call_at(deadline, self._expire)
+
+    def _expire(self) -> None:
+        machine, now, self._expires_at = self._machine, self._loop.time(), math.inf
+        for post in (*machine.sent.values(), *machine.unsent):
+            if (deadline := post.tag[1]) <= now:
+                _settle(post, None, is_refusal=False)
+            else:
+                self._expire_at(max(deadline, now + DEADLINES_S))
+        machine.drop(_is_over)
+
     def _close_if_idle(self) -> None:
-        if self._was_used or self._sent or self._is_logging_on:
+        if self._was_used or self._machine.sent or self._is_logging_on:
             self._was_used = False
             self._idle = self._loop.call_later(IDLE_S, self._close_if_idle)
         else:
@@ -122,6 +118,16 @@ class KeySession:
             self._on_idle()
 
 
-def _settle(reply: asyncio.Future[Result], result: Result) -> None:
-    if not reply.done():
-        reply.set_result(result)
+def _is_over(request: _Request) -> bool:
+    return request[0].done()
+
+
+def _answer(post: Post[_Request]) -> None:
+    (result,) = post.results
+    _settle(post, result, is_refusal=type(result) is pb.CommandResult and result.HasField("fault"))
+
+
+def _settle(post: Post[_Request], result: Result, *, is_refusal: bool) -> None:
+    """A refusal says nothing about an earlier attempt."""
+    if not (reply := post.tag[0]).done():
+        reply.set_result(None if is_refusal and post.is_in_doubt else result)

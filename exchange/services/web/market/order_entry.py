@@ -15,8 +15,9 @@ from exchange.api.v1.common_pb2 import ORD_STATUS_CANCELED
 from exchange.client import AsyncClient, ClientError, OutcomeUnknownError
 from exchange.client.rejections import explain_rejection
 from exchange.client.shards.moved_symbols import is_duplicate, is_misrouted
+from exchange.client.transport.caller import submit_plain
 from exchange.link.commands import PlainCancel, PlainCommand, PlainOrder
-from exchange.link.reports import AnyReport
+from exchange.link.reports import AnyReport, PlainResult
 from exchange.model.enums import OrdType, Side
 from exchange.model.reject import RejectReason
 from exchange.model.store.shards import shard_number
@@ -85,7 +86,7 @@ class OrderEntry:
 
     async def _traced(
         self, principal: Principal, command: Command, listed: Sequence[pb.NewOrder]
-    ) -> Sequence[pb.ExecutionReport]:
+    ) -> Sequence[AnyReport]:
         if self._ctx.traces is None:
             return await self._send(principal, command, listed)
         start_ns, problem = time.time_ns(), ""
@@ -100,7 +101,7 @@ class OrderEntry:
 
     async def _send(
         self, principal: Principal, command: Command, listed: Sequence[pb.NewOrder]
-    ) -> Sequence[pb.ExecutionReport]:
+    ) -> Sequence[AnyReport]:
         started, shard, waiting = time.monotonic(), self._shard(command), self._waiting
         if shard.is_down:
             raise problem_of(shard.outage())
@@ -110,12 +111,14 @@ class OrderEntry:
             raise Problem(429, "QUEUE_FULL", f"{WAITING_MAX} orders of this key are waiting")
         waiting[principal] += 1
         try:
-            reports: Sequence[pb.ExecutionReport] | None = None
+            reports: Sequence[AnyReport] | None = None
             if listed:
                 reports = (await self._client(principal).submit_order_list(listed)).reports
             elif allows(principal, Permission.ORDER_SESSION):
                 result = await self._session(principal, shard).send(command, ANSWER_S)
                 reports = self._reports_in(result, command)
+            elif isinstance(command, PlainOrder) and not self._ctx.is_sharded:
+                reports = await submit_plain(self._client(principal), command)
             if reports is None:
                 reports = (await self._client(principal).send(_message(command))).reports
         except OutcomeUnknownError:
@@ -125,13 +128,14 @@ class OrderEntry:
             if not waiting[principal]:
                 del waiting[principal]
         self._observe(shard, time.monotonic() - started)
-        if reports[0].reject_reason and reports[0].reject_reason not in REJECT_STATUSES:
-            reports[0].text = await explain_rejection(self._ctx.client_for(principal), reports[0])
-        if listed and (first := reports[0]).reject_reason:
+        if not isinstance(first := reports[0], pb.ExecutionReport) or not first.reject_reason:
+            return reports
+        if first.reject_reason not in REJECT_STATUSES:
+            first.text = await explain_rejection(self._ctx.client_for(principal), first)
+        if listed:
             which = f"{Side(first.side).name} {OrdType(first.ord_type).name} order"
             first.text += f"; this rejects the list's {which}, so none of its orders is placed"
-        check_accepted(reports[0])
-        return reports
+        raise Rejection(first)
 
     def _shard(self, command: Command) -> Shard:
         ctx = self._ctx
@@ -147,8 +151,10 @@ class OrderEntry:
             self._sessions[key] = session
         return session
 
-    def _reports_in(self, result: Result, command: Command) -> Sequence[pb.ExecutionReport] | None:
+    def _reports_in(self, result: Result, command: Command) -> Sequence[AnyReport] | None:
         """None if the command must follow its symbol to another shard."""
+        if isinstance(result, PlainResult):
+            return result.reports
         if result is None:
             raise _unknown(command)
         if isinstance(result, ClientError):

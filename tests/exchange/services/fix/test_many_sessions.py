@@ -51,7 +51,8 @@ async def test_nothing_leaves_for_a_session_whose_commit_fails_and_the_others_go
 
 async def test_a_report_is_read_once_and_given_only_to_its_session(v, calls):
     first, *others = await traders(v, "A", "B", "C")
-    await eventually(lambda: v.node.core.feeds.executions.subscriber_count == 1)
+    streams = 0 if v.node.core.native else 1  # a gateway link has a tail instead
+    await eventually(lambda: v.node.core.feeds.executions.subscriber_count == streams)
     routed, taken = calls(Feed, "_route"), calls(Executions, "_on_event")
     await v.client("alice").submit_order("ABC", "buy", 1, "99", cl_ord_id="grpc")
     await first.ask(ORDER + "a", "150=0|11=a")

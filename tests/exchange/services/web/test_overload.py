@@ -7,6 +7,7 @@ import asyncio
 from exchange.api.v1.risk_service_pb2 import MemberLimits
 from exchange.client import kill_target
 from exchange.config.node_config import LimitsConfig
+from exchange.gateway.session.session_lane import SessionLane
 from exchange.node.market import member_rates
 from exchange.services.web.market import order_entry
 from tests.waiting import eventually
@@ -48,6 +49,8 @@ async def test_what_waits_for_a_slow_node_is_bounded_and_leaves_room_for_cancels
     resting = (await alice.order("BUY", 1, 95))["orderId"]
     await bob.order("BUY", 1, 95)
     monkeypatch.setattr(order_entry, "WAITING_MAX", 5)
+    monkeypatch.setattr(SessionLane, "rights", lambda _: None)  # so that Python reads all orders
+    await rig.admin.create_api_key(member="bob")  # a new record ends the present permits
     resume = asyncio.Event()
     monkeypatch.setattr(rig.node.core, "until_leased", resume.wait)  # the node stops reading
     sent = [asyncio.create_task(flood(alice, 1)) for _ in range(20)]

@@ -1,0 +1,156 @@
+"""The state machine of every order sender: what is unsent, in flight or in doubt. It has no I/O.
+
+    add ─▶ unsent ─ messages ─▶ sent ─ answer ─▶ done
+              ▲                   │
+              └───── requeue ─────┘     after a lost connection, as in doubt
+
+Commands are encoded and numbered when they are added, and leave in that order. The owner decides
+whether to send them again, and when to give up.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any, Generic, NamedTuple, TypeVar, cast
+
+from exchange.api.v1 import order_service_pb2 as pb
+from exchange.link.commands import AnyCommand, PlainCommand, message_of, put_command, read_commands
+
+MESSAGE_BYTES_SPARE = 1024
+COMMAND_BYTES_SPARE = 24
+"""Tags, lengths and the request_no around a command in its message."""
+
+Tag = TypeVar("Tag")
+
+
+class Message(NamedTuple):
+    """Commands that the node admits together: fixed records, or an OrderSessionRequest."""
+
+    raw: bytes
+    is_fixed: bool
+    first_no: int
+    size: int
+
+    def request(self) -> bytes:
+        """As a serialized OrderSessionRequest."""
+        return message_of(read_commands(self.raw), self.first_no) if self.is_fixed else self.raw
+
+
+class Post(Generic[Tag]):
+    """Commands that fit one message, with their results so far and the owner's `tag`."""
+
+    __slots__ = ("is_in_doubt", "message", "results", "tag")
+
+    def __init__(self, message: Message, tag: Tag) -> None:
+        self.message, self.tag = message, tag
+        self.results: list[Any] = []
+        self.is_in_doubt = False
+
+
+class SessionMachine(Generic[Tag]):
+    """One caller's commands, across its connections.
+
+    Attributes:
+        sent: by their first request number, oldest first.
+        unanswered: commands in `unsent` and `sent`.
+    """
+
+    def __init__(self) -> None:
+        self.unsent: deque[Post[Tag]] = deque()
+        self.sent: OrderedDict[int, Post[Tag]] = OrderedDict()
+        self.unanswered = 0
+        self._next_no = 1
+
+    def encode(self, command: AnyCommand) -> Message:
+        """Number one command."""
+        number = self._next_no
+        self._next_no += 1
+        if isinstance(command, PlainCommand):
+            try:
+                return Message(command.record(), True, number, 1)  # noqa: FBT003
+            except ValueError:  # as a message, it gets the node's usual refusal
+                command = command.message()
+        return Message(message_of((command,), number), False, number, 1)  # noqa: FBT003
+
+    def split(
+        self, commands: Iterable[AnyCommand | pb.OrderCommand], limits: pb.LogonAck
+    ) -> Iterator[Message]:
+        """Number any amount of commands. An OrderCommand keeps its own number."""
+        commands_max, bytes_max = limits.commands_max, limits.message_bytes_max
+        request, size, count = pb.OrderSessionRequest(), MESSAGE_BYTES_SPARE, 0
+        for command in commands:
+            item_size = 0 if isinstance(command, PlainCommand) else command.ByteSize() + 1
+            if count and (not item_size or count >= commands_max or size + item_size > bytes_max):
+                yield self._numbered(request, count)
+                request, size, count = pb.OrderSessionRequest(), MESSAGE_BYTES_SPARE, 0
+            if item_size:
+                put_command(request.commands.add(), self._next_no + count, command)
+                size, count = size + item_size + COMMAND_BYTES_SPARE, count + 1
+            else:
+                yield self.encode(cast("PlainCommand", command))
+        if count:
+            yield self._numbered(request, count)
+
+    def _numbered(self, request: pb.OrderSessionRequest, count: int) -> Message:
+        self._next_no += count
+        return Message(request.SerializeToString(), False, self._next_no - count, count)  # noqa: FBT003
+
+    def add(self, message: Message, tag: Tag) -> None:
+        """Queue what `encode` or `split` gave."""
+        self.unsent.append(Post(message, tag))
+        self.unanswered += message.size
+
+    def messages(self, commands_max: int, bytes_max: int) -> Iterator[Message]:
+        """Take all unsent posts into flight, and join neighbours within these limits."""
+        unsent, sent = self.unsent, self.sent
+        while unsent:
+            post = unsent.popleft()
+            raw, is_fixed, first_no, count = post.message
+            sent[first_no], parts = post, [raw]
+            room = bytes_max - MESSAGE_BYTES_SPARE - len(raw)
+            while unsent:
+                more = unsent[0].message
+                room -= len(more.raw) + COMMAND_BYTES_SPARE
+                is_next = more.is_fixed == is_fixed and more.first_no == first_no + count
+                if not is_next or room < 0 or count + more.size > commands_max:
+                    break
+                sent[more.first_no] = unsent.popleft()
+                parts.append(more.raw)
+                count += more.size
+            is_alone = len(parts) == 1
+            yield post.message if is_alone else Message(b"".join(parts), is_fixed, first_no, count)
+
+    def answer(self, results: Sequence[Any]) -> list[Post[Tag]]:
+        """Take the next results of a session. Returns the posts that they complete."""
+        done, taken = [], 0
+        while taken < len(results):
+            post = next(iter(self.sent.values()))
+            wanted = post.message.size - len(post.results)
+            post.results += results[taken : taken + wanted]
+            taken += wanted
+            if taken <= len(results):
+                done.append(self.settle(post.message.first_no))
+        return done
+
+    def settle(self, first_no: int) -> Post[Tag]:
+        """Take a post out of flight."""
+        post = self.sent.pop(first_no)
+        self.unanswered -= post.message.size
+        return post
+
+    def requeue(self) -> None:
+        """The connection is lost: what was in flight goes first on the next one, whole."""
+        while self.sent:
+            post = self.sent.popitem()[1]
+            post.is_in_doubt, post.results = True, []
+            self.unsent.appendleft(post)
+
+    def drop(self, is_dropped: Callable[[Tag], object] = lambda _: True) -> list[Post[Tag]]:
+        """Give up unsent posts, and return them."""
+        dropped: list[Post[Tag]] = []
+        for _ in range(len(self.unsent)):
+            post = self.unsent.popleft()
+            (dropped if is_dropped(post.tag) else self.unsent).append(post)
+        self.unanswered -= sum(post.message.size for post in dropped)
+        return dropped

@@ -1,0 +1,132 @@
+"""A member's reports for a gateway: live ones from the link's tail, earlier ones from the stream.
+
+The node ends a tail at anything rare, such as a bust. The stream then fills the gap to the next.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Sequence
+from typing import Any, NamedTuple, cast
+
+import grpc
+
+from exchange.api.v1 import order_service_pb2 as pb
+from exchange.api.v1.common_pb2 import ResponseHeader
+from exchange.client.channel.order_channel import Ending, LaneKey, OrderChannel, rpc_error
+from exchange.client.orders.shared_stream import SharedStream, StreamLane
+from exchange.client.transport.caller import Caller
+from exchange.client.transport.streams import Call, messages_of
+from exchange.link.reports import PlainReport, read_reports
+
+UNREAD_BYTES_MAX = 4 << 20
+"""A reader that is further behind loses its tail, and catches up on the stream."""
+
+
+class PlainPage(NamedTuple):
+    """As a SubscribeExecutionsResponse."""
+
+    header: ResponseHeader
+    seq: int
+    reports: list[PlainReport]
+    mass_cancel_reports: Sequence[pb.MassCancelReport] = ()
+
+
+Page = PlainPage | pb.SubscribeExecutionsResponse
+
+
+def report_pages(
+    caller: Caller, start_seq: int, *, member: str, source_prefix: str
+) -> AsyncGenerator[Page, None]:
+    """As `execution_pages` of one shard, for a caller that may see the whole member."""
+
+    def open_stream(seq: int) -> Call[Page]:
+        request = pb.SubscribeExecutionsRequest(member=member, source_prefix=source_prefix)
+        request.start_seq = seq
+        return cast("Call[Page]", _Spliced(caller, request))
+
+    return messages_of(caller, open_stream, start_seq)
+
+
+class _Spliced:
+    """The stream up to where the tail begins, and then the tail. Without a link, the stream."""
+
+    def __init__(self, caller: Caller, request: pb.SubscribeExecutionsRequest) -> None:
+        self._caller, self._request, self._line = caller, request, caller.line
+        self._stream: SharedStream | None = SharedStream(caller, request)
+        self._tail: _TailLane | None = None
+        self._is_open = False
+        self._tail_from = self._streamed_to = 0
+
+    async def read(self) -> Any:
+        if not self._is_open and (first := await self._open()):
+            return first
+        if self._stream is not None:
+            page = await self._stream.read()
+            if self._tail and page is not grpc.aio.EOF and page.seq >= self._tail_from:
+                self._stream.cancel()
+                self._stream, self._streamed_to = None, page.seq
+            return page
+        while (page := await cast("_TailLane", self._tail).read()).seq < self._streamed_to:
+            pass
+        for rows in (page.reports, page.mass_cancel_reports):
+            while rows and rows[0].exec_id <= self._streamed_to:
+                del rows[0]
+        return page
+
+    async def _open(self) -> Page | None:
+        """The first page, if nothing earlier is wanted."""
+        self._is_open = True
+        opened = await self._caller.open_channel(self._line)
+        if opened is None or opened[0].link is None:
+            return None
+        self._tail = _TailLane(*opened, self._request)
+        first: Page = await self._tail.read()
+        self._tail_from = first.seq
+        if self._request.start_seq:  # also if it is the next one: the stream checks the history
+            return None
+        self._stream = None
+        return first
+
+    def cancel(self) -> None:
+        for source in (self._stream, self._tail):
+            if source is not None:
+                source.cancel()
+
+
+class _TailLane(StreamLane):
+    def __init__(self, channel: OrderChannel, key: LaneKey, request: Any) -> None:
+        super().__init__(channel, key, request, is_tail=True)
+        self._header = ResponseHeader()
+        self._unread_bytes = 0
+
+    async def read(self) -> Any:
+        if not self._messages and not await self._wait():
+            raise rpc_error(grpc.StatusCode.UNAVAILABLE, "the node ended a report tail")
+        size, page = self._messages.popleft()
+        self._unread_bytes -= size
+        return page
+
+    def receive(self, response: pb.LaneResponse) -> None:
+        self._header = self._parse(response.message).header
+
+    def receive_message(self, seq: int, message: bytes) -> None:
+        page = self._parse(message)
+        page.seq = seq
+        page.header.CopyFrom(self._header)
+        self._put(len(message), page)
+
+    def receive_records(self, seq: int, records: bytes) -> None:
+        size, (reports, _) = len(records), read_reports(records)
+        if self._messages and type(last := self._messages[-1][1]) is PlainPage and last.reports:
+            last.reports.extend(reports)
+            reports, earlier = last.reports, self._messages.pop()[0]
+            self._unread_bytes, size = self._unread_bytes - earlier, size + earlier
+        self._put(size, PlainPage(self._header, seq, reports))
+
+    def _put(self, size: int, page: Page) -> None:
+        self._messages.append((size, page))
+        self._unread_bytes += size
+        self._arrived.set()
+        if self._unread_bytes > UNREAD_BYTES_MAX:
+            self.leave()
+            self.ended(Ending(rpc_error(grpc.StatusCode.UNAVAILABLE, "the reader is behind")))
