@@ -14,6 +14,7 @@ import msgspec
 import tomli_w
 
 from cli.local.cluster_files import DEMO_KINDS, PEER_OFFSET, PKI_DIR
+from cli.local.ports import LINK_OFFSET, PORT_LAST
 from cli.security import pki
 from exchange.config.address import is_loopback, join_address, parse_address
 from exchange.config.cluster_config import ClusterNode
@@ -124,6 +125,7 @@ def _node_toml(
             "cluster_id": cluster_id,
             "data_dir": "data",
             "listen": _listen(node.api),
+            **_link(node),
             **metrics,
             **({"edition": edition} if edition else {}),
             "tls": {
@@ -141,6 +143,14 @@ def _node_toml(
             },
         }
     )
+
+
+def _link(node: ClusterNode) -> dict[str, str]:
+    """The port for gateways on other hosts."""
+    host, port = parse_address("host", node.api)
+    if node.kind == "arbiter" or is_loopback(host) or port + LINK_OFFSET > PORT_LAST:
+        return {}
+    return {"link_listen": _listen(join_address(host, port + LINK_OFFSET))}
 
 
 def _listen(address: str) -> str:

@@ -11,6 +11,7 @@ from storage.platform import first_ephemeral_port
 LOOPBACK = "127.0.0.1"
 PORT_MIN, PORT_MAX = 12_000, 65_536
 PORT_LAST = 65_535
+LINK_OFFSET = 300
 PORT_ATTEMPTS = 100
 EPHEMERAL_FIRST = 32_768
 """Linux's default, for where it cannot be read."""

@@ -69,6 +69,7 @@ spec:
     - {name: metrics, port: 9100}
     {{- if .spec.kind }}
     - {name: peer, port: 7101}
+    - {name: link, port: 7301}
     {{- end }}
     {{- range $key, $port := .ports }}
     - {name: {{ $key }}, port: {{ $port }}}
@@ -91,6 +92,7 @@ spec:
     {{- end }}
     {{- if .spec.kind }}
     - {from: [{podSelector: {matchLabels: {{ toJson $nodes }}}}], ports: [{port: 7101}]}
+    - {from: [{podSelector: {matchLabels: {{ toJson $release }}}}], ports: [{port: 7301}]}
     {{- end }}
 ---
 apiVersion: apps/v1

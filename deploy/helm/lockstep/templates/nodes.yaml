@@ -14,6 +14,7 @@
     "cluster_id" (print $own.prefix ($.Values.clusterId | default (printf "%s-%s" $.Release.Namespace $.Release.Name)))
     "data_dir" "/lockstep/data/node"
     "listen" "0.0.0.0:7001"
+    "link_listen" "0.0.0.0:7301"
     "metrics_listen" "0.0.0.0:9100"
     "tls" (dict "certificate_file" $cert "key_file" $key "client_ca_file" "/lockstep/keys/ca.pem" "client_crl_file" "/lockstep/keys/crl.pem")
     "cluster" (dict "kind" $node.kind "peer_listen" "0.0.0.0:7101" "nodes" $members
