@@ -12,13 +12,13 @@ from typing import NamedTuple, Protocol
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, ExchangeError, invalid
 from exchange.gateway.policies.shard_guard import refuse_stale_directory
+from exchange.gateway.session.gathering import Gathering
 from exchange.gateway.session.pending import RESPONSE_BYTES_MAX, HeldEvents, Pending
 from exchange.model.batches.batch import Outcome
 from exchange.rpc.access.access_log import ORIGIN, Origin
 from exchange.rpc.access.principal import member_id_of
 from exchange.rpc.call import Call, NestedCalls
 from exchange.rpc.ports import Core
-from exchange.rpc.translate.header import response_header
 from exchange.rpc.translate.order_codec import OrderCodec, SessionMessage
 
 TRUST_S = 0.1
@@ -85,7 +85,7 @@ class Trunk:
         self.held = HeldEvents()
         self.unsubmitted: list[tuple[Pending, int, Origin | None]] = []
         self.unanswered = 0
-        self._header = 0, b""
+        self.header = Gathering(core).header
 
     def put(self, answers: Answers) -> None:
         """Have something written with the next message."""
@@ -96,13 +96,6 @@ class Trunk:
         """The status that a call would end with."""
         told = self.calls.status(error)
         return pb.LaneStatus(code=told.code.value[0], message=told.message, details=told.details)
-
-    def header(self, log_index: int) -> bytes:
-        """An OrderSessionResponse with only a header. The lanes of one entry share it."""
-        if not log_index or log_index != self._header[0]:
-            header = response_header(self.core, log_index)
-            self._header = log_index, pb.OrderSessionResponse(header=header).SerializeToString()
-        return self._header[1]
 
 
 class Lane:

@@ -1,6 +1,6 @@
 """The I/O shell of an order session: read the stream, submit commands, write results.
 
-    reader task:  stream -> codec.decode -> core.submit_to (which tells the message) -> queue
+    reader task:  stream -> codec.decode -> submit, with the other sessions -> queue
     writer:       queue, in order -> codec.encode -> stream; what is done is joined by log entry
 
 That the session begins and ends are entries in the log (RULEBOOK R9.2): SessionOpened before
@@ -17,6 +17,7 @@ from typing import Any
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import NotServing
+from exchange.gateway.session.gathering import Gathering
 from exchange.gateway.session.logged_session import close_session, open_session
 from exchange.gateway.session.pending import RESPONSE_BYTES_MAX, HeldEvents, Pending
 from exchange.gateway.session.session_machine import SessionMachine
@@ -35,11 +36,20 @@ class OrderSession:
         machine: of this session, in its first state.
         call: the caller.
         member_id: of the caller.
+        gathering: shared with the node's other sessions.
     """
 
     def __init__(
-        self, core: Core, codec: OrderCodec, machine: SessionMachine, call: Call, member_id: int
+        self,
+        core: Core,
+        codec: OrderCodec,
+        machine: SessionMachine,
+        call: Call,
+        member_id: int,
+        *,
+        gathering: Gathering | None = None,
     ) -> None:
+        self._gathering = gathering or Gathering(core)
         self._core = core
         self._codec = codec
         self._machine = machine
@@ -157,7 +167,7 @@ class OrderSession:
             await self._core.until_leased()
             pending = Pending(message, self._held, lambda _: self._progress.set())
             self._pending.append(pending)
-            pending.submit(self._core, self._member_id)
+            self._gathering.submit(pending, self._member_id)
             while not self._machine.may_read or self._held.is_full:
                 self._may_read.clear()
                 await self._may_read.wait()
@@ -193,8 +203,7 @@ class OrderSession:
             yield self._response(joined, log_index)
 
     def _response(self, parts: list[bytes], log_index: int) -> bytes:
-        header = response_header(self._core, log_index)
-        return b"".join((pb.OrderSessionResponse(header=header).SerializeToString(), *parts))
+        return b"".join((self._gathering.header(log_index), *parts))
 
     async def _close(self, opening: asyncio.Task[bytes], reason: str) -> None:
         self._machine.end()

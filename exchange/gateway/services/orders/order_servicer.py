@@ -10,6 +10,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import REJECT_REASON_ORDER_LIST_REJECTED, ResponseHeader
 from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.gateway.services.orders.order_queries import OrderQueries
+from exchange.gateway.session.gathering import Gathering
 from exchange.gateway.session.order_channel import Offer, OrderChannel
 from exchange.gateway.session.order_session import OrderSession
 from exchange.gateway.session.pending import RESPONSE_BYTES_MAX
@@ -70,7 +71,7 @@ class OrderServicer(OrderQueries):
         )
         self._codec = codec
         self._bounds = bounds
-        self._offer = offer
+        self._offer, self._gathering = offer, Gathering(core)
 
     async def SubmitOrder(
         self, request: pb.SubmitOrderRequest, call: Call
@@ -174,7 +175,9 @@ class OrderServicer(OrderQueries):
             commands_max=self._bounds.commands_max,
             message_bytes_max=self._bounds.message_bytes_max,
         )
-        return OrderSession(self._core, self._codec, machine, call, member_id).run(messages)
+        return OrderSession(
+            self._core, self._codec, machine, call, member_id, gathering=self._gathering
+        ).run(messages)
 
     def OrderChannel(self, messages: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         """The orders, sessions and streams of many callers; bytes in, bytes out."""
