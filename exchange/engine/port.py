@@ -7,6 +7,7 @@ raise.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from typing import NamedTuple, Protocol
 
 import xxhash
@@ -295,6 +296,9 @@ class Engine(Protocol):
 
     def positions(self, account_id: int) -> list[PositionView]:
         """Positions other than zero of one account (0 = of all), by account and instrument."""
+
+    def cash(self) -> Iterator[tuple[int, str, int]]:
+        """Account, currency and `cash` of all portfolios' balances that have any, sorted."""
 
     def portfolio(self, account_id: int) -> PortfolioView | None:
         """Money, holdings, results, reservations and limits of an account; None if unknown."""

@@ -87,26 +87,26 @@ class Ledger:
         }
         for currency, amount in engine.venue_cash():
             self._add(LedgerAccount(Kind.FEES, 0, Unit(0, currency)), amount)
-        for account in engine.accounts():
-            view = engine.portfolio(account.account_id)
-            if view is None:
-                continue
-            for held in view.balances:
-                owner = LedgerAccount(Kind.MEMBER, view.account_id, Unit(0, held.currency))
-                self._add(owner, held.cash)
-            for holding in view.holdings:
-                unit = Unit(holding.instrument_id, "")
-                self._add(LedgerAccount(Kind.MEMBER, view.account_id, unit), holding.qty)
-                terms = self._terms[holding.instrument_id]
-                if terms.is_future:
-                    clearing = LedgerAccount(Kind.CLEARING, 0, Unit(0, terms.currency))
-                    self._add(clearing, -holding.cost)
-            for position in engine.perpetual_account(view.account_id).positions:
-                unit = Unit(0, self._terms[position.instrument_id].currency)
-                self._add(LedgerAccount(Kind.CLEARING, 0, unit), position.funding_due)
+        if any(terms.is_future for terms in self._terms.values()):
+            for account in engine.accounts():
+                self._open_futures(engine, account.account_id)
+        books: defaultdict[tuple[int, int], dict[Unit, int]] = defaultdict(dict)
+        for account_id, currency, cash in engine.cash():
+            books[Kind.MEMBER, account_id][_unit(0, currency)] = cash
+        for held in engine.positions(0):
+            books[Kind.MEMBER, held.account_id][_security(held.instrument_id)] = held.qty
+        self._books.update(books)
         for unit, amount in self.sums().items():
             given_by = Kind.DEPOSITORY if unit.instrument_id else Kind.BANK
             self._add(LedgerAccount(given_by, 0, unit), -amount)
+
+    def _open_futures(self, engine: Engine, account_id: int) -> None:
+        view = engine.portfolio(account_id)
+        owed = [(one.instrument_id, -one.cost) for one in view.holdings] if view else []
+        positions = engine.perpetual_account(account_id).positions
+        for instrument_id, amount in owed + [(x.instrument_id, x.funding_due) for x in positions]:
+            if (terms := self._terms[instrument_id]).is_future:
+                self._add((Kind.CLEARING, 0, _unit(0, terms.currency)), amount)
 
     def on_batch(self, batch: EventBatch) -> None:
         """Fold one batch. Raises InvariantViolation if it does not add up (I9)."""

@@ -348,6 +348,10 @@ class NativeEngine:
         rows = self._rows(v.POSITION_VIEW, "positions", account_id)
         return [PositionView(*_values(row)) for row in rows]
 
+    def cash(self) -> Iterator[tuple[int, str, int]]:
+        """Account, currency and `cash` of all portfolios' balances that have any, sorted."""
+        return ((x.account_id, x.currency, x.amount) for x in self._rows(r.CASH_ROW, "cash"))
+
     def portfolio(self, account_id: int) -> PortfolioView | None:
         """Money, holdings, results, reservations and limits of an account; None if unknown."""
         limits = next(self._rows(ACCOUNT_LIMITS, "limits", account_id), None)

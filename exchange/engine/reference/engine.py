@@ -24,7 +24,7 @@ the node stops.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from copy import copy
 from typing import Any
@@ -480,6 +480,11 @@ class ReferenceEngine:
     def positions(self, account_id: int) -> list[PositionView]:
         """Positions other than zero of one account (0 = of all), by account and instrument."""
         return queries.positions(self._state, account_id)
+
+    def cash(self) -> Iterator[tuple[int, str, int]]:
+        """Account, currency and `cash` of all portfolios' balances that have any, sorted."""
+        views = filter(None, (self.portfolio(one.account_id) for one in self.accounts()))
+        return ((x.account_id, b.currency, b.cash) for x in views for b in x.balances if b.cash)
 
     def portfolio(self, account_id: int) -> PortfolioView | None:
         """Money, holdings, results, reservations and limits of an account; None if unknown."""

@@ -147,6 +147,7 @@ py::Ref query(PyObject* self, py::Arguments given) {
     else if (name == "positions") q.positions(id);
     else if (name == "limits") q.limits(id);
     else if (name == "balances") q.balances(id);
+    else if (name == "cash") q.cash();
     else if (name == "holdings") q.holdings(id);
     else if (name == "trade") q.trade(a);
     else if (name == "account_limits") q.all_account_limits(id, d);

@@ -163,6 +163,16 @@ class Queries {
         currencies.insert(s_.currencies[root_of(s_, s_.currency_id(currency))]);
     for (auto& currency : currencies) balance(account_id, a->limits, currency);
   }
+  void cash() {
+    for (auto& a : s_.accounts) {
+      uint32_t account_id = a->row.account_id;
+      std::map<std::string_view, Int256> sums;
+      for (auto& [id, amount] : a->cash) sums[s_.currencies[id]] += amount;
+      for (auto& [pool, amount] : s_.perpetuals.balances_of(account_id)) sums[s_.at(pool.wallet_id).currency] += amount;
+      for (auto& [currency, amount] : sums)
+        if (amount) row(CashRow{account_id, amount, currency});
+    }
+  }
   void holdings(uint32_t account_id) {
     AccountEntry* a = s_.account(account_id);
     if (!a) return;

@@ -586,8 +586,11 @@ struct State {
     Line* fresh = line_pool.take();
     fresh->instrument_id = instrument_id;
     a.add(fresh, listings.size());
+    holders_[instrument_id].add(&a);
     return *fresh;
   }
+  // The accounts that have a line in an instrument, by id.
+  const std::vector<AccountEntry*>& holders(uint32_t instrument_id) const { return holders_[instrument_id].by_id(); }
   [[gnu::always_inline]] Line& holding(uint32_t account_id, uint32_t instrument_id) {
     Line& l = line_of(*accounts[account_id - 1], instrument_id);
     l.has_holding = true;
@@ -779,6 +782,8 @@ struct State {
   }
 
  private:
+  mutable std::unordered_map<uint32_t, Holders> holders_;  // by instrument
+
   [[gnu::always_inline]] void end(Listing& l, AccountEntry& a, Order* o, int status) {
     o->ord_status = static_cast<uint8_t>(status);
     o->last_ts_ns = now_ns();

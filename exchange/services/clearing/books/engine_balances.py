@@ -32,7 +32,10 @@ def compare(books: Books, engines: Mapping[int, Engine]) -> pb.VerifyClearingRes
             ours[leg.account, leg.unit] -= leg.amount
     theirs = Counter(books.in_transit)
     for shard, engine in engines.items():
-        theirs.update({leg[:2]: leg.amount for leg, _ in _balances(books, shard, engine)})
+        for account, currency, cash in engine.cash():
+            theirs[account, currency] += cash
+        for held in engine.positions(0):
+            theirs[held.account_id, f"#{book_id(books, shard, held.instrument_id)}"] += held.qty
     keys = {*ours, *theirs}
     result = pb.VerifyClearingResponse(seq=engines[0].next_event_seq - 1, compared=len(keys))
     margins, costs = _perpetuals(books, engines)

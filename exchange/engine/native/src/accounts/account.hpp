@@ -7,6 +7,7 @@
 #include <set>
 
 #include "book/order.hpp"
+#include "memory/lazy.hpp"
 #include "risk/headroom.hpp"
 
 namespace lockstep {
@@ -124,7 +125,7 @@ struct Bucket {
 };
 
 struct AccountEntry {
-  std::vector<Line*> by_id;  // [instrument_id - 1]
+  std::vector<Line*> by_id;  // [instrument_id - 1], once it has lines in many instruments
   std::vector<OpenOrders> open;  // by session_id; one that is empty goes when room is needed
   uint32_t open_count = 0;
   bool has_limits = false;
@@ -141,18 +142,18 @@ struct AccountEntry {
   AccountLimits limits;  // in force (limits_in_force.hpp)
   Bucket* rate_bucket = nullptr;
   // Kept with `totals`:
-  std::map<uint32_t, PairFlows> pair_flows;  // by instrument
-  std::map<uint32_t, Flow> flows;            // their sums, by asset
-  std::map<uint32_t, const Line*> written;   // options that it is short of or offers
-  std::map<uint32_t, OwnSums> own_totals;    // by currency
-  std::map<std::pair<uint32_t, uint32_t>, RiskGroup> groups;  // by currency and group
+  Lazy<std::map<uint32_t, PairFlows>> pair_flows;  // by instrument
+  Lazy<std::map<uint32_t, Flow>> flows;            // their sums, by asset
+  Lazy<std::map<uint32_t, const Line*>> written;   // options that it is short of or offers
+  Lazy<std::map<uint32_t, OwnSums>> own_totals;    // by currency
+  Lazy<std::map<std::pair<uint32_t, uint32_t>, RiskGroup>> groups;  // by currency and group
   int64_t highest_bp[2] = {};  // of the instruments' own rates, by MarginLevel
-  std::map<std::pair<std::string, std::string>, Int256> obligations;  // by name and currency
-  std::map<uint32_t, Dues> dues;                                      // their sums, by currency
-  std::map<uint32_t, int64_t> position_limits;                        // after splits, by instrument
+  Lazy<std::map<std::pair<std::string, std::string>, Int256>> obligations;  // by name and currency
+  Lazy<std::map<uint32_t, Dues>> dues;                                      // their sums, by currency
+  Lazy<std::map<uint32_t, int64_t>> position_limits;                        // after splits, by instrument
   Bucket bucket;  // of an independent account
   AccountLimits stated;             // as they were set
-  std::set<uint32_t> sub_accounts;
+  Lazy<std::set<uint32_t>> sub_accounts;
   std::string name;
 
   bool has_stated() const { return stated != AccountLimits{row.account_id}; }
@@ -167,7 +168,7 @@ struct AccountEntry {
   }
 
   Line* find(uint32_t instrument_id) const {
-    return instrument_id - 1 < by_id.size() ? by_id[instrument_id - 1] : nullptr;
+    return instrument_id - 1 < by_id.size() ? by_id[instrument_id - 1] : find_sparse(instrument_id);
   }
   // Asks for what `find` reads.
   void prefetch(uint32_t instrument_id) const {
@@ -175,8 +176,12 @@ struct AccountEntry {
   }
   void add(Line* line, size_t listings) {
     uint32_t id = line->instrument_id;
-    if (by_id.size() < id) by_id.resize(listings);
-    by_id[id - 1] = line;
+    if (by_id.size() < id && listings <= kSlotsPerLine * (lines_.size() + 1)) {
+      by_id.resize(listings);
+      for (auto [key, known] : std::exchange(sparse_, {})) by_id[key - 1] = known;
+    }
+    if (id <= by_id.size()) by_id[id - 1] = line;
+    else sparse_.insert(sparse_place(id), {id, line});
     if (!lines_.empty() && lines_.back()->instrument_id > id) is_sorted_ = false;
     lines_.push_back(line);
   }
@@ -228,8 +233,37 @@ struct AccountEntry {
   }
 
  private:
+  using Sparse = std::vector<std::pair<uint32_t, Line*>>;
+  static constexpr size_t kSlotsPerLine = 32;  // so `by_id` is no larger than the lines
+
+  Sparse::const_iterator sparse_place(uint32_t id) const {
+    return std::ranges::lower_bound(sparse_, id, {}, &Sparse::value_type::first);
+  }
+  [[gnu::noinline, gnu::pure]] Line* find_sparse(uint32_t id) const {
+    auto found = sparse_place(id);
+    return found != sparse_.end() && found->first == id ? found->second : nullptr;
+  }
+
+  Sparse sparse_;  // the lines beyond `by_id`, by instrument
   mutable std::vector<Line*> lines_;
   mutable bool is_sorted_ = true;
+};
+
+// The accounts that have a line in one instrument.
+class Holders {
+ public:
+  void add(AccountEntry* a) { accounts_.push_back(a); }
+  const std::vector<AccountEntry*>& by_id() const {
+    auto id = [](const AccountEntry* a) { return a->row.account_id; };
+    auto added = accounts_.begin() + std::exchange(sorted_, std::ssize(accounts_));
+    std::ranges::sort(added, accounts_.end(), {}, id);
+    std::ranges::inplace_merge(accounts_, added, {}, id);
+    return accounts_;
+  }
+
+ private:
+  mutable std::vector<AccountEntry*> accounts_;
+  mutable ptrdiff_t sorted_ = 0;
 };
 
 struct MemberEntry {

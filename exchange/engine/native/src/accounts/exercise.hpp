@@ -122,7 +122,7 @@ inline Verdict judge_funds(State& s, const AccountLimits& limits, const Proceeds
 inline std::map<uint32_t, int64_t> assignments(const State& s, uint32_t instrument_id, i128 qty) {
   std::map<uint32_t, int64_t> parts;
   i128 total = 0;
-  for (auto& a : s.accounts)
+  for (AccountEntry* a : s.holders(instrument_id))
     if (const Line* line = a->find(instrument_id); line && line->qty < 0)
       total += parts[a->row.account_id] = within_position_max(-line->qty);
   i128 left = qty = std::min(qty, total);

@@ -47,7 +47,7 @@ inline Verdict judge(State& s, const SplitInstrument& c) {
     if (price && (after < 1 || after > kPriceMax)) return refuse(R::SPLIT_OUT_OF_RANGE_, "price");
   }
   constexpr i128 most = 1ll << 62;
-  for (auto& a : s.accounts) {
+  for (AccountEntry* a : s.holders(c.instrument_id)) {
     Line* line = a->find(c.instrument_id);
     i128 qty = line ? (line->qty < 0 ? -line->qty : line->qty) : 0;
     if (floor_div(Int256(qty) * Int256(static_cast<i128>(c.num)), c.den) > Int256(most))
@@ -137,7 +137,7 @@ void convert_session(State& s, Listing& l, Convert convert) {
 inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
   Listing& l = *s.listing(c.instrument_id);
   std::vector<uint32_t> owners;
-  for (auto& a : s.accounts) {
+  for (AccountEntry* a : s.holders(l.id())) {
     Line* line = a->find(l.id());
     if (line && line->qty) owners.push_back(a->row.account_id);
   }

@@ -52,7 +52,7 @@ inline void pay_variation(State& s, Emitter& out, const TradeRecord& r, uint32_t
 
 // Ends a future: pays what its positions are worth at a price, and takes them away.
 inline void settle_finally(State& s, Emitter& out, Listing& l, int64_t price, const Why& why) {
-  for (auto& a : s.accounts) {
+  for (AccountEntry* a : s.holders(l.id())) {
     Line* held = a->find(l.id());
     if (!held || !held->qty) continue;
     uint32_t account_id = a->row.account_id;

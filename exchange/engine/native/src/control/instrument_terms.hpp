@@ -56,7 +56,7 @@ inline void schedule_expiry(State& s, const Instrument& i) {
 }
 
 inline void convert_positions(State& s, Emitter& out, const Listing& l, const Why& why) {
-  for (auto& a : s.accounts) {
+  for (AccountEntry* a : s.holders(l.id())) {
     Line* held = a->find(l.id());
     if (!held || !held->qty) continue;
     uint32_t account_id = a->row.account_id;

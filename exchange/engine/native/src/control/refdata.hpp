@@ -131,7 +131,7 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
     }
   }
   bool held = false;
-  for (auto& a : s.accounts) {
+  for (AccountEntry* a : s.holders(i.instrument_id)) {
     Line* line = a->find(i.instrument_id);
     held |= line && line->qty;
   }

@@ -14,7 +14,7 @@ struct Settlement {
 
 [[gnu::hot, gnu::noinline]] inline Int256 open_interest_of(State& s, const Listing& l) {
   Int256 interest;
-  for (auto& a : s.accounts)
+  for (AccountEntry* a : s.holders(l.id()))
     if (Line* line = a->find(l.id()); line && line->qty > 0) interest += line->qty;
   return interest;
 }
@@ -23,7 +23,7 @@ struct Settlement {
 [[gnu::cold]] inline int64_t far_entry(State& s, const Listing& l, int64_t price) {
   Int256 total, far;
   std::pair<u128, int64_t> largest;
-  for (auto& a : s.accounts) {
+  for (AccountEntry* a : s.holders(l.id())) {
     Line* line = a->find(l.id());
     if (!line || !line->qty) continue;
     Int256 qty = magnitude(line->qty);
