@@ -24,6 +24,7 @@ from exchange.feeds.index.index_keys import (
     Revision,
     index_keys,
 )
+from exchange.feeds.index.order_accounts import Run, runs_of
 from exchange.feeds.index.perpetual_keys import PerpetualKeys
 from exchange.feeds.index.ports import EventStore, MakeRecord, R
 from exchange.feeds.index.unwritten import Unwritten
@@ -249,6 +250,7 @@ class History(Generic[R]):
         stored = index_groups.grouped(batches, group_bytes)
         if self.perpetuals.listed_at:
             stored += index_groups.grouped_plain(paced(batches), group_bytes, self.perpetuals.of)
+        stored += [(len(run) - 1, KEY.pack(b"C", 0, last), ids) for last, ids in runs_of(batches)]
         for place, key, value in paced(stored):
             keys.setdefault(place, []).append((key, value))
         make = self._make_record
@@ -342,6 +344,10 @@ class History(Generic[R]):
     def order_batches(self, page: int, seq: int, limit: int) -> list[tuple[int, bytes]]:
         """first_seq and marked ids of the batches from `seq` on that mark a page of orders."""
         return self.scan(b"O", page, seq, limit)
+
+    def order_accounts(self, order_id: int, limit: int) -> list[Run]:
+        """The accounts of the orders from an id on: `limit` stored runs, or those that wait."""
+        return self.scan(b"C", 0, order_id, limit) or list(runs_of(self._unwritten.all()))
 
     def retiring_batch(self, trade_id: int) -> EventBatch | None:
         """The only batch that can hold the record of a retired trade."""

@@ -9,6 +9,7 @@
 | "M" member_id u32 first_seq of the batch u64       | empty          | batches of a member     |
 | "A" account_id u32 first_seq of the batch u64      | empty          | what moved it but trades|
 | "O" page of order ids u32, first_seq u64           | ids, u16 each  | `order_marks.py`        |
+| "C" 0 u32, last of consecutive order ids u64       | accounts, u32  | `order_accounts.py`     |
 | "X" 0 u32, first trade id that it retires u64      | first_seq u64  | records of old trades   |
 | "D" 0 u32, first_seq of the batch u64              | empty          | ends of trading days    |
 """

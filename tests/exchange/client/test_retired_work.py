@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+from unittest import mock
+
 import pytest
 
 from exchange.client import ClientError, NotFoundError
 from exchange.client.messages import FeeSchedule
 from exchange.client.orders.commands import cancel_order, new_order, replace_order
+from exchange.feeds.index import history
 from exchange.model.batches.order_marks import order_marks, order_marks_plain
 
 COMMANDS = (
@@ -76,6 +80,31 @@ async def test_a_list_pages_through_open_and_retired_orders(alice, bob, ops):
         await session.send(orders)
     await retire_all(ops, bob)
     assert [one.cl_ord_id for one in await alice.list_orders()] == [o.cl_ord_id for o in orders]
+
+
+@pytest.mark.parametrize("has_column", [True, False])
+async def test_an_accounts_list_reads_only_its_orders(venue, alice, bob, ops, has_column):
+    """Without the column, the first half is indexed as by release 0.3.0."""
+    await ops.create_account("alice", "quiet")
+    feeds = venue.node.core.feeds
+    orders = [
+        new_order("ABC", "buy", 1, "9.00", tif="ioc" if n % 3 else "gtc", account=account)
+        for n, account in enumerate(["quiet", *["alice"] * 19] * 8)
+    ]
+    async with alice.order_session() as session:
+        older = mock.patch.object(history, "runs_of", return_value=())
+        with nullcontext() if has_column else older:
+            await session.send(orders[:80])
+            await feeds.history.settle()
+        await session.send(orders[80:])
+    await retire_all(ops, bob)
+    own = (await alice.list_orders())[::20]
+
+    with mock.patch.object(feeds.retired, "orders", wraps=feeds.retired.orders) as read:
+        assert await alice.list_orders(account="quiet") == own
+    assert (sum(len(call.args[0]) for call in read.call_args_list) == 5) == has_column
+    assert await alice.list_orders(account="quiet", symbol="ABC", limit=3) == own[:3]
+    assert await alice.list_orders(account="quiet", symbol="BTC-USD") == []
 
 
 async def test_a_retired_trade_is_corrected_and_busted_exactly(venue, alice, bob, ops):

@@ -13,6 +13,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.gateway.services.orders.order_scan import (
     SLICE,
     Scope,
+    account_slice,
     order_by_client_id,
     order_by_id,
     order_slice,
@@ -118,9 +119,12 @@ class OrderQueries:
             return views[:size], views[size - 1].order.order_id if len(views) > size else 0
         found: list[OrderView] = []
         for _ in range(SLICES_MAX):
-            limit = SLICE if account_id else min(SLICE, size + 1 - len(found))
-            views, after = await order_slice(self._core, scope, after, limit)
-            found += [view for view in views if account_id in {0, view.order.account_id}]
+            limit = min(SLICE, size + 1 - len(found))
+            if account_id:
+                views, after = await account_slice(self._core, scope, account_id, after, limit)
+            else:
+                views, after = await order_slice(self._core, scope, after, limit)
+            found += views
             if len(found) > size:
                 return found[:size], found[size - 1].order.order_id
             if not after:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from exchange.engine.port import Engine, OrderView
 from exchange.engine.retirement_views import RetiredId
 from exchange.errors import ClientFault
+from exchange.feeds.index.order_accounts import search
 from exchange.model.enums import OrdStatus
 from exchange.model.event import EventKind
 from exchange.model.orders.identity import AMBIGUOUS
@@ -21,6 +22,12 @@ from exchange.rpc.ports import Core
 
 SLICE = 64
 """Orders asked for at a time: 1 or 2 ms in which the engine matches nothing."""
+
+RUNS = 64
+"""Records of the index's account column that are searched at a time: at most 1 MB."""
+
+Listed = dict[int, OrderView | RetiredId]
+"""What the engine has of some orders, by ascending order id."""
 
 
 class Scope(NamedTuple):
@@ -38,21 +45,52 @@ async def order_slice(
 
     The second value is the order_id after which to go on; 0 = there are no more.
     """
-    member_id, instrument_id, is_live = scope
     most = min(limit, SLICE)
+    async with core.feeds.turns.slice():
+        listed = await core.query(lambda engine: _listed(engine, scope, after, most))
+    return await _views(core, listed), max(listed) if len(listed) == most else 0
 
-    def read(engine: Engine) -> tuple[list[OrderView], list[RetiredId]]:
-        asked = (member_id, instrument_id, after, most)
-        return engine.orders(*asked, live=is_live), [] if is_live else engine.retired_orders(*asked)
+
+async def account_slice(
+    core: Core, scope: Scope, account_id: int, after: int, limit: int
+) -> tuple[list[OrderView], int]:
+    """As `order_slice`, of one account. Where the index lacks the accounts, it may give more."""
+    of_member = Scope(scope.member_id)
+
+    def read(engine: Engine) -> Listed:
+        nearest = ((key, _listed(engine, of_member, key - 1, 1)) for key in order_ids)
+        return {key: found[key] for key, found in nearest if key in found}
 
     async with core.feeds.turns.slice():
-        held, retired = await core.query(read)
-    views = {view.order.order_id: view for view in held}
-    order_ids = sorted({*views, *(record.ref for record in retired)})[:most]
-    if retired:
-        views |= await core.feeds.retired.orders(order_ids - views.keys())
-    following = order_ids[-1] if len(order_ids) == most else 0
-    return [views[order_id] for order_id in order_ids if order_id in views], following
+        first = min(await core.query(lambda engine: _listed(engine, scope, after, 1)), default=0)
+        if not first:
+            return [], 0
+        runs = core.feeds.history.order_accounts(first, RUNS)
+        order_ids, following = search(runs, account_id, first - 1, min(limit, SLICE))
+        listed = await core.query(read) if order_ids else {}
+    if following < first:
+        views, following = await order_slice(core, scope, after)
+        return [view for view in views if view.order.account_id == account_id], following
+    wanted = {key: x for key, x in listed.items() if scope.instrument_id in {0, _instrument(x)}}
+    return await _views(core, wanted), following
+
+
+def _instrument(one: OrderView | RetiredId) -> int:
+    return (one.order if isinstance(one, OrderView) else one).instrument_id
+
+
+def _listed(engine: Engine, scope: Scope, after: int, limit: int) -> Listed:
+    asked = (scope.member_id, scope.instrument_id, after, limit)
+    found: Listed = {} if scope.is_live else {x.ref: x for x in engine.retired_orders(*asked)}
+    found |= {view.order.order_id: view for view in engine.orders(*asked, live=scope.is_live)}
+    return {order_id: found[order_id] for order_id in sorted(found)[:limit]}
+
+
+async def _views(core: Core, listed: Listed) -> list[OrderView]:
+    views = {key: one for key, one in listed.items() if isinstance(one, OrderView)}
+    if retired := listed.keys() - views.keys():
+        views |= await core.feeds.retired.orders(retired)
+    return [views[order_id] for order_id in listed if order_id in views]
 
 
 async def order_by_id(core: Core, member_id: int, order_id: int) -> OrderView | None:
