@@ -10,6 +10,7 @@ import hashlib
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from fractions import Fraction
+from itertools import chain
 from typing import Any
 
 import sqlalchemy as sa
@@ -20,6 +21,11 @@ from exchange.model.money.transfer import LEGS_MAX
 from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.services.clearing.amounts import ONE, unit_of, unit_size
 from exchange.services.clearing.books import chart
+from exchange.services.clearing.books.balance_index import (
+    BalanceIndex,
+    StoredBalances,
+    SummedBalances,
+)
 from exchange.services.clearing.books.general_ledger import TRANSFER, GeneralLedger
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.market import Market
@@ -113,7 +119,8 @@ class Books:
         self._heads = Stored(db, "head", int, Head)
         self.head = self._heads.get(0, Head())
         self.general = GeneralLedger(db, self.market, self.head)
-        self.settled = Stored(db, "settled", tuple[int, str], int)
+        self._index = BalanceIndex()
+        self.settled = StoredBalances(db, "settled", self._index)
         self.obligations = Stored(db, "obligation", int, Obligation)
         self.effects = Stored(db, "effect", str, Effect)
         self.causes = Stored(db, "cause", str, int)
@@ -136,7 +143,7 @@ class Books:
             if shard
         }
         self.in_transit = Stored(db, "in_transit", tuple[int, str], int)
-        self.in_perpetuals = Stored(db, "in_perpetuals", tuple[int, str], int)
+        self.in_perpetuals = StoredBalances(db, "in_perpetuals", self._index)
         self.perpetual_costs = Stored(db, "perpetual_cost", tuple[int, int], int)
         self.expiries = Stored(db, "expiry", int, int)
         self.final_prices = Stored(db, "final_price", int, int)
@@ -158,7 +165,7 @@ class Books:
         self.is_replaying, self.cause = False, (0, 0)
         self.skipped: list[str] = []
         self.causeless = Stored(db, "causeless", str, Effect)
-        self.pending: defaultdict[tuple[int, str], int] = defaultdict(int)
+        self.pending = SummedBalances(self._index)
         self.netting = {o.key: o for o in self.obligations.values() if not o.is_external}
         for obligation in self.obligations.values():
             instrument = self.market.instruments[obligation.instrument]
@@ -222,15 +229,19 @@ class Books:
 
     def totals(self, accounts: Sequence[int] | None = None) -> dict[tuple[int, str], int]:
         """The trade-date balances of members' accounts where anything is settled or pending."""
-        keys = {*self.settled, *(key for key, amount in self.pending.items() if amount)}
-        keys.update(self.in_perpetuals)
-        wanted = set(accounts or self.market.accounts)
-        return {key: self.total(*key) for key in sorted(k for k in keys if k[0] in wanted)}
+        settled, pending, margins = self.settled, self.pending, self.in_perpetuals
+        if accounts:
+            keys = {(one, unit) for one in accounts for unit in self._index.units_of(one)}
+        else:
+            keys = {x for x in chain(settled, pending, margins) if x[0] in self.market.accounts}
+        used = (key for key in keys if key in settled or pending.get(key) or key in margins)
+        return {key: self.total(*key) for key in sorted(used)}
 
     def holders(self, instrument: Instrument) -> dict[int, int]:
         """Trade-date positions by account."""
         unit, size = unit_of(instrument), unit_size(instrument)
-        held = {key: self.total(key, unit) // size for key in sorted(self.market.accounts)}
+        accounts = (key for key in self._index.accounts_in(unit) if key in self.market.accounts)
+        held = {key: self.total(key, unit) // size for key in sorted(accounts)}
         return {account: qty for account, qty in held.items() if qty}
 
     def decimals_of(self, currency: str) -> int:

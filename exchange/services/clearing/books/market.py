@@ -62,17 +62,23 @@ class Market:
         for change in sorted(self.former):
             self._changes.setdefault(change.instrument, []).append(change)
         self.accounts_of: dict[int, list[int]] = {}
+        self._account_ids: dict[int, dict[str, int]] = {}
         self.pairs: dict[str, int] = {}
         for account in self.accounts.ordered():
-            self.accounts_of.setdefault(account.member_id, []).append(account.account_id)
+            self._index_account(account)
         for instrument in self.instruments.ordered():
             self._index(instrument)
 
     def put_account(self, account: Account) -> None:
         """Add or update an account."""
         if account.account_id not in self.accounts:
-            self.accounts_of.setdefault(account.member_id, []).append(account.account_id)
+            self._index_account(account)
         self.accounts.put(account.account_id, account)
+
+    def _index_account(self, account: Account) -> None:
+        self.accounts_of.setdefault(account.member_id, []).append(account.account_id)
+        by_name = self._account_ids.setdefault(account.member_id, {"": account.account_id})
+        by_name.setdefault(account.name, account.account_id)
 
     def set_mark(self, key: int, price: int, head: Head) -> int:
         """Set a mark without a trade. If it is unchanged, a bust can still revise it."""
@@ -162,9 +168,8 @@ class Market:
 
     def account(self, member: str, name: str = "") -> int:
         """The id of a member's account; "" = its first."""
-        for key in self.accounts_of[self.member(member)]:
-            if name in {"", self.accounts[key].name}:
-                return key
+        if key := self._account_ids[self.member(member)].get(name):
+            return key
         raise unknown("UNKNOWN_ACCOUNT", "account", name, "account")
 
     def security(self, unit: str) -> Instrument | None:
