@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -25,6 +26,7 @@ from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
 from exchange.rpc.access.identities import Credential, User
 from exchange.rpc.access.kyc_status import BLOCKING, Gate, kyc_status
+from exchange.services.identity.batches import chunks, insert_all
 from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import CHANGES
 from exchange.services.runtime import Context
@@ -74,18 +76,28 @@ def _decision(event: RecordChanged) -> str:
 
 def store_changes(db: sa.Connection, directory: Directory, rows: list[dict[str, Any]]) -> None:
     """Replace earlier decisions. A repair does not replace a restriction that waits for it."""
-    for row in rows:
-        name = {"namespace": row["namespace"], "key": row["key"]}
-        waiting = CHANGES.select().filter_by(**name, is_lost=True)
-        if row["decision"] not in _RESTRICTIONS and db.execute(waiting).first():
-            continue
-        db.execute(CHANGES.delete().filter_by(**name))
-        db.execute(CHANGES.insert().values(row))
-        if row["namespace"] == GATES:
-            claim(db, directory, int(row["key"]))
+    for namespace in {row["namespace"] for row in rows}:
+        for some in chunks([row for row in rows if row["namespace"] == namespace]):
+            _replace(db, directory, namespace, some)
     if rows:
         is_old = CHANGES.c.ts_ns < rows[-1]["ts_ns"] - KEPT_NS
         db.execute(CHANGES.delete().filter_by(is_lost=False).where(is_old))
+
+
+def _replace(
+    db: sa.Connection, directory: Directory, namespace: str, rows: Sequence[dict[str, Any]]
+) -> None:
+    own, key = CHANGES.c.namespace == namespace, CHANGES.c.key
+    lost = sa.select(key).where(own, key.in_([row["key"] for row in rows]), CHANGES.c.is_lost)
+    waiting, latest = set(db.scalars(lost)), {}
+    for row in rows:
+        if row["decision"] in _RESTRICTIONS or row["key"] not in waiting:
+            waiting.discard(row["key"])
+            latest[row["key"]] = row | {"is_lost": False}
+    db.execute(CHANGES.delete().where(own, key.in_(list(latest))))
+    insert_all(db, CHANGES, list(latest.values()))
+    if namespace == GATES:
+        claim(db, directory, *map(int, latest))
 
 
 async def decide_again(ctx: Context[Any], store: Store) -> None:

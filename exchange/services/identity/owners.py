@@ -8,6 +8,7 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from exchange.feeds.refdata.directory import Directory
+from exchange.services.identity.batches import chunks, insert_all
 from exchange.services.identity.schema import (
     ALERTS,
     DECISIONS,
@@ -21,18 +22,21 @@ from exchange.services.runtime.lookups import account_names
 _BY_ACCOUNT = (PROFILES, PARTIES, DECISIONS, ALERTS, TRANSFERS)
 
 
-def claim(db: sa.Connection, directory: Directory, account_id: int) -> None:
-    """Note an account's names. Call it with each write under its id."""
-    member, account = account_names(directory, account_id)
-    if member and db.execute(OWNERS.select().filter_by(account_id=account_id)).first() is None:
-        db.execute(OWNERS.insert().values(account_id=account_id, member=member, account=account))
+def claim(db: sa.Connection, directory: Directory, *account_ids: int) -> None:
+    """Note the names of accounts. Call it with each write under their ids."""
+    for some in chunks(account_ids):
+        known = db.scalars(sa.select(OWNERS.c.account_id).where(OWNERS.c.account_id.in_(some)))
+        named = ((key, *account_names(directory, key)) for key in {*some} - {*known})
+        rows = [{"account_id": x[0], "member": x[1], "account": x[2]} for x in named if x[1]]
+        insert_all(db, OWNERS, rows)
 
 
 def claim_all(db: sa.Connection, directory: Directory) -> None:
     """Note the names of accounts whose rows an earlier release stored."""
-    stored = sa.union(*(sa.select(table.c.account_id) for table in _BY_ACCOUNT))
-    for account_id in {*db.scalars(stored)} - {*db.scalars(sa.select(OWNERS.c.account_id))}:
-        claim(db, directory, account_id)
+    owned = sa.select(OWNERS.c.account_id)
+    for ids in (table.c.account_id for table in _BY_ACCOUNT):
+        unowned = sa.select(ids).distinct().where(~owned.filter_by(account_id=ids).exists())
+        claim(db, directory, *db.scalars(unowned))
 
 
 def detach_lost(db: sa.Connection, directory: Directory) -> dict[int, str]:

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from functools import partial
-from itertools import dropwhile
-from typing import Any
+from itertools import dropwhile, groupby
+from typing import Any, NamedTuple
 
 import sqlalchemy as sa
+from msgspec.structs import replace
 
 from exchange.client import SeqNotAvailableError
 from exchange.client.away_fill import AwayFill, bookings
 from exchange.feeds.refdata.directory import Directory
+from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.money.payments import FUNDING_OPERATOR, REFUND, REVERSAL
@@ -24,6 +26,7 @@ from exchange.model.units import NS_PER_S
 from exchange.rpc.access.ported_accounts import lineage_ids
 from exchange.rpc.translate.money import cash_text
 from exchange.services.identity.access_changes import changes_in, store_changes
+from exchange.services.identity.batches import chunks, insert_all
 from exchange.services.identity.config import AmlConfig, Config
 from exchange.services.identity.notices.margin_calls import report_margin_calls
 from exchange.services.identity.notices.outbox import Outbox
@@ -34,6 +37,7 @@ from exchange.services.runtime.link.consumer import STEP_EVENTS
 from exchange.services.runtime.state.store import Store
 
 CASH = kinds_of(CashAdjusted)
+_UNDOING = (REFUND, REVERSAL)
 LINGER_MS = 200
 TRANSFERS_MAX = 1000
 """The newest of one account and asset that the rules consider."""
@@ -91,41 +95,88 @@ def finding(rules: AmlConfig, threshold: Decimal, amounts: Sequence[Decimal]) ->
     return "", ""
 
 
+class _Transfer(NamedTuple):
+    seq: int
+    customer: int
+    asset: str
+    amount: int
+    undoes: bool
+
+
 def _record(
     rules: AmlConfig, directory: Directory, shard: int, page: Page, db: sa.Connection
 ) -> None:
     thresholds = {asset.upper(): amount for asset, amount in rules.thresholds.items()}
-    ignored = {SHARD_OPERATOR, *rules.ignore_operators}
+    rules = replace(rules, thresholds=thresholds)
     for batch in page.batches:
         now = batch.head.ts_ns
-        since = now - rules.window_hours * 3600 * NS_PER_S
-        db.execute(TRANSFERS.delete().where(TRANSFERS.c.ts_ns < since))
-        for seq, _, event in batch.of_kinds(CASH):
-            if not isinstance(event, CashAdjusted) or event.operator in ignored:
-                continue
-            if AwayFill.of(event.reason) and any(seq in seqs for seqs, _ in bookings(batch)):
-                continue
-            asset = event.currency
-            if asset not in thresholds:
-                continue
+        db.execute(TRANSFERS.delete().where(TRANSFERS.c.ts_ns < _window_start(rules, now)))
+        transfers = list(_transfers(rules, directory, batch))
+        claim(db, directory, *(one.customer for one in transfers))
+        for undoes, run in groupby(transfers, lambda one: one.undoes):
+            for some in chunks(list(run)):
+                if undoes:
+                    _undo(db, some)
+                else:
+                    _add(db, rules, shard, now, some)
+
+
+def _window_start(rules: AmlConfig, now: int) -> int:
+    return now - rules.window_hours * 3600 * NS_PER_S
+
+
+def _transfers(rules: AmlConfig, directory: Directory, batch: EventBatch) -> Iterator[_Transfer]:
+    ignored = {SHARD_OPERATOR, *rules.ignore_operators}
+    for seq, _, event in batch.of_kinds(CASH):
+        if not isinstance(event, CashAdjusted) or event.operator in ignored:
+            continue
+        if AwayFill.of(event.reason) and any(seq in seqs for seqs, _ in bookings(batch)):
+            continue
+        if event.currency in rules.thresholds:
             customer = lineage_ids(directory, event.account_id)[0]
-            own = {"account_id": customer, "asset": asset}
-            claim(db, directory, customer)
-            if event.operator == FUNDING_OPERATOR and event.reason.startswith((REFUND, REVERSAL)):
-                undone = sa.select(sa.func.max(TRANSFERS.c.id)).filter_by(
-                    amount=cash_text(-event.amount), **own
-                )
-                db.execute(TRANSFERS.delete().filter_by(id=db.scalar(undone)))
-                continue
-            amount = cash_text(event.amount)
-            db.execute(TRANSFERS.insert().values(ts_ns=now, amount=amount, shard=shard, **own))
-            newest = sa.select(TRANSFERS.c.amount).filter_by(**own).order_by(TRANSFERS.c.id.desc())
-            amounts = [Decimal(text) for text in db.scalars(newest.limit(TRANSFERS_MAX))]
-            kind, evidence = finding(rules, thresholds[asset], amounts[::-1])
-            alert = {"account_id": customer, "kind": kind, "subject": asset}
-            is_open = (ALERTS.c.closed_by == "") & (ALERTS.c.ts_ns >= since)
-            is_replay = ALERTS.c.ts_ns >= now
-            recent = ALERTS.select().filter_by(**alert).where(is_open | is_replay)
-            if kind and db.execute(recent).first() is None:
-                detail = f"{evidence} {asset} within {rules.window_hours} h, up to event {seq}"
-                db.execute(ALERTS.insert().values(ts_ns=now, detail=detail, **alert))
+            undoes = event.operator == FUNDING_OPERATOR and event.reason.startswith(_UNDOING)
+            yield _Transfer(seq, customer, event.currency, event.amount, undoes)
+
+
+def _undo(db: sa.Connection, transfers: Sequence[_Transfer]) -> None:
+    for one in transfers:
+        undone = sa.select(sa.func.max(TRANSFERS.c.id)).filter_by(
+            account_id=one.customer, asset=one.asset, amount=cash_text(-one.amount)
+        )
+        db.execute(TRANSFERS.delete().filter_by(id=db.scalar(undone)))
+
+
+def _add(
+    db: sa.Connection, rules: AmlConfig, shard: int, now: int, transfers: Sequence[_Transfer]
+) -> None:
+    earlier, rows = _amounts(db, {(one.customer, one.asset) for one in transfers}), []
+    for seq, customer, asset, amount, _ in transfers:
+        text, amounts = cash_text(amount), earlier[customer, asset]
+        own = {"account_id": customer, "asset": asset}
+        rows.append({"ts_ns": now, "amount": text, "shard": shard, **own})
+        amounts.append(Decimal(text))
+        kind, evidence = finding(rules, rules.thresholds[asset], amounts[-TRANSFERS_MAX:])
+        if not kind:
+            continue
+        alert = {"account_id": customer, "kind": kind, "subject": asset}
+        is_open = (ALERTS.c.closed_by == "") & (ALERTS.c.ts_ns >= _window_start(rules, now))
+        is_replay = ALERTS.c.ts_ns >= now
+        recent = ALERTS.select().filter_by(**alert).where(is_open | is_replay)
+        if db.execute(recent).first() is None:
+            detail = f"{evidence} {asset} within {rules.window_hours} h, up to event {seq}"
+            db.execute(ALERTS.insert().values(ts_ns=now, detail=detail, **alert))
+    insert_all(db, TRANSFERS, rows)
+
+
+def _amounts(
+    db: sa.Connection, wanted: set[tuple[int, str]]
+) -> dict[tuple[int, str], list[Decimal]]:
+    """The newest stored amounts by customer and asset, oldest first."""
+    found: dict[tuple[int, str], list[Decimal]] = {key: [] for key in wanted}
+    whose = TRANSFERS.c.account_id
+    known = set(db.scalars(sa.select(whose).distinct().where(whose.in_([x for x, _ in wanted]))))
+    for customer, asset in (key for key in wanted if key[0] in known):
+        own = sa.select(TRANSFERS.c.amount).filter_by(account_id=customer, asset=asset)
+        newest = db.scalars(own.order_by(TRANSFERS.c.id.desc()).limit(TRANSFERS_MAX))
+        found[customer, asset] = [Decimal(text) for text in newest][::-1]
+    return found

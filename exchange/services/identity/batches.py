@@ -1,0 +1,27 @@
+"""Read and write many rows with few statements."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, TypeVar
+
+import sqlalchemy as sa
+
+from exchange.services.runtime.state.bulk import insert_rows
+
+T = TypeVar("T")
+KEYS_AT_ONCE = 500
+
+
+def chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
+    """Parts that are short enough for an IN list."""
+    return (items[at : at + KEYS_AT_ONCE] for at in range(0, len(items), KEYS_AT_ONCE))
+
+
+def insert_all(db: sa.Connection, table: sa.Table, rows: list[dict[str, Any]]) -> None:
+    """Insert rows in order. They have the same keys, and no personal data or omitted default."""
+    if rows and db.dialect.name == "sqlite":
+        head = f"INSERT INTO {table.name} ({','.join(rows[0])})"
+        insert_rows(db.exec_driver_sql, head, [tuple(row.values()) for row in rows])
+    elif rows:
+        db.execute(table.insert(), rows)
