@@ -207,8 +207,10 @@ class CreateSnapshotResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., log_index: _Optional[int] = ..., size_bytes: _Optional[int] = ..., state_digest: _Optional[str] = ...) -> None: ...
 
 class StreamSnapshotRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("reference_only",)
+    REFERENCE_ONLY_FIELD_NUMBER: _ClassVar[int]
+    reference_only: bool
+    def __init__(self, reference_only: _Optional[bool] = ...) -> None: ...
 
 class StreamSnapshotResponse(_message.Message):
     __slots__ = ("header", "log_index", "size_bytes", "part")

@@ -42,9 +42,10 @@ class ClusterCalls(PlainCalls):
             self._cluster.CreateSnapshot, pb.CreateSnapshotRequest(), attempt_s=self.timeout_s
         )
 
-    async def snapshot(self) -> tuple[int, bytes]:
+    async def snapshot(self, *, reference_only: bool = False) -> tuple[int, bytes]:
         """Download the answering node's canonical state as (log index, bytes).
 
+        `reference_only` is for services; see `exchange.feeds.refdata.directory_parts`.
         Raises ClientError, also if no complete download succeeds within the timeout.
         """
         loop = asyncio.get_running_loop()
@@ -53,7 +54,9 @@ class ClusterCalls(PlainCalls):
             await self.connected(attempts)
             line, parts, index, size = self.line, bytearray(), 0, -1
             call = self._cluster.StreamSnapshot(
-                pb.StreamSnapshotRequest(), metadata=self._metadata, timeout=self.timeout_s
+                pb.StreamSnapshotRequest(reference_only=reference_only),
+                metadata=self._metadata,
+                timeout=self.timeout_s,
             )
             try:
                 async for part in call:

@@ -7,15 +7,16 @@ the *_CHANGED events; it decides nothing (an unknown name becomes id 0 and the e
 from __future__ import annotations
 
 from bisect import insort
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from exchange.engine.port import Engine
+from exchange.feeds.refdata.directory_parts import Part, split
 from exchange.feeds.refdata.instrument_versions import InstrumentVersions
 from exchange.feeds.refdata.records import Record, Records
 from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, ShardMap
 from exchange.model.batches.batch import EventBatch
-from exchange.model.batches.event_scan import kinds_of
-from exchange.model.enums import AssetClass, KillScope, Phase, Standing
+from exchange.model.batches.event_scan import Kinds, kinds_of
+from exchange.model.enums import KillScope, Phase, Standing
 from exchange.model.event import (
     AccountChanged,
     InstrumentChanged,
@@ -110,36 +111,51 @@ class Directory:
         return self.shards.count or 1 if edition and default_of(edition, "venue_wide_limits") else 1
 
     def load(self, engine: Engine) -> None:
-        """Take over everything the engine knows; used once, at start."""
-        self.rules_version = engine.rules_version
-        for view in engine.instruments():
-            self._put_instrument(view.instrument)
-            self._phases[view.instrument.instrument_id] = view.phase
-            if view.instrument.asset_class == AssetClass.FUTURE and (
-                contract := engine.perpetual(view.instrument.instrument_id)
-            ):
-                self._perpetuals[view.instrument.instrument_id] = contract.terms
-        for member in engine.members():
-            self._put_member(member)
-        for account in engine.accounts():
-            self._put_account(account)
-        self._kill_switches = {(k.scope, k.target_id) for k in engine.kill_switches()}
-        for record in engine.records():
-            self.records.put(record.namespace, record.key, Record(record.value, record.version))
-        self.shards.reload()
-        self.versions.load(self.records)
+        """Take over everything the engine knows."""
+        self.restore([Part.of(engine)])
 
-    def reload(self, engine: Engine) -> None:
-        """Replace everything in place, since others hold references to the parts."""
+    reload = load
+
+    def restore(self, parts: Iterable[Part]) -> None:
+        """Replace everything in place, since others hold references to the tables."""
         for table in vars(self).values():
             if isinstance(table, dict | list | set | Records):
                 table.clear()
         self.shards.forget_changes()
-        self.load(engine)
+        for part in parts:
+            self._take(part)
+        self.shards.reload()
+        self.versions.load(self.records)
 
-    def on_batch(self, batch: EventBatch) -> None:
-        """Fold one batch."""
-        for seq, _, event in batch.of_kinds(DIRECTORY_KINDS):
+    def _take(self, part: Part) -> None:
+        self.rules_version = part.rules_version
+        for instrument, phase in part.instruments:
+            self._put_instrument(instrument)
+            self._phases[instrument.instrument_id] = phase
+        self._perpetuals.update((terms.instrument_id, terms) for terms in part.perpetuals)
+        for member in part.members:
+            self._put_member(member)
+        for account in part.accounts:
+            self._put_account(account)
+        self._kill_switches.update(part.kill_switches)
+        for namespace, key, value, version in part.records:
+            self.records.put(namespace, key, Record(value, version))
+
+    def parts(self) -> Iterator[Part]:
+        """Everything as it is at this call. The caller may await while iterating."""
+        return split(
+            self.rules_version,
+            instruments=[(one, self._phases[key]) for key, one in self._instruments.items()],
+            perpetuals=list(self._perpetuals.values()),
+            members=list(self._members.values()),
+            accounts=list(self._accounts.values()),
+            kill_switches=list(self._kill_switches),
+            records=self.records.rows(),
+        )
+
+    def on_batch(self, batch: EventBatch, kinds: Kinds = DIRECTORY_KINDS) -> None:
+        """Fold one batch. A copy that needs less names a part of DIRECTORY_KINDS."""
+        for seq, _, event in batch.of_kinds(kinds):
             match event:
                 case InstrumentChanged(instrument=instrument):
                     known = self._instruments.get(instrument.instrument_id)

@@ -159,6 +159,15 @@ class Records:
         """How many records a namespace has."""
         return len(self._spaces[namespace])
 
+    def rows(self) -> Iterator[tuple[str, str, bytes, int]]:
+        """Namespace, key, value and version of all records as they are at this call, unsorted."""
+        copies = [(name, [*dict.keys(x)], [*dict.values(x)]) for name, x in self._spaces.items()]
+        return (
+            (name, key, *_unpack(packed))
+            for name, keys, values in copies
+            for key, packed in zip(keys, values, strict=True)
+        )
+
     def items(self, namespace: str, after: str = "") -> Iterator[tuple[str, Record]]:
         """The records of a namespace in key order. Do not await while iterating."""
         space = self._spaces[namespace]

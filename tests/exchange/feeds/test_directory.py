@@ -6,6 +6,8 @@ from hypothesis import given, settings
 
 from exchange.engine.port import Engine
 from exchange.feeds.refdata.directory import Directory
+from exchange.feeds.refdata.directory_parts import decode, encode
+from exchange.feeds.refdata.records import Record
 from exchange.model.command import CreateAccount, CreateMember, Halt
 from exchange.model.enums import Phase
 from tests.effort import often
@@ -34,6 +36,18 @@ def check(directory: Directory, engine: Engine) -> None:
             assert directory.account(account.account_id) == account
     assert directory.accounts(0) == engine.accounts()
     assert directory.kill_switch_count() == len(engine.kill_switches())
+
+
+def test_parts_show_the_moment_of_the_call() -> None:
+    market, source, copy = MarketRun(), Directory(), Directory()
+    source.load(market.engine)
+    pieces = encode(7, source.parts())
+    source.restore([])
+    source.records.put("test", "later", Record(b"", 1))
+    seq, parts = decode(b"".join(pieces))
+    copy.restore(parts)
+    check(copy, market.engine)
+    assert (seq, copy.records.count("test")) == (7, 0)
 
 
 @given(entries())

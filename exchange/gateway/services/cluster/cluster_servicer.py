@@ -8,17 +8,20 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator, Sequence
+from typing import cast
 
 from exchange.api.v1 import cluster_service_pb2 as pb
+from exchange.engine.capture import SnapshotBytes
 from exchange.errors import ClientFault
+from exchange.feeds.refdata import directory_parts
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.services.cluster.cluster_control import register_of
 from exchange.gateway.services.cluster.maintenance import MaintenanceServicer
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call
-from exchange.rpc.ports import NodeStatus, StatusCore
+from exchange.rpc.ports import Core, NodeStatus, StatusCore
 from exchange.rpc.translate.header import response_header
 
 RANGE_SEQS_MAX = 100_000
@@ -84,18 +87,31 @@ class ClusterServicer(MaintenanceServicer):
     ) -> AsyncIterator[pb.StreamSnapshotResponse]:
         """The canonical state, in parts."""
         operator_of(call.principal)
+        if request.reference_only and hasattr(self._core, "directory"):  # an arbiter has none
+            core = cast("Core", self._core)  # like a snapshot, also on a node that refuses reads
+            pieces = directory_parts.encode(core.last_seq, core.directory.parts())
+            for part in self._parts(core.applied_index, await core.feeds.turns.read(pieces)):
+                yield part
+            return
         found = await self._core.state()
         try:
-            size = len(found.payload)
-            for offset in range(0, size, PART_BYTES):
-                yield pb.StreamSnapshotResponse(
-                    header=response_header(self._core),
-                    log_index=found.log_index,
-                    size_bytes=size,
-                    part=bytes(found.payload[offset : offset + PART_BYTES]),
-                )
+            for part in self._parts(found.log_index, [found.payload]):
+                yield part
         finally:
             await asyncio.to_thread(found.release)
+
+    def _parts(
+        self, log_index: int, pieces: Sequence[SnapshotBytes]
+    ) -> Iterator[pb.StreamSnapshotResponse]:
+        size = sum(map(len, pieces))
+        for piece in pieces:
+            for offset in range(0, len(piece), PART_BYTES):
+                yield pb.StreamSnapshotResponse(
+                    header=response_header(self._core),
+                    log_index=log_index,
+                    size_bytes=size,
+                    part=bytes(piece[offset : offset + PART_BYTES]),
+                )
 
     async def CompareDigests(
         self, request: pb.CompareDigestsRequest, call: Call

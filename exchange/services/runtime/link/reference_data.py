@@ -12,6 +12,7 @@ from exchange.engine.build import AUTO, build_engine
 from exchange.engine.port import Engine
 from exchange.errors import OperatorFault
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS, Directory
+from exchange.feeds.refdata.directory_parts import MAGIC, Part, decode
 from exchange.feeds.refdata.records import UnreadableRecord, forks, require_forks
 from exchange.model.store import histories
 from exchange.model.store.namespaces import HISTORIES
@@ -26,18 +27,34 @@ SNAPSHOT_S = 120.0
 
 async def take_snapshot(link: ClusterLink) -> tuple[Engine, Position]:
     """An engine in the market's current state, and the position at which events continue."""
+    engine = await asyncio.to_thread(_restored, await _download(link, reference_only=False))
+    return engine, Position(engine.next_event_seq - 1)
+
+
+def _restored(snapshot: bytes) -> Engine:
+    engine = build_engine(AUTO)
+    engine.restore(snapshot)
+    return engine
+
+
+def _directory_in(payload: bytes) -> tuple[int, list[Part]]:
+    if payload.startswith(MAGIC):
+        return decode(payload)
+    engine = _restored(payload)  # from a node of an older release
+    return engine.next_event_seq - 1, [Part.of(engine)]
+
+
+async def _download(link: ClusterLink, *, reference_only: bool) -> bytes:
     while True:
         for node in link.ranked(STANDBY):
             client = node.client.view()
             client.timeout_s = SNAPSHOT_S
-            fetch = asyncio.create_task(client.snapshot())
+            fetch = asyncio.create_task(client.snapshot(reference_only=reference_only))
             try:
                 while node.role and not fetch.done():
                     await asyncio.wait([fetch], timeout=RETRY_S)
                 if fetch.done():
-                    engine = build_engine(AUTO)
-                    await asyncio.to_thread(engine.restore, fetch.result()[1])
-                    return engine, Position(engine.next_event_seq - 1)
+                    return fetch.result()[1]
             except UnavailableError as error:
                 log.warning("no snapshot from %s: %s", client.endpoints[0], error)
             finally:
@@ -71,9 +88,11 @@ class ReferenceData:
         self._syncs_begun = self._syncs_done = 0
 
     async def load(self) -> None:
-        """Start from a snapshot."""
-        engine, self.position = await take_snapshot(self._link)
-        self.directory.reload(engine)
+        """Start from a node's directory."""
+        payload = await _download(self._link, reference_only=True)
+        seq, parts = await asyncio.to_thread(_directory_in, payload)
+        self.position = Position(seq)
+        self.directory.restore(parts)
         self.loads += 1
         await self._publish()
 

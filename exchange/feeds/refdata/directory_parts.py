@@ -1,0 +1,75 @@
+"""A directory as a node sends it to a service: MAGIC, a sequence number, and lines of JSON.
+
+Unlike a snapshot, it does not grow with orders, ids or balances, and needs no engine to be read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from io import BytesIO
+from itertools import islice
+from typing import Any
+
+import msgspec
+
+from exchange.engine.port import Engine
+from exchange.model.enums import AssetClass
+from exchange.model.market.instrument import Account, Instrument, Member
+from exchange.model.money.perpetual import PerpetualTerms
+
+MAGIC = b"lockstep directory 1\n"
+PART_ROWS = 1000
+
+
+class Part(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Some rows of a directory.
+
+    Attributes:
+        instruments: each with its phase.
+        kill_switches: scope and target.
+        records: namespace, key, value and version.
+    """
+
+    rules_version: int
+    instruments: list[tuple[Instrument, int]] = []
+    perpetuals: list[PerpetualTerms] = []
+    members: list[Member] = []
+    accounts: list[Account] = []
+    kill_switches: list[tuple[int, int]] = []
+    records: list[tuple[str, str, bytes, int]] = []
+
+    @classmethod
+    def of(cls, engine: Engine) -> Part:
+        """All rows of an engine."""
+        listed = [(view.instrument, view.phase) for view in engine.instruments()]
+        futures = (one.instrument_id for one, _ in listed if one.asset_class == AssetClass.FUTURE)
+        return cls(
+            engine.rules_version,
+            listed,
+            [contract.terms for contract in map(engine.perpetual, futures) if contract],
+            engine.members(),
+            engine.accounts(),
+            [(one.scope, one.target_id) for one in engine.kill_switches()],
+            [(one.namespace, one.key, one.value, one.version) for one in engine.records()],
+        )
+
+
+def split(rules_version: int, **tables: Iterable[Any]) -> Iterator[Part]:
+    """Parts that are short enough to be encoded between two orders; at least one."""
+    yield Part(rules_version)
+    for name, table in tables.items():
+        rows = iter(table)
+        while some := list(islice(rows, PART_ROWS)):
+            yield Part(rules_version, **{name: some})
+
+
+def encode(seq: int, parts: Iterable[Part]) -> Iterator[bytes]:
+    """The bytes of a directory as it was after an event, piece by piece."""
+    yield MAGIC + b"%d\n" % seq
+    yield from (msgspec.json.encode(part) + b"\n" for part in parts)
+
+
+def decode(payload: bytes) -> tuple[int, list[Part]]:
+    """What `encode` was given."""
+    lines = islice(BytesIO(payload), 1, None)
+    return int(next(lines)), list(map(msgspec.json.Decoder(Part).decode, lines))
