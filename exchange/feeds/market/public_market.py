@@ -24,6 +24,7 @@ from exchange.model.event import (
     Canceled,
     Event,
     InstrumentChanged,
+    KillSwitchChanged,
     LevelChanged,
     MemberChanged,
     PhaseChanged,
@@ -31,13 +32,25 @@ from exchange.model.event import (
     Replaced,
     Trade,
 )
+from exchange.model.money.perpetual import PerpetualChanged
 from exchange.model.money.risk_event import TradeFees
+from exchange.model.versions.rules_version import RulesActivated
 from exchange.model.wire.codec import encode_batch, encode_event
 from exchange.model.wire.records import EVENT_KIND
 
 _TRADING = {Accepted, Rejected, Canceled, Replaced, Trade, TradeFees, LevelChanged, BboChanged}
 NOT_TRADING = kinds_of(*(one for one in EVENT_KIND if one not in _TRADING))
 """A batch without any of these changes only the books."""
+
+_REFERENCE = (
+    InstrumentChanged,
+    MemberChanged,
+    PhaseChanged,
+    KillSwitchChanged,
+    PerpetualChanged,
+    RulesActivated,
+)
+_WITH_ACCOUNTS, _WITHOUT_ACCOUNTS = kinds_of(AccountChanged, *_REFERENCE), kinds_of(*_REFERENCE)
 
 
 class MarketImage(msgspec.Struct, frozen=True):
@@ -65,12 +78,21 @@ class MarketImage(msgspec.Struct, frozen=True):
 
 
 class PublicMarket:
-    """Reference data, trading status, and the books at levels 2 and 3."""
+    """Reference data, trading status, and the books at levels 2 and 3.
+
+    Its directory has no records, like an image, and has accounts only `with_accounts`.
+    """
 
     def __init__(
-        self, image: MarketImage, cadence: Cadence | None = None, *, with_levels: bool = True
+        self,
+        image: MarketImage,
+        cadence: Cadence | None = None,
+        *,
+        with_levels: bool = True,
+        with_accounts: bool = True,
     ) -> None:
         self._with_levels = with_levels
+        self._kinds = _WITH_ACCOUNTS if with_accounts else _WITHOUT_ACCOUNTS
         self.directory = Directory()
         self.books = OrderBooks(cadence)
         self.trading_status = StatusFeed()
@@ -89,7 +111,7 @@ class PublicMarket:
             return b""
         self.note_position(batches[-1])
         for batch in having(batches, NOT_TRADING):
-            self.directory.on_batch(batch)
+            self.directory.on_batch(batch, self._kinds)
             self.trading_status.on_batch(batch)
         if self._with_levels:
             self.books.on_batches(batches)

@@ -28,6 +28,9 @@ SEGMENT_NS = 15 * MINUTE
 IMAGE_EVENTS = 2_000_000
 """Events between images, which bound the work of a restart and of `book --at`."""
 
+ACCOUNT_EVENTS = 20
+"""An image has every account, so at least this many events for each lie between two images."""
+
 GAPS = "gaps"
 """Beside the tables: a file for each snapshot that the history had to skip to."""
 
@@ -78,7 +81,8 @@ class HistoryWriter:
         while at < len(batches):
             if self._batches and not self._room_for(batches[at : at + 1]):
                 self.flush()
-                if self.market.seq - self._image_seq >= IMAGE_EVENTS:
+                least = ACCOUNT_EVENTS * len(self.market.directory.account_ids(0))
+                if self.market.seq - self._image_seq >= max(IMAGE_EVENTS, least):
                     self._write_image(self.market.image())
                 self._open_segment()
             count = self._room_for(batches[at:])

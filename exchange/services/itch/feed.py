@@ -59,7 +59,7 @@ class ItchFeed:
     _ENCODING = Encoding.OMIT_UNFIT
 
     def __init__(self, image: MarketImage, content: Content = _EVERYTHING) -> None:
-        self.market = PublicMarket(image, with_levels=False)
+        self.market = PublicMarket(image, with_levels=False, with_accounts=False)
         if self.market.queues is None:
             raise OperatorFault(f"the ITCH feed {NEEDS_NATIVE}")
         self._queues, self._content, self._ts_ns = self.market.queues, content, image.ts_ns

@@ -104,7 +104,7 @@ async def _session(
 
 async def _image_at_fork(ctx: Context[Config], image: MarketImage, first_seq: int) -> MarketImage:
     """The market after the first entry of a history. Its session repeats no earlier trade."""
-    market = PublicMarket(image)
+    market = PublicMarket(image, with_accounts=False)
     async with aclosing(ctx.events(Position(image.seq, image.ts_ns))) as pages:
         while market.seq < first_seq:
             batches = (await anext(pages)).batches

@@ -39,7 +39,7 @@ class LiveServicer(ProductServicer):
 
     def __init__(self, ctx: Context[Any], market: Products, quality: QualityConfig) -> None:
         super().__init__(market, quality, lambda: max(time.time_ns(), market.ts_ns))
-        self._ctx = ctx
+        self._ctx, self._owners = ctx, ctx.directory
         ctx.records.watch(NAMESPACE, Index)
         watch_adjustments(ctx.records)
         self._moved = asyncio.Event()

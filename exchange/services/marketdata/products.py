@@ -124,8 +124,8 @@ class ProductState(msgspec.Struct):
 class Products(PublicMarket):
     """The public market with everything that is derived from it."""
 
-    def __init__(self, state: ProductState, tape: Tape) -> None:
-        super().__init__(state.image, Cadence(SHARE))
+    def __init__(self, state: ProductState, tape: Tape, *, with_accounts: bool = True) -> None:
+        super().__init__(state.image, Cadence(SHARE), with_accounts=with_accounts)
         self.state, self.tape = state, tape
         state.image = MarketImage()
         self.tickers = defaultdict(Ticker, state.tickers)

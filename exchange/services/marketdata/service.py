@@ -12,6 +12,7 @@ import msgspec
 from prometheus_client import Gauge
 
 from exchange.feeds.market.candles import DAY
+from exchange.model.versions.rules_version import RULES_11
 from exchange.services.marketdata.live import LiveServicer
 from exchange.services.marketdata.node_api import node_api
 from exchange.services.marketdata.own_symbols import own_symbols_only
@@ -52,7 +53,8 @@ async def run(ctx: Context[Config]) -> None:
         state.gap_seq = position.seq
         del engine
     ctx.alarm("gap", ctx.rewinds.gap_alarm(ctx.home, state.gap_seq))
-    market = Products(state, Tape(cache.db))
+    # Releases before rules version 11 look for the accounts in the checkpoint.
+    market = Products(state, Tape(cache.db), with_accounts=ctx.directory.rules_version < RULES_11)
     servicer = LiveServicer(ctx, market, ctx.config.quality)
     ctx.spawn(_serve(ctx, market, servicer))
     with closing(market):

@@ -44,6 +44,7 @@ class ProductServicer:
     def __init__(self, market: Products, quality: QualityConfig, now_ns: Callable[[], int]) -> None:
         self._market, self._quality, self._now_ns = market, quality, now_ns
         self._stream, self._read = market.broadcast.stream, market.turns.read
+        self._owners = market.directory
 
     async def catch_up(self) -> None:
         """Wait for the newest events; a replay has none to wait for."""
@@ -213,7 +214,7 @@ class ProductServicer:
         market, caller = self._market, call.principal
         member_id = readable_member_id(caller, "", market.directory)
         found = messages.queues_of(market).position(request.order_id)
-        owner = market.directory.account(found.account_id) if found else None
+        owner = self._owners.account(found.account_id) if found else None
         account = caller.account or request.account
         is_own = owner and member_id in (0, owner.member_id) and account in ("", owner.name)
         if found is None or not is_own:

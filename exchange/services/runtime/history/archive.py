@@ -127,7 +127,7 @@ class Archive:
         The first may be older than the period, and then may have the time 0.
         """
         image, changes = self.image(start_ns), kinds_of(InstrumentChanged)
-        listed = PublicMarket(image, with_levels=False).directory.instruments()
+        listed = _instruments(image)
         found = {one.instrument_id: [(0, one)] for one in listed}
         for batch in chain.from_iterable(self.after(image.seq, end_ns)):
             for *_, event in batch.of_kinds(changes):
@@ -138,7 +138,7 @@ class Archive:
 
     def with_listings(self, image: MarketImage, end_ns: int) -> MarketImage:
         """An image that already lists the instruments added up to a time."""
-        known = {one.instrument_id for one in PublicMarket(image).directory.instruments()}
+        known = {one.instrument_id for one in _instruments(image)}
         events, listings = list(image.events), kinds_of(InstrumentChanged)
         for batch in chain.from_iterable(self.after(image.seq, end_ns)):
             for *_, event in batch.of_kinds(listings):
@@ -160,3 +160,7 @@ class Archive:
         for batch in takewhile(lambda batch: not batch.kinds & orders.mask, batches):
             market.apply([batch])
         return market.image()
+
+
+def _instruments(image: MarketImage) -> list[Instrument]:
+    return PublicMarket(image, with_levels=False, with_accounts=False).directory.instruments()

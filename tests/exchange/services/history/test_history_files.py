@@ -72,6 +72,13 @@ def store(run, tmp_path_factory):
         return write(LocalFiles(tmp_path_factory.mktemp("history")), run.events)
 
 
+def test_images_are_rarer_where_their_accounts_cost_more(run, store, tmp_path, monkeypatch):
+    monkeypatch.setattr(writer_module, "IMAGE_EVENTS", 300)
+    monkeypatch.setattr(writer_module, "ACCOUNT_EVENTS", 300)
+    monkeypatch.setattr(HistoryWriter, "flush", lambda _: None)
+    assert len(Archive(write(LocalFiles(tmp_path), run.events)).images) < len(Archive(store).images)
+
+
 @pytest.mark.parametrize("interval", [SECOND, 15 * SECOND, 5 * MINUTE, HOUR, DAY])
 async def test_stored_and_live_candles_are_amended(run, store, interval):
     expected, tape = aggregated(run.trades, interval), Tape(LocalCache("", SCHEMA).db)
