@@ -1,0 +1,1 @@
+"""The default exchange at the size of a real venue."""
