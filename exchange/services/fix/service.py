@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from contextlib import closing
-from functools import partial
 
 from exchange.model.venue.editions import DEFAULTS, keys_of_table
 from exchange.model.venue.findings import Finding, some_of
@@ -16,18 +16,21 @@ from storage.durable import fsync_directory
 async def run(ctx: Context[Config]) -> None:
     """Accept FIX sessions until cancelled."""
     from exchange.api.v1.fix_service_pb2 import DESCRIPTOR
+    from exchange.services.fix.buffered_store import BufferedStore
     from exchange.services.fix.gateway import Gateway
     from exchange.services.fix.restores import RestoreWatch
     from exchange.services.fix.servicer import FixServicer
     from exchange.services.fix.store import MIGRATIONS, OUTDATED, SessionStore
 
-    database = await ctx.open_store(
-        MIGRATIONS, url=ctx.config.database, timeout_s=ctx.config.database_timeout_s
-    )
-    store = SessionStore(
-        database.engine, fsync=ctx.config.fsync, timeout_s=ctx.config.database_timeout_s
-    )
-    store.on_problem, store.on_timeout = partial(ctx.alarm, "store"), ctx.fail
+    url, fsync, timeout_s = ctx.config.database, ctx.config.fsync, ctx.config.database_timeout_s
+    engine = (await ctx.open_store(MIGRATIONS, url=url, timeout_s=timeout_s)).engine
+    if url:  # other gateways may share it
+        store = SessionStore(engine, fsync=fsync, timeout_s=timeout_s)
+    else:
+        store = BufferedStore(engine, ctx.data_dir, fsync=fsync, timeout_s=timeout_s)
+    soon = asyncio.get_running_loop().call_soon_threadsafe
+    store.on_problem = lambda text: soon(ctx.alarm, "store", text)
+    store.on_timeout = lambda error: soon(ctx.fail, error)
     with closing(store):
         if (marker := ctx.data_dir / RESTORED_FILE).exists():
             store.note_for_all(OUTDATED, 0)
@@ -42,7 +45,7 @@ async def run(ctx: Context[Config]) -> None:
         listener = ctx.listen(ctx.config.listen, usual_port=9878)
         await ctx.serve_grpc(DESCRIPTOR.services_by_name["FixService"], FixServicer(gateway))
         ctx.spawn(gateway.prune())
-        ctx.spawn(store.keep_checkpointing())
+        ctx.spawn(store.maintain())
         ctx.publish("fix", ctx.address_of(listener))
         ctx.ready()
         await gateway.acceptor.serve(listener)

@@ -7,21 +7,28 @@ number or read from the exchange again, never both.
 Two commits lie on each order's path, and each is shared by all sessions that changed in that turn
 of the event loop. They run on the loop and directly on the driver, because a thread and SQLAlchemy
 each cost more than the commit. So calls have a short deadline, and after one miss no further call
-is made. A log row holds all of a session's messages of one commit.
+is made. The default store, in `buffered_store.py`, keeps the database off that path.
+
+A revision is at least the time of its commit in nanoseconds, so that a session never has the same
+one twice, even after a restore.
 """
 
 from __future__ import annotations
 
 import asyncio
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
-from typing import Any, NamedTuple, Protocol
+from types import SimpleNamespace
+from typing import Any, Protocol
 
 import sqlalchemy as sa
 from alembic.operations import Operations
 from msgspec import msgpack
 
+from exchange.model.notation.decimals import INT64_MAX
+from exchange.services.fix.changes import Change, Entry, newest_first, rows_of
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
 ROWS_PER_READ = 16
@@ -79,15 +86,6 @@ class Cursor(Protocol):
     seq: int
 
 
-class Rows(NamedTuple):
-    """The parameters of one commit, by statement."""
-
-    sessions: list[tuple[object, ...]]
-    log: list[tuple[object, ...]]
-    old_notes: list[tuple[object, ...]]
-    new_notes: list[tuple[object, ...]]
-
-
 class SessionStore:
     """All sessions.
 
@@ -97,8 +95,8 @@ class SessionStore:
     """
 
     def __init__(self, engine: sa.Engine, *, fsync: bool, timeout_s: float = 2.0) -> None:
-        self.on_problem: Callable[[str], None] = lambda _: None
-        self.on_timeout: Callable[[StoreUnavailable], None] = lambda _: None
+        self.on_problem: Callable[[str], object] = lambda _: None
+        self.on_timeout: Callable[[StoreUnavailable], object] = lambda _: None
         self._timeout_s = timeout_s
         self._has_problem = False
         self._timed_out = ""
@@ -106,12 +104,19 @@ class SessionStore:
         self._is_sqlite = engine.dialect.name == "sqlite"
         self._operational_error = engine.dialect.loaded_dbapi.OperationalError
         self._fsync = fsync
+        self._lock = threading.RLock()  # for the connection
         self._written = 0
         self._checkpoint_due = asyncio.Event()
         self._connection: sa.PoolProxiedConnection | None = None
 
     def close(self) -> None:
-        """Disconnect. The next transaction connects again."""
+        """Disconnect."""
+        self._disconnect()
+
+    def settle(self, comp_id: str = "") -> None:
+        """Bring the database up to date for a session, or for all. Here it always is."""
+
+    def _disconnect(self) -> None:
         if self._connection is not None:
             self._connection.invalidate()
             self._connection = None
@@ -120,6 +125,7 @@ class SessionStore:
     def transaction(self) -> Iterator[None]:
         """A context for `execute`."""
         began = self._begin()
+        self._lock.acquire()
         try:
             if self._connection is None:
                 self._connection = self._engine.raw_connection()
@@ -135,9 +141,11 @@ class SessionStore:
             yield
             self._connection.commit()
         except BaseException as error:
-            self.close()
+            self._disconnect()
             self._failed(error, began)
             raise
+        finally:
+            self._lock.release()
         if self._has_problem:
             self._has_problem = False
             self.on_problem("")
@@ -147,11 +155,14 @@ class SessionStore:
             raise StoreUnavailable(self._timed_out)
         return time.monotonic()
 
+    def _report(self, problem: str) -> None:
+        self._has_problem = True
+        self.on_problem(problem)
+
     def _failed(self, error: BaseException, began: float) -> None:
         cause = error.orig if isinstance(error, sa.exc.DBAPIError) else error
         if isinstance(cause, self._operational_error):
-            self._has_problem = True
-            self.on_problem(problem := f"the fix database is unavailable: {cause}")
+            self._report(problem := f"the fix database is unavailable: {cause}")
             if time.monotonic() - began >= self._timeout_s:
                 self._timed_out = problem
                 self.on_timeout(StoreUnavailable(problem))
@@ -172,52 +183,56 @@ class SessionStore:
 
         One that was taken over, or cannot be stored for its content, fails alone.
         """
-        changed = [journal for journal in journals if journal.has_changed]
+        now_ns, changed = time.time_ns(), [one for one in journals if one.has_changed()]
+        if not changed:
+            return {}
         try:
-            if changed:
-                self._write(changed)
+            self._save(changes := [journal.change(now_ns) for journal in changed])
         except Exception as error:  # outermost: handed to the journals' connections
             outages = (StoreUnavailable, sa.exc.DBAPIError, self._operational_error)
             if len(changed) == 1 or isinstance(error, outages):
                 return dict.fromkeys(changed, error)
             return {one: why for each in changed for one, why in self.commit([each]).items()}
+        for at, journal in enumerate(changed):
+            journal.committed(changes[at])
         return {}
 
-    def _write(self, journals: list[StoredJournal]) -> None:
-        rows, now_ns, many = Rows([], [], [], []), time.time_ns(), self._execute_many
-        for journal in journals:
-            journal.add_changes(rows, now_ns)
+    def _save(self, changes: list[Change]) -> None:
+        self._apply(changes)
+        self._written += len(changes)
+        if self._written >= CHECKPOINT_AFTER:
+            self._checkpoint_due.set()
+
+    def _apply(self, changes: list[Change]) -> None:
+        rows, many = rows_of(changes), self._execute_many
         with self.transaction():
-            if len(journals) != many(
-                "UPDATE fix_sessions SET revision = revision + 1, begin_string = ?, "
+            if len(rows.sessions) != many(
+                "UPDATE fix_sessions SET revision = ?, begin_string = ?, "
                 "generation = ?, reset_s = ?, next_in = ?, next_out = ?, event_seq = ?, "
                 "unanswered = ? WHERE comp_id = ? AND revision = ?",
                 rows.sessions,
             ):
-                names = " or ".join(journal.comp_id for journal in journals)
+                names = " or ".join(dict.fromkeys(change.comp_id for change in changes))
                 raise TakenOverError(f"another gateway has taken over FIX session {names}")
             many("INSERT INTO fix_log VALUES (?, ?, ?, ?, ?, ?)", rows.log)
             if rows.old_notes:
                 sql = "DELETE FROM fix_notes WHERE comp_id = ? AND topic = ? AND id = ?"
                 many(sql, rows.old_notes)
                 many("INSERT INTO fix_notes VALUES (?, ?, ?, ?)", rows.new_notes)
-        for journal in journals:
-            journal.committed()
-        self._written += len(journals)
-        if self._written >= CHECKPOINT_AFTER:
-            self._checkpoint_due.set()
 
-    async def keep_checkpointing(self) -> None:
+    async def maintain(self) -> None:
         """Keep the copying and the fsyncs of SQLite's checkpoints off the event loop."""
         while self._is_sqlite:
             await self._checkpoint_due.wait()
             self._written = 0
             self._checkpoint_due.clear()
-            try:
-                await asyncio.to_thread(self._checkpoint)
-            except (self._operational_error, sa.exc.OperationalError) as error:
-                self._has_problem = True  # commits decide whether sessions go on
-                self.on_problem(f"cannot checkpoint the fix database: {error}")
+            await self._in_background("checkpoint", self._checkpoint)
+
+    async def _in_background(self, verb: str, work: Callable[[], None]) -> None:
+        try:
+            await asyncio.to_thread(work)
+        except (self._operational_error, sa.exc.OperationalError) as error:
+            self._report(f"cannot {verb} the fix database: {error}")  # sessions go on if commits do
 
     def _checkpoint(self) -> None:
         with closing(self._engine.raw_connection()) as connection:
@@ -237,10 +252,12 @@ class SessionStore:
 
     def sessions(self) -> list[Any]:
         """The rows of all sessions."""
+        self.settle()
         return self.read("SELECT * FROM fix_sessions ORDER BY comp_id")
 
     def session(self, comp_id: str) -> Any:
         """The row of one session, or None."""
+        self.settle(comp_id)
         return next(iter(self.read("SELECT * FROM fix_sessions WHERE comp_id = ?", comp_id)), None)
 
     def count(self, member: str) -> int:
@@ -249,9 +266,10 @@ class SessionStore:
 
     def create(self, comp_id: str, member: str, begin_string: str, event_seq: int) -> None:
         """Add a session whose reports start after `event_seq`."""
-        values = (comp_id, member, begin_string, int(time.time()), event_seq, msgpack.encode([]))
+        now_ns = time.time_ns()
+        values = (comp_id, member, begin_string, now_ns, now_ns // 10**9, event_seq, _encode([]))
         with self.transaction():
-            self.execute("INSERT INTO fix_sessions VALUES (?, ?, ?, 0, 0, ?, 1, 1, ?, ?)", *values)
+            self.execute("INSERT INTO fix_sessions VALUES (?, ?, ?, ?, 0, ?, 1, 1, ?, ?)", *values)
 
     def delete(self, comp_id: str) -> None:
         """Remove a session with its log."""
@@ -262,6 +280,7 @@ class SessionStore:
 
     def note_for_all(self, topic: str, key: int) -> None:
         """Give every session a note."""
+        self.settle()
         with self.transaction():
             self.execute("DELETE FROM fix_notes WHERE topic = ? AND id = ?", topic, key)
             sql = "INSERT INTO fix_notes SELECT comp_id, ?, ?, ? FROM fix_sessions"
@@ -270,10 +289,16 @@ class SessionStore:
     def open(self, comp_id: str) -> StoredJournal:
         """Take an existing session over: journals that were opened earlier cannot commit."""
         sql = "UPDATE fix_sessions SET revision = revision + 1 WHERE comp_id = ? RETURNING *"
-        return StoredJournal(self, self.read(sql, comp_id)[0])
+        self.settle(comp_id)
+        with self.transaction():
+            self.execute(sql, comp_id)
+            names = [column[0] for column in self._cursor.description]
+            (row,) = self._cursor.fetchall()
+        return StoredJournal(self, SimpleNamespace(**dict(zip(names, row, strict=True))))
 
     def log(self, comp_id: str) -> Iterator[tuple[int, str, str]]:
         """Time in nanoseconds, direction and text of the log entries, newest first."""
+        self.settle(comp_id)
         before = [1 << 62, 0, 0]
         while rows := self.read(
             "SELECT generation, next_out, revision, time_ns, entries FROM fix_log "
@@ -282,8 +307,7 @@ class SessionStore:
             *(comp_id, *before, ROWS_PER_READ),
         ):
             for row in rows:
-                for kind, text in reversed(msgpack.decode(row.entries)):
-                    yield row.time_ns, kind if isinstance(kind, str) else "out", text
+                yield from newest_first(row.entries, row.time_ns)
             before = rows[-1][:3]
 
     def prune(self, comp_id: str, before_ns: int) -> bool:
@@ -338,10 +362,10 @@ class StoredJournal:
         self.unanswered: dict[str, float] = dict(msgpack.decode(row.unanswered))
         self._store = store
         self.comp_id: str = row.comp_id
-        self._revision: int = row.revision
+        self.revision: int = row.revision
         self._generation: int = row.generation
         self._stored = (self.next_in, self.next_out)
-        self._entries: list[tuple[int | str, str]] = []
+        self._entries: list[Entry] = []
         self._changes: dict[tuple[str, int], Any] = {}
         self._positions = self.notes("positions")
         self._cursors: dict[int, Cursor] = {}
@@ -369,6 +393,7 @@ class StoredJournal:
 
     def notes(self, topic: str) -> Notes:
         """Load the notes of a topic."""
+        self._store.settle(self.comp_id)
         notes = Notes(topic, self._changes)
         sql = "SELECT id, value FROM fix_notes WHERE comp_id = ? AND topic = ?"
         for key, value in self._store.read(sql, self.comp_id, topic):
@@ -385,6 +410,7 @@ class StoredJournal:
 
     def kept(self, first: int, last: int) -> Iterator[tuple[int, str]]:
         """The committed frames in this inclusive range, in order."""
+        self._store.settle(self.comp_id)
         after = (first + 1, 0)
         while rows := self._store.read(
             "SELECT next_out, revision, entries FROM fix_log WHERE comp_id = ? AND generation = ? "
@@ -417,28 +443,43 @@ class StoredJournal:
         if failed := self._store.commit([self]):
             raise failed[self]
 
-    @property
     def has_changed(self) -> bool:
         """Whether a commit is needed. A position alone is no reason for one."""
         return bool(self._entries or self._changes) or (self.next_in, self.next_out) != self._stored
 
-    def add_changes(self, rows: Rows, now_ns: int) -> None:
-        """Add what the store must write."""
-        for shard in self._cursors:
-            self.advance(shard, self.position(shard))
-        name, generation, revision = self.comp_id, self._generation, self._revision
-        numbers = (self.begin_string, generation, self.reset_s, self.next_in, self.next_out)
-        rows.sessions.append((*numbers, self.event_seq, _encode(self.unanswered), name, revision))
-        if entries := self._entries:
-            rows.log.append((name, generation, self.next_out, revision, now_ns, _encode(entries)))
-        for key, value in self._changes.items():
-            rows.old_notes.append((name, *key))
-            if value is not None:
-                rows.new_notes.append((name, *key, _encode(value)))
+    def change(self, now_ns: int) -> Change:
+        """What the store must write. Raises OverflowError for a number that no column holds."""
+        for shard, cursor in self._cursors.items():
+            if shard:
+                self.advance(shard, self.position(shard))
+            elif cursor.seq > self.event_seq:
+                self.event_seq = cursor.seq
+        base, bits, notes = self.revision, self.next_in | self.next_out, []
+        if self._changes:
+            for (topic, key), value in self._changes.items():
+                notes.append((topic, key, None if value is None else _encode(value)))
+                bits |= abs(key)
+        if bits > INT64_MAX:
+            raise OverflowError(f"a number of FIX session {self.comp_id} exceeds 63 bits")
+        return Change(
+            self.comp_id,
+            base,
+            now_ns if now_ns > base else base + 1,
+            now_ns,
+            self.begin_string,
+            self._generation,
+            self.reset_s,
+            self.next_in,
+            self.next_out,
+            self.event_seq,
+            _encode(self.unanswered),
+            self._entries,
+            notes or (),
+        )
 
-    def committed(self) -> None:
-        """The store has written the changes."""
-        self._revision += 1
+    def committed(self, change: Change) -> None:
+        """The store has written a change."""
+        self.revision = change.revision
         self._stored = (self.next_in, self.next_out)
-        self._entries.clear()
+        self._entries = []
         self._changes.clear()

@@ -115,7 +115,7 @@ def test_a_position_moves_with_its_cursor_until_it_leaves(store, shard):
 
 @pytest.mark.parametrize("store", ["sqlite"], indirect=True)
 async def test_checkpoints_are_made_outside_commits(store, tmp_path):
-    path, task = tmp_path / "fix.db", asyncio.create_task(store.keep_checkpointing())
+    path, task = tmp_path / "fix.db", asyncio.create_task(store.maintain())
     send(store.open("A"), CHECKPOINT_AFTER)
     assert b"m500" not in path.read_bytes()
     await eventually(lambda: b"m500" in path.read_bytes())

@@ -1,0 +1,129 @@
+"""A session store whose commit is one write to a redo log, for a database with a single writer.
+
+A thread applies many commits in one transaction. A query about a session first applies what is
+pending, so callers see no difference. The database alone is always a consistent, earlier state.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from pathlib import Path
+
+import sqlalchemy as sa
+from msgspec import msgpack
+
+from exchange.services.fix.changes import Change
+from exchange.services.fix.redo_log import RedoLog, read_records
+from exchange.services.fix.store import SessionStore, StoredJournal, TakenOverError
+from exchange.services.runtime.state.store_errors import StoreUnavailable
+
+APPLY_AFTER_S = 1.0
+APPLY_AFTER_BYTES = 1 << 20
+FILE_BYTES = 8 << 20
+"""Of one redo file. Commits wait for the database rather than overwrite what it lacks."""
+
+_encode = msgpack.Encoder().encode
+_decode = msgpack.Decoder(list[Change]).decode
+
+
+class BufferedStore(SessionStore):
+    """`on_problem` and `on_timeout` may be called on the thread."""
+
+    def __init__(
+        self, engine: sa.Engine, directory: Path, *, fsync: bool, timeout_s: float = 2.0
+    ) -> None:
+        super().__init__(engine, fsync=fsync, timeout_s=timeout_s)
+        self._pending: list[Change] = []
+        self._revisions: dict[str, int] = {}
+        self._applied_revisions: dict[str, int] = {}
+        self._logged = self._applied = self._logged_at_switch = 0  # counts of changes
+        self._new_bytes = 0
+        self._is_full = asyncio.Event()
+        self._recover(directory)
+        self._redo = RedoLog(directory, fsync=fsync)
+
+    def _recover(self, directory: Path) -> None:
+        """Apply the changes that continue a session. A backup may also have some after a gap."""
+        logged = {(x.comp_id, x.base): x for raw in read_records(directory) for x in _decode(raw)}
+        changes = []
+        for row in self.sessions():
+            revision = row.revision
+            while change := logged.get((row.comp_id, revision)):
+                changes.append(change)
+                revision = change.revision
+        if changes:
+            self._apply(changes)
+
+    def close(self) -> None:
+        """Leave everything in the database. If that fails, the redo log stays."""
+        try:
+            self.settle()
+            self._redo.clear()
+        finally:
+            self._redo.close()
+            super().close()
+
+    def open(self, comp_id: str) -> StoredJournal:
+        """Take an existing session over: journals that were opened earlier cannot commit."""
+        journal = super().open(comp_id)
+        self._revisions[comp_id] = self._applied_revisions[comp_id] = journal.revision
+        return journal
+
+    def delete(self, comp_id: str) -> None:
+        """Remove a session with its log."""
+        self.settle()
+        super().delete(comp_id)
+        self._revisions.pop(comp_id, None)
+        self._applied_revisions.pop(comp_id, None)
+        self._redo.clear()
+
+    def settle(self, comp_id: str = "") -> None:
+        """Bring the database up to date for a session, or for all."""
+        if comp_id and self._revisions.get(comp_id) == self._applied_revisions.get(comp_id):
+            return
+        with self._lock:
+            if changes := self._pending[:]:
+                self._apply(changes)
+                del self._pending[: len(changes)]
+                self._applied += len(changes)
+                self._applied_revisions.update({one.comp_id: one.revision for one in changes})
+
+    async def maintain(self) -> None:
+        """Apply commits and make checkpoints on a thread, until cancelled."""
+        while True:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(APPLY_AFTER_S):
+                    await self._is_full.wait()
+            self._is_full.clear()
+            self._new_bytes = 0
+            if self._pending:
+                await self._in_background("update", self._settle_and_checkpoint)
+
+    def _settle_and_checkpoint(self) -> None:
+        self.settle()
+        self._checkpoint()
+
+    def _save(self, changes: list[Change]) -> None:
+        revisions, redo = self._revisions, self._redo
+        for change in changes:
+            if revisions.get(change.comp_id) != change.base:
+                raise TakenOverError(f"FIX session {change.comp_id} has been opened again")
+        if redo.size >= FILE_BYTES:
+            if self._applied < self._logged_at_switch:
+                self.settle()
+            self._logged_at_switch = self._logged
+            redo.switch()
+        record = _encode(changes)
+        try:
+            redo.append(record)
+        except OSError as error:
+            self._report(problem := f"cannot write the fix redo log: {error}")
+            raise StoreUnavailable(problem) from error
+        for change in changes:
+            revisions[change.comp_id] = change.revision
+        self._pending += changes
+        self._logged += len(changes)
+        self._new_bytes += len(record)
+        if self._new_bytes >= APPLY_AFTER_BYTES:
+            self._is_full.set()
