@@ -231,7 +231,7 @@ def _format_millis(millis: int) -> str:
     return time.strftime(f"%Y%m%d-%H:%M:%S.{millis % 1000:03}", time.gmtime(millis // 1000))
 
 
-_TIMESTAMP = re.compile(r"(\d{4})(\d\d)(\d\d)-(\d\d):(\d\d):([0-5]\d|60)(?:\.(\d{1,12}))?")
+_TIMESTAMP = re.compile(r"(\d{8}-\d\d:\d\d):([0-5]\d|60)(?:\.(\d{1,12}))?")
 
 
 @lru_cache(maxsize=64)
@@ -240,9 +240,16 @@ def timestamp_ns(text: str) -> int | None:
     found = _TIMESTAMP.fullmatch(text)
     if found is None:
         return None
-    year, month, day, hour, minute, second = map(int, found.groups()[:6])
+    minute, second, part = found.groups("")
+    if (start := _minute_s(minute)) is None:
+        return None
+    return (start + int(second)) * 10**9 + int(part.ljust(9, "0")[:9])
+
+
+@lru_cache(maxsize=64)
+def _minute_s(text: str) -> int | None:
+    month, day, hour, minute = (int(text[at : at + 2]) for at in (4, 6, 9, 12))
     try:
-        start = datetime(year, month, day, hour, minute, tzinfo=UTC)
+        return int(datetime(int(text[:4]), month, day, hour, minute, tzinfo=UTC).timestamp())
     except ValueError:
         return None
-    return (int(start.timestamp()) + second) * 10**9 + int((found[7] or "").ljust(9, "0")[:9])

@@ -9,7 +9,7 @@ from typing import Any, Protocol, cast
 
 from exchange.fix.codec import MESSAGE_BYTES_MAX, Decoder, GarbledError, Message, TooLargeError
 from exchange.fix.journal import commit_each
-from exchange.fix.session import Session, State
+from exchange.fix.session import ACTIVE, CLOSED, Session
 
 log = logging.getLogger("lockstep.fix")
 
@@ -46,7 +46,7 @@ class Flusher:
     def add(self, connection: Connection) -> None:
         """Flush a connection in the next turn."""
         if not self._due:
-            asyncio.get_running_loop().call_soon(self._flush_due)
+            connection.loop.call_soon(self._flush_due)
         self._due[connection] = None
 
     def flush(self, connections: Sequence[Connection]) -> None:
@@ -75,10 +75,10 @@ class Connection(asyncio.Protocol):
     session: Session
 
     def __init__(self, flusher: Flusher | None = None) -> None:
-        self._loop = asyncio.get_running_loop()
+        self.loop = asyncio.get_running_loop()
         self._flusher = flusher or Flusher()
         self._after_commit: dict[Callable[[], None], None] = {}
-        self.first: asyncio.Future[Message | str] = self._loop.create_future()
+        self.first: asyncio.Future[Message | str] = self.loop.create_future()
         self.writable = asyncio.Event()
         self.logged_on = asyncio.Event()
         self.closed = asyncio.Event()
@@ -101,7 +101,7 @@ class Connection(asyncio.Protocol):
             session.receive(first)
         self.data_received(b"")
         self._set_reading()
-        self._loop.call_later(TICK_S, self._tick)
+        self.loop.call_later(TICK_S, self._tick)
 
     def hold(self, *, held: bool) -> None:
         """Stop reading while the application is behind, or go on."""
@@ -115,7 +115,7 @@ class Connection(asyncio.Protocol):
         """Close the socket after a short chance to write what is buffered."""
         if not self.transport.is_closing():
             self.transport.close()
-            self._loop.call_later(CLOSE_S_MAX, self._abort)
+            self.loop.call_later(CLOSE_S_MAX, self._abort)
 
     def flush(self) -> None:
         """Commit the journal, then write."""
@@ -129,7 +129,8 @@ class Connection(asyncio.Protocol):
     def write(self, commit_error: Exception | None) -> bool:
         """Send what the flusher has just committed. False if the journal has failed."""
         session, error = self.session, commit_error
-        if error is None and session.backlog and self._can_write:
+        backlog = session.backlog
+        if backlog and error is None and self._can_write():
             try:
                 self.transport.write(session.data_to_send())
             except Exception as unreadable:  # outermost: a resend reads the journal
@@ -138,9 +139,9 @@ class Connection(asyncio.Protocol):
             name = session.identity.remote
             log.error("FIX session %s cannot use its journal", name, exc_info=error)
             self._abort()
-        elif session.backlog and self._can_write:
+        elif backlog and session.backlog and self._can_write():
             self._flush_soon()
-        elif session.state is State.CLOSED:
+        elif session.state is CLOSED:
             self.close()
         return error is None
 
@@ -155,7 +156,6 @@ class Connection(asyncio.Protocol):
                 log.exception("FIX session %s failed", self.session.identity.remote)
                 self._abort()
 
-    @property
     def _can_write(self) -> bool:
         return self.writable.is_set() and not self.transport.is_closing()
 
@@ -177,7 +177,7 @@ class Connection(asyncio.Protocol):
     def _receive(self) -> None:
         session, is_behind = self.session, False
         for _ in range(MESSAGES_PER_TURN):
-            if session.state is State.CLOSED:
+            if session.state is CLOSED:
                 break
             if self._is_held:
                 is_behind = True
@@ -197,9 +197,9 @@ class Connection(asyncio.Protocol):
                 session.receive(message)
         else:
             is_behind = True
-        if session.state is State.ACTIVE:
+        if session.state is ACTIVE:
             self.logged_on.set()
-        self._flush_soon()
+        self._flusher.add(self)
         if is_behind and not self._is_held:
             self._receive_soon()
         if is_behind != self._is_behind:
@@ -209,7 +209,7 @@ class Connection(asyncio.Protocol):
     def _receive_soon(self) -> None:
         if not self._is_receive_due:
             self._is_receive_due = True
-            self._loop.call_soon(self._receive_rest)
+            self.loop.call_soon(self._receive_rest)
 
     def _receive_rest(self) -> None:
         self._is_receive_due = False
@@ -230,7 +230,7 @@ class Connection(asyncio.Protocol):
 
     def pause_writing(self) -> None:
         """Stop producing, and stop reading requests whose answers would pile up."""
-        self._stalled_at = self._loop.time()
+        self._stalled_at = self.loop.time()
         self.writable.clear()
         self._set_reading()
 
@@ -274,7 +274,7 @@ class Connection(asyncio.Protocol):
     def _tick(self) -> None:
         if self.closed.is_set():
             return
-        if not self.writable.is_set() and self._loop.time() - self._stalled_at > STALLED_S_MAX:
+        if not self.writable.is_set() and self.loop.time() - self._stalled_at > STALLED_S_MAX:
             self.session.close(f"the counterparty read nothing for {STALLED_S_MAX} s")
         self.session.tick(is_reading=self._is_reading)
-        self._loop.call_later(TICK_S, self._tick)
+        self.loop.call_later(TICK_S, self._tick)

@@ -1,4 +1,4 @@
-"""Tables by which the native codec writes FIX fields from a serialized protobuf message.
+"""Tables for natively writing FIX fields from a serialized protobuf message or a record.
 
 A layout covers the ordinary cases only. It gives None for a message with a field that it neither
 writes nor ignores, for a code that it lacks and for text beyond printable ASCII. The caller's own
@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable, Mapping
 from enum import IntEnum
 from functools import partial
 from typing import NamedTuple
+
+import msgspec
 
 from exchange.native.topics import FIX as NATIVE
 
@@ -48,14 +50,24 @@ class Step(NamedTuple):
     codes: Mapping[int, str] = {}
 
 
-def writer(steps: Iterable[Step], numbers: Mapping[str, int], ignored: Iterable[str]) -> Writer:
-    """Compile a layout for messages whose fields have these numbers. It needs the extension."""
-    rows, known = [], {numbers[name] for name in ignored}
+def writer(
+    steps: Iterable[Step],
+    numbers: Mapping[str, int],
+    ignored: Iterable[str],
+    record: type[msgspec.Struct],
+) -> Writer:
+    """Compile a layout for messages and records whose fields have these numbers.
+
+    A record's fields are integers and texts, and its times nanoseconds. It needs the extension.
+    """
+    rows, written, skipped = [], set(), {numbers[name] for name in ignored}
     for form, kind, source, absent, codes in steps:
         before, _, after = form.replace("|", "\x01").partition("{}")
         if isinstance(source, str):
-            known.add(numbers[source])
+            written.add(numbers[source])
         field = numbers[source] if isinstance(source, str) else source
         instead = absent and absent.replace("|", "\x01")
         rows.append((kind, field, before, after, instead, dict(codes)))
-    return partial(NATIVE.write, NATIVE.compile(tuple(rows), sum(1 << field for field in known)))
+    known, unread = sum(1 << field for field in written | skipped), skipped - written
+    slots = {x: numbers[x] for x in record.__struct_fields__ if numbers[x] not in unread}
+    return partial(NATIVE.write, NATIVE.compile(tuple(rows), known, record, slots))

@@ -54,6 +54,7 @@ THIRD_PARTY_ROUTE = ((115, 128), (116, 129), (128, 115), (129, 116), (144, 145),
 FULL_ROUTE = ((50, 57), (57, 50), (142, 143), (143, 142), *THIRD_PARTY_ROUTE)
 
 _FIX42_BUSINESS_REASON_MAX = 5
+_POSS_DUP = Tag.PossDupFlag.value
 
 
 Route = tuple[tuple[int, int], ...]
@@ -76,6 +77,9 @@ class State(Enum):
     CLOSED = auto()
 
 
+AWAITING_LOGON, ACTIVE, LOGGING_OUT, CLOSED = State  # a global is faster than an enum attribute
+
+
 class Session:
     """See the module docstring.
 
@@ -91,8 +95,9 @@ class Session:
         self.tolerance = STRICT
         self.route: Route = THIRD_PARTY_ROUTE
         self.identity = identity
+        self._version, self._local, self._remote = identity
         self.journal = journal
-        self.state = State.AWAITING_LOGON
+        self.state = AWAITING_LOGON
         self.heartbeat_s = 0
         self.close_reason = ""
         self.on_message: Callable[[Message], None] = lambda _: None
@@ -139,13 +144,13 @@ class Session:
 
     def logout(self, text: str = "") -> None:
         """Send a Logout and wait briefly for the answer."""
-        if self.state in {State.AWAITING_LOGON, State.ACTIVE}:
+        if self.state in {AWAITING_LOGON, ACTIVE}:
             self._send_admin("5", (58, text))
             self.close_reason = text or self.close_reason
-            if self.state is State.AWAITING_LOGON:
+            if self.state is AWAITING_LOGON:
                 self.close(text)
             else:
-                self.state = State.LOGGING_OUT
+                self.state = LOGGING_OUT
                 self._deadline = self._clock() + LOGOUT_TIMEOUT_S
 
     def abort(self, text: str) -> None:
@@ -155,8 +160,8 @@ class Session:
 
     def close(self, reason: str) -> None:
         """End the session. Later messages are only kept for resending."""
-        if self.state is not State.CLOSED:
-            self.state = State.CLOSED
+        if self.state is not CLOSED:
+            self.state = CLOSED
             self.close_reason = self.close_reason or reason
             self.journal.log("event", f"disconnected: {self.close_reason}")
             self.on_output()
@@ -183,7 +188,7 @@ class Session:
         now = self._clock()
         if not is_reading:
             self._received_at = self._asked_at = now
-        if self.state is not State.ACTIVE:
+        if self.state is not ACTIVE:
             if now >= self._deadline:
                 self.close("no answer to Logon or Logout")
             return
@@ -205,7 +210,7 @@ class Session:
 
     def receive(self, message: Message) -> None:
         """Take one message from the counterparty."""
-        if self.state is State.CLOSED:
+        if self.state is CLOSED:
             return
         now = self._received_at = self._clock()
         self._test_sent = False
@@ -214,10 +219,10 @@ class Session:
         seq = whole_number(message.get(34, ""))
         if seq is None:
             self.abort("MsgSeqNum (34) is missing or not a number")
-        elif message[8] != self.identity.begin_string:
+        elif message[8] != self._version:
             self._consume(seq)
             self.logout(f"BeginString (8) must be {self.identity.begin_string}")
-        elif self.state is State.AWAITING_LOGON and msg_type != "A":
+        elif self.state is AWAITING_LOGON and msg_type != "A":
             self.close(message.get(58, "the first message was not a Logon"))
         else:
             try:
@@ -236,7 +241,7 @@ class Session:
                 self._release()
 
     def _check_origin(self, message: Message, now: float) -> None:
-        _, local, remote = self.identity
+        local, remote = self._local, self._remote
         if (message.get(49) or remote) != remote or (message.get(56) or local) != local:
             text = f"SenderCompID (49) must be {remote} and TargetCompID (56) {local}"
             raise SessionRejectError(Reason.COMP_ID, None, text)
@@ -251,7 +256,7 @@ class Session:
         validate(message, self.tolerance)
         if is_reset:
             self._advance(int(message[36]), self.journal.next_in)
-        elif self.state is State.ACTIVE and seq < self.journal.next_in and _is_poss_dup(message):
+        elif self.state is ACTIVE and seq < self.journal.next_in and _is_poss_dup(message):
             pass
         elif msg_type == "A":
             self._on_logon(message, seq)
@@ -268,7 +273,8 @@ class Session:
 
     def _handle_in_sequence(self, message: Message, seq: int) -> None:
         validate(message, self.tolerance)
-        _is_poss_dup(message)
+        if _POSS_DUP in message:
+            _is_poss_dup(message)
         self.journal.next_in = seq + 1
         msg_type = message[35]
         if msg_type == "1":
@@ -295,7 +301,7 @@ class Session:
         if wanted > sent_before:
             self.abort(f"NextExpectedMsgSeqNum (789) is {wanted}, but the next is {sent_before}")
             return
-        self.state = State.ACTIVE
+        self.state = ACTIVE
         self._consume(seq)
         if not is_answer:
             self.heartbeat_s = int(message[108])
@@ -311,7 +317,7 @@ class Session:
 
     def _logon_problem(self, message: Message, seq: int) -> str:
         resets = message.get(141) == "Y"
-        if self.state is State.LOGGING_OUT or (self.state is State.ACTIVE and not resets):
+        if self.state is LOGGING_OUT or (self.state is ACTIVE and not resets):
             return "the session is already logged on"
         if resets and seq != 1:
             return f"MsgSeqNum (34) is {seq}; with ResetSeqNumFlag (141) it must be 1"
@@ -367,7 +373,7 @@ class Session:
             self._send_admin("2", (7, self._gap_start), (16, 0))
 
     def _release(self) -> None:
-        while self.state is not State.CLOSED and (seq := self.journal.next_in) in self._early:
+        while self.state is not CLOSED and (seq := self.journal.next_in) in self._early:
             raw = self._early.pop(seq)
             self._early_bytes -= _held_size(raw)
             if not raw:
@@ -401,7 +407,7 @@ class Session:
         self.abort(f"MsgSeqNum too low, expecting {self.journal.next_in} but received {seq}")
 
     def _reject(self, message: Message, seq: int, error: SessionRejectError) -> None:
-        if self.state is State.AWAITING_LOGON:
+        if self.state is AWAITING_LOGON:
             self.abort(str(error))
             return
         msg_type = message.texts[2][:20]
@@ -424,7 +430,7 @@ class Session:
         self.journal.log("out", parse(self._emit(msg_type, fields(*body))).redacted())
 
     def _emit(self, msg_type: str, body: str) -> str:
-        version, local, remote = self.identity
+        version, local, remote = self._version, self._local, self._remote
         now = self._clock()
         if not 0 <= now - self._sent_at < self._resolution_s:
             self._sent_at, self._sending_time = now, self._timestamp(now)
@@ -437,7 +443,7 @@ class Session:
         )
         if not self._output:
             self.on_output()
-        if self.state is not State.CLOSED:
+        if self.state is not CLOSED:
             self._output.append(text)
         return text
 

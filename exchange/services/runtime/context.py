@@ -137,7 +137,7 @@ class Context(Clients, Generic[C]):
 
     def instrument_at(self, symbol: str, venue_seq: int) -> Instrument | None:
         """The terms of a symbol at an event, whose number includes its shard's `id_base`."""
-        shard = self.shard_at(venue_seq)
+        shard = self.shard_at(venue_seq) if len(self.shards) > 1 else self.home
         return shard.directory.named_at(symbol, venue_seq - shard.id_base)
 
     def shard_at(self, venue_seq: int) -> Shard:

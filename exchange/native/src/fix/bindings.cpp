@@ -90,16 +90,41 @@ Ref frame(PyObject* begin_string, PyObject* fields) {
   return str_of(out.append(trailer, kTrailerBytes));
 }
 
-Ref compile(PyObject* steps, uint64_t known) {
-  constexpr const char* kUsage = "compile(steps, known), with Latin-1 text and field numbers below 64";
+// A layout, and where a record has the fields of the message.
+struct Writer : Layout {
+  Ref record_class;
+  std::vector<std::pair<py::Slot, size_t>> slots;
+
+  // As `read_fields`.
+  bool read_record(PyObject* record, Values& values) const {
+    for (const auto& [slot, field] : slots) {
+      PyObject* given = slot(record);
+      Value& value = values[field];
+      if (PyLong_Check(given)) value.number = PyLong_AsUnsignedLongLongMask(given);
+      else if (!latin1(given, value.bytes)) return false;
+      if (!(known >> field & 1) && (value.number || !value.bytes.empty())) return false;
+    }
+    return true;
+  }
+};
+
+Ref compile(PyObject* steps, uint64_t known, PyObject* record_class, PyObject* slots) {
+  constexpr const char* kUsage = "compile(steps, known, record_class, slots), with Latin-1 text and field numbers below 64";
   auto text_of = [&](PyObject* text) {
     std::string_view view;
     require(latin1(text, view), kUsage);
     return view;
   };
-  require(PyTuple_Check(steps), kUsage);
-  auto layout = std::make_unique<Layout>();
+  require(PyTuple_Check(steps) && PyDict_Check(slots), kUsage);
+  auto layout = std::make_unique<Writer>();
   layout->known = known;
+  layout->record_class = py::make(record_class);
+  PyObject *name, *number;
+  for (Py_ssize_t at = 0; PyDict_Next(slots, &at, &name, &number);) {
+    auto field = py::argument<size_t>(number);
+    require(field < kFields, kUsage);
+    layout->slots.emplace_back(py::Slot(record_class, py::Utf8(name).data()), field);
+  }
   for (Py_ssize_t n = 0; n < PyTuple_GET_SIZE(steps); ++n) {
     long kind;
     Py_ssize_t field;
@@ -117,7 +142,7 @@ Ref compile(PyObject* steps, uint64_t known) {
       step.codes.emplace(py::unless_raised(PyLong_AsUnsignedLongLong(key)), text_of(text));
   }
   Ref capsule(PyCapsule_New(layout.get(), kLayoutName, [](PyObject* own) {
-    delete static_cast<Layout*>(PyCapsule_GetPointer(own, kLayoutName));
+    delete static_cast<Writer*>(PyCapsule_GetPointer(own, kLayoutName));
   }));
   static_cast<void>(layout.release());
   return capsule;
@@ -126,17 +151,20 @@ Ref compile(PyObject* steps, uint64_t known) {
 Ref write(PyObject*, py::Arguments given) {
   constexpr size_t kFixed = 5, kArgumentsMax = 8;
   require(given.size() >= kFixed && given.size() <= kFixed + kArgumentsMax,
-          "write(layout, raw, price_decimals, price_offset, qty_decimals, *arguments)");
-  auto* layout = static_cast<const Layout*>(PyCapsule_GetPointer(given[0], kLayoutName));
+          "write(layout, message, price_decimals, price_offset, qty_decimals, *arguments)");
+  auto* layout = static_cast<const Writer*>(PyCapsule_GetPointer(given[0], kLayoutName));
   if (!layout) throw py::Raised();
-  std::string_view raw = py::view(given[1]);
+  Values values;
+  bool is_read = PyBytes_Check(given[1]) ? read_fields(py::view(given[1]), layout->known, values)
+                                         : layout->read_record(given[1], values);
+  if (!is_read) return none();
   Units units{py::argument<size_t>(given[2]), py::integer(given[3]), py::argument<size_t>(given[4])};
   std::array<std::string_view, kArgumentsMax> arguments;
   for (size_t n = kFixed; n < given.size(); ++n)
     if (!latin1(given[n], arguments[n - kFixed])) return none();
   std::string out;
   out.reserve(512);
-  if (!layout->write(raw, units, std::span(arguments).first(given.size() - kFixed), out)) return none();
+  if (!layout->write(values, units, std::span(arguments).first(given.size() - kFixed), out)) return none();
   return str_of(out);
 }
 
@@ -145,7 +173,7 @@ PyMethodDef functions[] = {
     py::def<passes>("passes", "Whether values certainly follow their rules."),
     py::def<frame>("frame", "Content with BeginString, BodyLength and CheckSum; None beyond Latin-1."),
     py::def<compile>("compile", "A layout for `write`."),
-    py::def<write>("write", "The fields of a serialized protobuf message, or None."),
+    py::def<write>("write", "The fields of a serialized protobuf message or of a record, or None."),
     {},
 };
 

@@ -1,4 +1,4 @@
-// Writes FIX fields from a serialized protobuf message, by a table that `layout.py` describes.
+// Writes FIX fields from the fields of a message, by a table that `layout.py` describes.
 #pragma once
 
 #include <algorithm>
@@ -40,6 +40,7 @@ struct Value {
   uint64_t number = 0;
   std::string_view bytes;
 };
+using Values = std::array<Value, kFields>;
 
 inline bool take_varint(std::string_view& raw, uint64_t& number) {
   number = 0;
@@ -90,11 +91,11 @@ inline void add_decimal(std::string& out, int64_t units, size_t decimals) {
   if (decimals) out.insert(out.size() - decimals, 1, '.');
 }
 
-// A google.protobuf.Timestamp as a UTCTimestamp with milliseconds.
-inline bool add_time(std::string& out, std::string_view raw) {
+// Nanoseconds, or a google.protobuf.Timestamp, as a UTCTimestamp with milliseconds.
+inline bool add_time(std::string& out, const Value& time) {
   constexpr uint64_t kYear10000 = 253'402'300'800, kDay = 86'400;
-  std::array<Value, 3> parts;
-  if (!read_fields(raw, 0b110, parts)) return false;
+  std::array<Value, 3> parts{{{}, {time.number / 1'000'000'000, {}}, {time.number % 1'000'000'000, {}}}};
+  if (!read_fields(time.bytes, 0b110, parts)) return false;
   uint64_t seconds = parts[1].number, nanos = parts[2].number;
   if (seconds >= kYear10000 || nanos >= 1'000'000'000) return false;
   std::chrono::year_month_day date{std::chrono::sys_days(std::chrono::days(seconds / kDay))};
@@ -113,10 +114,8 @@ struct Layout {
   uint64_t known = 0;       // a bit for each field that a message may have
 
   // False if the message is not one for this layout.
-  bool write(std::string_view raw, const Units& units, std::span<const std::string_view> arguments,
+  bool write(const Values& values, const Units& units, std::span<const std::string_view> arguments,
              std::string& out) const {
-    std::array<Value, kFields> values;
-    if (!read_fields(raw, known, values)) return false;
     if (units.price_decimals > kDecimalsMax || units.qty_decimals > kDecimalsMax) return false;
     for (const Step& step : steps) {
       const Value& value = values[step.field];
@@ -157,7 +156,7 @@ struct Layout {
         if (__builtin_sub_overflow(amount, units.price_offset, &amount)) return false;
         add_decimal(out, amount, units.price_decimals);
         return true;
-      case Kind::time: return add_time(out, value.bytes);
+      case Kind::time: return add_time(out, value);
     }
     return false;
   }

@@ -5,8 +5,8 @@ from __future__ import annotations
 from datetime import date, datetime, time, tzinfo
 from functools import lru_cache
 from operator import attrgetter
-from typing import NamedTuple
 
+import msgspec
 from msgspec import structs
 
 from exchange.api.v1 import common_pb2 as api
@@ -14,7 +14,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.decimals import INT64_MAX
 from exchange.fix.codec import FIX42, Message, timestamp_ns, whole_number
 from exchange.fix.tags import TERM_TAGS, Tag, named
-from exchange.link.commands import PlainCancel, PlainOrder
+from exchange.link.commands import PlainCancel, PlainOrder, PlainReplace
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.term_table import LOW_FLAGS, NAMED_TERMS, Term, Unit
@@ -63,7 +63,7 @@ _STP_MODES = {
 }
 
 
-class LiveOrder(NamedTuple):
+class LiveOrder(msgspec.Struct, frozen=True, gc=False):
     """An open order's status, and what a replace is compared with."""
 
     order_id: int
@@ -262,7 +262,7 @@ def cancel(message: Message) -> PlainCancel:
 
 def target(message: Message, tag: int) -> tuple[str, int]:
     """The order that a request names: by client order id in `tag`, else by OrderID."""
-    if Tag.OrderID in message and message.get(tag, "NONE") == "NONE":
+    if message.get(tag, "NONE") == "NONE" and Tag.OrderID in message:
         return "", _number(message, 37)
     return required(message, tag), 0
 
@@ -311,6 +311,23 @@ def replace(
     if new.flags & api.ORDER_FLAG_PRICE_SCALED:
         command.terms.price_scaled = True
     return command
+
+
+def plain_replace(message: Message, new: PlainOrder, order: LiveOrder) -> PlainReplace | None:
+    """As `replace` for a request that `is_plain`; None unless it restates all the order's terms."""
+    is_restated = _fixed_terms(new) == _fixed_terms(order) and new.account in {"", order.account}
+    if not (is_restated and new.order_qty and new.price):
+        return None
+    return PlainReplace(
+        new.cl_ord_id,
+        *target(message, 41),
+        order_qty=new.order_qty,
+        price=new.price,
+        price_scaled=bool(new.flags & api.ORDER_FLAG_PRICE_SCALED),
+    )
+
+
+_fixed_terms = attrgetter("symbol", "side", "ord_type", "time_in_force", "flags")
 
 
 def is_same_type(old: int, new: int, *, waits: bool) -> bool:
@@ -365,7 +382,7 @@ _TERMS = frozenset({126, 211, 432, 1094, 1100, 1138, 2964, *TERM_TAGS})
 
 def is_plain(message: Message, order: LiveOrder) -> bool:
     """Whether a replace can be translated without the order's present terms."""
-    if any(FLAGS.get(code, 0) > LOW_FLAGS for code in message.get(18, "").split()):
+    if (codes := message.get(18)) and any(FLAGS.get(x, 0) > LOW_FLAGS for x in codes.split()):
         return False
     return order.ord_type == api.ORD_TYPE_LIMIT and _TERMS.isdisjoint(message.tags)
 

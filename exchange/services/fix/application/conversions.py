@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from copy import copy
 
+from msgspec.structs import replace
+
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.fix.codec import Message
@@ -31,7 +33,8 @@ def converted(
     changed: api.ChangedTerms, order: LiveOrder, now: api.Order | None
 ) -> tuple[LiveOrder, api.Order | None]:
     """The order after that change, with which the rest of the request is compared."""
-    order = order._replace(
+    order = replace(
+        order,
         ord_type=changed.ord_type or order.ord_type,
         time_in_force=changed.time_in_force or order.time_in_force,
     )
@@ -41,6 +44,6 @@ def converted(
     if now and changed.ord_type:
         now.terms.activation_price = 0
     if now and changed.ord_type in {api.ORD_TYPE_LIMIT, api.ORD_TYPE_MARKET}:
-        order = order._replace(flags=order.flags & ~sum(TRIGGER_SOURCES.values()))
+        order = replace(order, flags=order.flags & ~sum(TRIGGER_SOURCES.values()))
         now.terms.trigger_protect_bp = 0
     return order, now

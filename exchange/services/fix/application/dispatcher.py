@@ -88,7 +88,12 @@ class Dispatcher:
                 peer.journal.unanswered[message.raw] = time.time() - age_s
             if not self._queue:
                 is_fresh = age_s <= peer.config.order_age_max_s
-                if msg_type == "D" and self._is_idle and is_fresh and self._enter(message):
+                if (
+                    msg_type in {"D", "F", "G"}
+                    and self._is_idle
+                    and is_fresh
+                    and self._enter(message)
+                ):
                     return
                 self._arrived.set()
             self._queue.append(message)
@@ -100,7 +105,7 @@ class Dispatcher:
             peer.session.business_reject(message, UNSUPPORTED_MESSAGE_TYPE, text)
 
     def _enter(self, message: Message) -> bool:
-        """Deal with a new order at once, which saves a turn of the loop. False if it must queue."""
+        """Deal with a request at once, which saves a turn of the loop. False if it must queue."""
         try:
             return not self._parents.takes(message) and self._orders.enter(message)
         except Exception as error:  # outermost: answered and logged

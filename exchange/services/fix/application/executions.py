@@ -27,9 +27,9 @@ from exchange.client import (
 )
 from exchange.client.shards.arrivals import Arrivals
 from exchange.fix.codec import Message, timestamp
-from exchange.fix.session import State
+from exchange.fix.session import CLOSED
 from exchange.fix.tags import Tag
-from exchange.link.reports import AnyReport
+from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.orders.forced import forced_cause
 from exchange.model.store.histories import Fork
 from exchange.model.store.shard_transfer import SESSION_BITS
@@ -53,7 +53,7 @@ LIVE_ORDERS_MAX = 50_000
 
 _ACKNOWLEDGED = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_REPLACED})
 _REFUSED = frozenset({api.EXEC_TYPE_REJECTED, api.EXEC_TYPE_CANCEL_REJECTED})
-_live_fields = attrgetter(*LiveOrder._fields)
+_live_fields = attrgetter(*LiveOrder.__struct_fields__)
 _DUPLICATE = api.REJECT_REASON_DUPLICATE_CL_ORD_ID
 
 
@@ -268,17 +268,19 @@ class Executions:
 
     def take_now(self, shard: Shard, stretch: Stretch) -> bool:
         """Report rows whose symbols and forks the feed knows, unless that needs waiting."""
-        if stretch.arrival_ns or self._is_over or not self.peer.connection.writable.is_set():
+        if stretch.arrival_ns or self._is_over() or not self.peer.connection.writable.is_set():
             return False
-        if self.waiting and self._lookups(shard, stretch.rows):
-            return False
+        for row in stretch.rows:
+            if type(row) is not PlainReport or row.orig_cl_ord_id:  # no other needs a lookup
+                if self.waiting and self._lookups(shard, stretch.rows):
+                    return False
+                break
         self._report(shard, stretch, {})
         return True
 
-    @property
     def _is_over(self) -> bool:
         """Further reports are left for the next logon, which may reset the sequence."""
-        return self.peer.session.state is State.CLOSED and not self.peer.journal.unanswered
+        return self.peer.session.state is CLOSED and not self.peer.journal.unanswered
 
     async def _take(self, shard: Shard, stretch: Stretch) -> None:
         if not stretch.rows and stretch.seq <= self.peer.journal.position(shard.number):
@@ -290,7 +292,7 @@ class Executions:
             self._epochs[shard] = stretch.epoch
         await self.peer.know({row.symbol for row in stretch.rows})
         originals = await self._originals(shard, stretch.rows)
-        if self._is_over:
+        if self._is_over():
             await asyncio.Future()
         self._report(shard, stretch, originals)
 
@@ -300,17 +302,18 @@ class Executions:
         start = journal.position(shard.number)
         if rows and rows[0].exec_id <= start + base:
             rows = [row for row in rows if row.exec_id > start + base]
-        terms = {
-            row.exec_id: row
-            for row in rows
-            if isinstance(row, pb.ExecutionReport) and row.HasField("terms")
-        }
+        terms = {}
+        for row in rows:
+            if type(row) is pb.ExecutionReport and row.HasField("terms"):
+                terms[row.exec_id] = row
         forks = shard.forks and [x for x in self.forks_ahead(shard) if x.first_seq <= stretch.seq]
         for row in rows:
             while forks and forks[0].first_seq <= row.exec_id - base:
                 self._cross(shard, forks.pop(0))
             original = originals.get(row.exec_id) if originals else None
-            if isinstance(row, pb.MassCancelReport):
+            if isinstance(row, PlainReport):
+                self._on_event(row, terms, original)
+            elif isinstance(row, pb.MassCancelReport):
                 self._on_mass_cancel(shard, row)
             elif row.poss_dup or row.exec_type in _REFUSED:
                 self._on_refusal(row, original)
@@ -369,8 +372,7 @@ class Executions:
 
     def _answers(self, report: AnyReport, meant: api.Order | None) -> bool:
         """Whether an acknowledgement is that of the request that waits under its id."""
-        if (request := self.waiting.get(report.cl_ord_id)) is None:
-            return False
+        request = self.waiting[report.cl_ord_id]
         if report.exec_type == api.EXEC_TYPE_NEW:
             return report.session_id in self.order_sessions and self.naming.is_for(request, report)
         if report.exec_type != api.EXEC_TYPE_CANCELED:
@@ -450,11 +452,12 @@ class Executions:
     ) -> None:
         kind, key, former = report.exec_type, report.cl_ord_id, report.orig_cl_ord_id
         is_own = report.session_id in self.order_sessions
-        request = self.answer(key) if self._answers(report, meant) else None
+        request = self.answer(key) if key in self.waiting and self._answers(report, meant) else None
         if not (is_own or request or self.peer.login.drop_copy or self._is_forced(report)):
             self.reporter.observe(report)
             return
-        is_cached = is_own and self.naming.has_scope(report.id_scope)
+        naming, scope = self.naming, report.id_scope
+        is_cached = is_own and (scope == naming.scope or naming.has_scope(scope))
         if former or not report.leaves_qty:
             self.live.pop(former or key, None)
         elif is_cached and key in self.live:
@@ -466,7 +469,7 @@ class Executions:
             following = terms.get(report.exec_id + 1) if terms else None
             if following is not None and following.order_id == report.order_id:
                 self.reporter.note_terms(terms.pop(following.exec_id))
-        elif report.HasField("terms"):
+        elif type(report) is not PlainReport and report.HasField("terms"):
             if report.exec_id not in terms:
                 return
             self.reporter.note_terms(report)
@@ -546,4 +549,4 @@ def _is_of(shard: Shard, session_id: int) -> bool:
 
 def live_order(order: AnyReport | api.Order) -> LiveOrder:
     """What is cached of an order."""
-    return tuple.__new__(LiveOrder, _live_fields(order))
+    return LiveOrder(*_live_fields(order))

@@ -16,7 +16,8 @@ from exchange.client import ClientError, NotFoundError
 from exchange.client.decimals import INT64_MAX
 from exchange.fix.codec import Message, parse
 from exchange.fix.tags import Tag
-from exchange.link.commands import AnyCommand, PlainOrder
+from exchange.link.commands import AnyCommand, PlainOrder, PlainReplace
+from exchange.link.conversions import compact_replace
 from exchange.model.market.instrument import Instrument
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.fix.application import commands
@@ -81,10 +82,12 @@ class OrderEntry(Desk):
         return [m for m in recovered if m.raw in self._unanswered and m.raw not in held]
 
     def enter(self, message: Message) -> bool:
-        """As `handle` for a NewOrderSingle, but False if that would wait for something."""
+        """As `handle` for an order, cancel or replace, but False if that might have to wait."""
         ctx, key, waiting = self.peer.ctx, message[11], self._waiting
         if key in waiting or len(waiting) >= _in_flight_max(message):
             return False
+        if message[35] != "D":
+            return self._change(message)
         if PLAIN_ORDER.issuperset(message.tags):
             instrument = ctx.directory.instrument_by_symbol(message.get(55, ""))
         else:
@@ -96,6 +99,31 @@ class OrderEntry(Desk):
         self.naming.complete(command, message)
         symbol = self._own_symbol(command) if ctx.is_sharded else ""
         self.executions.wait_for(key, message)
+        self._queue((message, command), symbol)
+        return True
+
+    def _change(self, message: Message) -> bool:
+        """Queue a cancel or ordinary replace that agrees with a cached order."""
+        name, is_sharded = message.get(41, ""), self.peer.ctx.is_sharded
+        order = self.executions.live.get(name)
+        if (
+            order is None
+            or name in self._waiting
+            or message.get(55, order.symbol) != order.symbol
+            or not BLOCK_TAGS.isdisjoint(message.tags)
+            or stated_order_id(message) not in {0, order.first_order_id, order.order_id}
+        ):
+            return False
+        command: AnyCommand | None
+        if message[35] == "F":
+            command = commands.cancel(message)
+        else:
+            self.peer.policy.check(message)
+            if (command := self._plain_replace(message, order)) is None:
+                return False
+        self.naming.complete(command, message)
+        symbol = self.naming.symbol({55: order.symbol}) if is_sharded else ""
+        self.executions.wait_for(message[11], message)
         self._queue((message, command), symbol)
         return True
 
@@ -340,15 +368,35 @@ class OrderEntry(Desk):
         version = await shard.if_up(shard.client.rules_version())
         return version is None or version >= RULES_11  # None: it is refused for the outage
 
-    async def _replace(self, message: Message) -> pb.ReplaceOrder | None:
-        order, now = self.executions.live.get(message.get(41, "")), None
-        is_full, reporter = self.peer.config.full_replace, self.executions.reporter
-        if (
-            order is None
-            or (is_full and reporter.has_terms(order.identity))
+    def _needs_terms(self, message: Message, order: commands.LiveOrder) -> bool:
+        """Whether a replace must be compared with more than is cached of its order."""
+        return (
+            (self.peer.config.full_replace and self.executions.reporter.has_terms(order.identity))
             or order.symbol != message.get(55)
             or not commands.is_plain(message, order)
-        ):
+        )
+
+    def _plain_replace(self, message: Message, order: commands.LiveOrder) -> PlainReplace | None:
+        """None unless a replace changes only quantity and price, and needs no query."""
+        instrument = self.peer.ctx.directory.instrument_by_symbol(order.symbol)
+        is_whole = message.get(54) and message.get(40)
+        if instrument is None or not is_whole or self._needs_terms(message, order):
+            return None
+        new = commands.new_order(message, instrument, self.peer.listings)
+        if isinstance(new, PlainOrder) and (command := commands.plain_replace(message, new, order)):
+            command.order_qty = self._api_quantity(command.order_qty, order)
+            return command
+        return None
+
+    def _api_quantity(self, qty: int, order: commands.LiveOrder) -> int:
+        declined = self.executions.reporter.adjustment(order.identity).order_qty
+        return min(max(1, qty + declined), INT64_MAX) if qty > 0 else qty
+
+    async def _replace(self, message: Message) -> PlainReplace | pb.ReplaceOrder | None:
+        order, now = self.executions.live.get(message.get(41, "")), None
+        if order and (plain := self._plain_replace(message, order)):
+            return plain
+        if order is None or self._needs_terms(message, order):
             now = await self.find(message, 41)
             order = live_order(now)
         try:
@@ -364,15 +412,13 @@ class OrderEntry(Desk):
             command = commands.replace(message, new, order, now)
             if converts:
                 command.terms.MergeFrom(changed)
-            if is_full:
+            if self.peer.config.full_replace:
                 commands.check_restated(message, new, order, now)
         except RefusalError as error:
             self.refuse(message, error, now)
             return None
-        if command.order_qty > 0:
-            declined = reporter.adjustment(order.identity).order_qty
-            command.order_qty = min(max(1, command.order_qty + declined), INT64_MAX)
-        return command
+        command.order_qty = self._api_quantity(command.order_qty, order)
+        return compact_replace(command)
 
 
 def _use(message: Message, instrument: Instrument) -> Instrument:

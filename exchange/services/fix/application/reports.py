@@ -14,10 +14,10 @@ from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.fix.codec import Field, clean, fields, timestamp
 from exchange.fix.layout import Kind, Step, Writer, writer
 from exchange.fix.session import FULL_ROUTE, reverse_route
-from exchange.link.reports import AnyReport
+from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.forced import forced_cause
+from exchange.model.orders.forced import FORCED_SOURCES, forced_cause
 from exchange.model.orders.term_table import Unit
 from exchange.native.topics import FIX as NATIVE
 from exchange.services.fix.application.naming import identity
@@ -166,11 +166,7 @@ class Reporter:
 
     def report(self, report: AnyReport) -> None:
         """Send the report of an event."""
-        if (
-            self._is_native
-            and isinstance(report, ExecutionReport)
-            and (body := self._natively(report))
-        ):
+        if self._is_native and (body := self._natively(report)):
             self._send(report, body)
             return
         kind = EXEC_TYPES[report.exec_type]
@@ -208,7 +204,11 @@ class Reporter:
     def _send(self, order: OrderState, body: str) -> None:
         if order.tags:
             body = self._with_kept(order, body)
-        if (cause := forced_cause(order)) and "\x0158=" not in body:
+        if (
+            order.source in FORCED_SOURCES
+            and (cause := forced_cause(order))
+            and "\x0158=" not in body
+        ):
             body += fields((58, cause.upper()))
         if self._has_details and "\x0132=" in body and (listed := self._instrument(order)):
             day = self._peer.listings.date(listed, order.transact_time.seconds)
@@ -238,16 +238,23 @@ class Reporter:
             body = body.replace(f"\x0155={listed.symbol}\x01", f"\x01{named}", 1)
         return reverse_route(kept, FULL_ROUTE) + body if peer.config.routing_ids else body
 
-    def _natively(self, report: ExecutionReport) -> str | None:
-        """The fields of an ordinary acknowledgement, fill or cancel; None for any other report."""
+    def _natively(self, report: AnyReport) -> str | None:
+        """The fields of an ordinary acknowledgement, fill, cancel or replace; else None."""
         order_id, peer = report.order_id, self._peer
         write = _native_writer(report.exec_type, report.flags, peer.is_fix44)
         if write is None or order_id in self._terms or order_id in self._adjustments:
             return None
-        self._stand_at(report.log_index)
-        symbol, px, qty = self._known.get(report.symbol) or self._listed(report)
-        raw = report.SerializeToString()
-        return write(raw, px.decimals, px.offset, qty, symbol or "[N/A]", self._parties(report))
+        listed = peer.ctx.instrument_at(report.symbol, report.exec_id)
+        if listed is None:
+            return None
+        return write(
+            report if isinstance(report, PlainReport) else report.SerializeToString(),
+            listed.price_decimals,
+            listed.price_offset,
+            listed.qty_decimals,
+            listed.symbol,
+            self._parties(report) if report.tags or peer.login.drop_copy else "",
+        )
 
     def _stand_at(self, entry: int) -> None:
         """The events of a log entry share their time and units. A status has no entry."""
@@ -404,6 +411,7 @@ def _instructions(order: OrderState, terms: api.OrderTerms, px: PriceScale, qty:
 
 
 _NUMBERS = {field.name: field.number for field in ExecutionReport.DESCRIPTOR.fields}
+_NUMBERS["ts_ns"] = _NUMBERS["transact_time"]
 _NOT_WRITTEN = (
     *("exec_id", "exec_type", "symbol", "side", "cum_notional", "log_index", "flags", "book"),
     *("canceled_qty", "session_id", "id_scope", "source", "tags", "former_terms"),
@@ -416,6 +424,11 @@ def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:
     tail: list[Step] = []
     if exec_type == api.EXEC_TYPE_NEW:
         head = [Step("17={}|150=0|", Kind.NUMBER, "exec_id")]
+    elif exec_type == api.EXEC_TYPE_REPLACED:
+        head = [
+            Step("17={}|150=5|", Kind.NUMBER, "exec_id"),
+            Step("41={}|", Kind.TEXT, "orig_cl_ord_id", ""),
+        ]
     elif exec_type == api.EXEC_TYPE_CANCELED:
         head = [
             Step("17={}|150=4|", Kind.NUMBER, "exec_id"),
@@ -458,4 +471,4 @@ def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:
         Step("44={}|", Kind.PRICE, "price", ""),
         Step(_instructions(ExecutionReport(flags=flags), _NO_TERMS, PriceScale(), 0)),
     ]
-    return writer([*head, *order, *tail], _NUMBERS, _NOT_WRITTEN)
+    return writer([*head, *order, *tail], _NUMBERS, _NOT_WRITTEN, PlainReport)

@@ -8,6 +8,7 @@ import pytest
 
 from exchange.client import kill_target
 from exchange.fix import connection
+from exchange.link.commands import PlainCancel, PlainOrder, PlainReplace
 from exchange.services.fix.application import dispatcher, member_reports, order_entry
 from exchange.services.fix.application.executions import Executions
 from exchange.services.fix.application.member_reports import Feed
@@ -61,6 +62,16 @@ async def test_a_report_is_read_once_and_given_only_to_its_session(v, calls):
     await others[0].ask("35=F|11=c|41=grpc", "150=4|41=grpc")
     for fix in (first, *others):
         await fix.expect_nothing_more()
+
+
+async def test_ordinary_requests_become_records_without_queueing(v, calls):
+    (fix,) = await traders(v, "A")
+    handled, sent = (calls(order_entry.OrderEntry, name) for name in ("handle", "_queue"))
+    await fix.ask(ORDER + "a", "150=0")
+    await fix.ask("35=G|11=b|41=a|55=ABC|54=1|40=2|38=7|44=99", "150=5|41=a|38=7|44=99")
+    await fix.ask("35=F|11=c|41=b|55=ABC|54=1", "150=4|41=b")
+    assert [type(entry[1]) for _, entry, _ in sent] == [PlainOrder, PlainReplace, PlainCancel]
+    assert not handled
 
 
 async def test_the_stream_outlasts_the_key_that_opened_it(v):

@@ -13,6 +13,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.fix import codec, validation
 from exchange.fix.codec import FIX44, FIXT11, SOH, Decoder, frame, to_wire
+from exchange.link.reports import PlainReport
 from exchange.native.topics import FIX as NATIVE
 from exchange.services.fix.application import reports
 from exchange.services.fix.application.peer import Peer
@@ -24,6 +25,7 @@ pytestmark = pytest.mark.skipif(NATIVE is None, reason="the native FIX codec is 
 
 ROUNDS = [2500, pytest.param(200_000, marks=[pytest.mark.long, pytest.mark.timeout(600)])]
 ORDER = "11=a=b|55=é|54=1|40=2|38=10|44=-.5|59=6|20001=N|432=20270229|126=20280229-23:59:60.123456"
+ORDINARY = api.EXEC_TYPE_NEW, api.EXEC_TYPE_TRADE, api.EXEC_TYPE_CANCELED, api.EXEC_TYPE_REPLACED
 VALUES = {
     60: "19700101-00:00:00 20270229-00:00:00 21000229-00:00:00 00000101-00:00:00 "
     "20271301-00:00:00 20270100-00:00:00 20270101-24:00:00 20270101-00:60:00 20270101-00:00:61 "
@@ -128,7 +130,7 @@ def random_report(chance):
         order_id=rarely(chance.getrandbits(64), 0),
         first_order_id=rarely(0, 7),
         cl_ord_id=rarely("a|{}=1", "", f"a{SOH}", "é€"),
-        exec_type=chance.choice((api.EXEC_TYPE_NEW, api.EXEC_TYPE_TRADE, api.EXEC_TYPE_CANCELED)),
+        exec_type=chance.choice(ORDINARY),
         ord_status=chance.choice(list(reports.ORD_STATUS)),
         symbol=rarely("ABC", "", "GONE"),
         account=rarely("main", ""),
@@ -152,6 +154,7 @@ def random_report(chance):
         report.commission, report.commission_currency = chance.choice((("", ""), ("-0.5", "USD")))
     if report.exec_type == api.EXEC_TYPE_CANCELED:
         report.cancel_reason = chance.choice(api.CancelReason.values())
+    if report.exec_type in {api.EXEC_TYPE_CANCELED, api.EXEC_TYPE_REPLACED}:
         report.orig_cl_ord_id = chance.choice(("", "old"))
     return report
 
@@ -172,7 +175,7 @@ def test_generated_reports(both, rounds):
             is_fix44=is_fix44,
         )
         peer.parties = partial(Peer.parties, peer)
-        native[report.exec_type] += bool(reports.Reporter(peer)._natively(report))  # noqa: SLF001
+        native[type(report), report.exec_type] += bool(reports.Reporter(peer)._natively(report))  # noqa: SLF001
         reports.Reporter(peer).report(report)
         return sent
 
@@ -184,6 +187,12 @@ def test_generated_reports(both, rounds):
             qty_decimals=chance.choice((0, 3, 18)),
         )
         choices = chance.random() < 0.5, chance.random() < 0.2
-        assert both(written, random_report(chance), instrument, *choices)
-    assert len(native) == 3
+        report = random_report(chance)
+        sent = both(written, report, instrument, *choices)
+        assert sent
+        if not (report.book or report.HasField("expire_time")):
+            plain = PlainReport(*(getattr(report, x, 0) for x in PlainReport.__struct_fields__))
+            plain.ts_ns = report.transact_time.ToNanoseconds()
+            assert both(written, plain, instrument, *choices) == sent
+    assert len(native) == 2 * len(ORDINARY)
     assert min(native.values()) > rounds // 20
