@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum, auto
+from functools import lru_cache
 
 from exchange.errors import ClientFault
 from exchange.rpc.access.principal import Principal, member_required, operator_of
@@ -92,6 +93,7 @@ def role_of(principal: Principal) -> str:
     return principal.role or (principal.operator and OPERATOR) or (principal.member and TRADER)
 
 
+@lru_cache(maxsize=4096)
 def allows(principal: Principal, permission: Permission) -> bool:
     """Whether role and scopes both grant a permission."""
     if permission is Permission.PUBLIC:

@@ -39,6 +39,7 @@ Limit = Annotated[int, msgspec.Meta(ge=1, le=1000)]
 ClientId = Annotated[str, msgspec.Meta(pattern="^[ -~]{0,36}$", description="Idempotency key")]
 Shape = TypeVar("Shape", bound=msgspec.Struct)
 
+_NESTED = frozenset({dict, list})
 _JSON = msgspec.json.Decoder(float_hook=Decimal)
 
 
@@ -74,8 +75,8 @@ async def read_body(request: web.Request, limit: int = BODY_BYTES_MAX) -> bytes:
     if limit > BODY_BYTES_MAX:
         request, seconds = request.clone(client_max_size=limit), UPLOAD_S
     try:
-        if request.content.is_eof() and request.content.total_bytes <= limit:
-            return request.content.read_nowait()
+        if (content := request.content).is_eof() and content.total_bytes <= limit:
+            return content.read_nowait()
         async with asyncio.timeout(seconds):
             return await request.read()
     except web.HTTPRequestEntityTooLarge:
@@ -98,7 +99,8 @@ def json_object(data: bytes | str) -> dict[str, Any]:
         raise Problem(400, "MALFORMED_MESSAGE", f"expected a JSON object: {error}") from None
     if not isinstance(document, dict):
         raise Problem(400, "MALFORMED_MESSAGE", f"expected a JSON object, not {document!r:.40}")
-    _check_nesting(document.values(), NESTING_MAX)
+    if not _NESTED.isdisjoint(map(type, document.values())):
+        _check_nesting(document.values(), NESTING_MAX)
     return document
 
 

@@ -60,7 +60,7 @@ class Gateway:
         if not token:
             return Call(self, Principal(), address)
         token = token.encode("ascii", "replace").decode()
-        if ctx.auth.is_open and secrets.compare_digest(token, self.local_token):
+        if secrets.compare_digest(token, self.local_token) and ctx.auth.is_open:
             first = ctx.directory.member(1)
             member = ctx.config.console_member or (first.name if first else "")
             return Call(self, Principal(member=member, operator="local"), address)

@@ -11,14 +11,9 @@ from exchange.config.address import is_loopback
 from exchange.services.web.binance.errors import error_response, is_dialect, not_served
 from exchange.services.web.gateway import GATEWAY
 from exchange.services.web.http.listener import Connection, too_many_connections
+from exchange.services.web.http.responses import DEFAULT_HEADERS, JsonResponse
 from exchange.services.web.problems import Problem, problem_of
 
-DEFAULT_HEADERS = {
-    "Content-Security-Policy": "default-src 'none'; frame-ancestors 'none'",
-    "X-Content-Type-Options": "nosniff",
-    "Cache-Control": "no-store",
-    "Server": "lockstep",
-}
 PREFLIGHT_HEADERS = {
     "Access-Control-Allow-Methods": "GET, POST, PUT, PATCH, DELETE",
     "Access-Control-Allow-Headers": "Authorization, Content-Type, Idempotency-Key, X-MBX-APIKEY",
@@ -29,19 +24,23 @@ PREFLIGHT_HEADERS = {
 @web.middleware
 async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse revoked certificates, foreign hosts and origins; turn errors into problems."""
-    cast("Connection", request.protocol).first_request_deadline.cancel()
-    gateway, origin = request.app[GATEWAY], request.headers.get("Origin")
+    connection, headers = cast("Connection", request.protocol), request.headers
+    gateway, origin = request.app[GATEWAY], headers.get("Origin")
+    if is_new_host := (host := headers.get("Host", "")) != connection.checked_host:
+        connection.first_request_deadline.cancel()
     is_listed = origin in gateway.origins
     response: web.StreamResponse
     try:
-        if request.secure and request.transport:
+        if connection.is_secure and request.transport:
             gateway.ctx.auth.admit(request.transport, request.remote or "")
-        _check_host(request)
+        if is_new_host:
+            _check_host(request, host.lower())
+            connection.checked_host = host
         if origin is not None and not is_listed:
             _check_same_origin(request, origin)
         if is_listed and request.method == "OPTIONS":
             response = web.Response(status=204, headers=PREFLIGHT_HEADERS)
-        elif gateway.proxies.trusts(request.remote):
+        elif connection.is_proxy:
             response = await _forwarded(request, handler)
         else:
             response = await handler(request)
@@ -50,8 +49,9 @@ async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
             _http_problem(request, error) if isinstance(error, web.HTTPError) else problem_of(error)
         )
         response = error_response(problem) if is_dialect(request) else problem.response()
-    for name, value in DEFAULT_HEADERS.items():
-        response.headers.setdefault(name, value)
+    if type(response) is not JsonResponse:
+        for name, value in DEFAULT_HEADERS.items():
+            response.headers.setdefault(name, value)
     if origin and is_listed:
         response.headers["Access-Control-Allow-Origin"] = origin
         response.headers["Access-Control-Expose-Headers"] = "Retry-After"
@@ -80,9 +80,8 @@ def _check_same_origin(request: web.Request, origin: str) -> None:
         raise Problem(403, "FORBIDDEN_ORIGIN", detail)
 
 
-def _check_host(request: web.Request) -> None:
+def _check_host(request: web.Request, host: str) -> None:
     """Stop DNS rebinding, in which another site's name resolves to this address."""
-    host = request.headers.get("Host", "").lower()
     name, _, port = host.rpartition(":")
     name = (name if port.isdigit() else host).strip("[]")
     if name in request.app[GATEWAY].hosts or name == request.get_extra_info("sockname", [None])[0]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hmac
+import math
 import ssl
 import time
 from collections.abc import Callable, Iterator
@@ -37,6 +38,7 @@ from exchange.services.runtime.link.reference_data import ReferenceData
 RECHECK_S = 1.0
 SYNC_S = 2.0
 SECRETS_MAX = 100_000
+VERIFIED_MAX = 20_000
 
 
 class Verifier:
@@ -100,6 +102,14 @@ class Verifier:
         self._recheck()
 
 
+class _Verified(msgspec.Struct, gc=False):
+    """The owner of a token, for as long as no record changes and nothing expires."""
+
+    principal: Principal
+    changes: int
+    until_s: float
+
+
 class Authentication:
     """`ctx.auth`. Refusals raise ClientFault and are audited; `address` is the client's IP."""
 
@@ -107,6 +117,7 @@ class Authentication:
         self._verifier = verifier
         self._identities = verifier.keys.identities
         self._access_log = access_log
+        self._verified: dict[tuple[str, str], _Verified] = {}
 
     @property
     def is_open(self) -> bool:
@@ -116,10 +127,23 @@ class Authentication:
     async def bearer(self, token: str, address: str = "") -> Principal:
         """The owner of KEY:SECRET, a session token, or a token from the nodes' token file."""
         identities = self._identities
-        key = token.partition(":")[0]
-        if identities.has_secret(token):
+        caller, changes, now = (
+            (hash_secret(token), address),
+            identities.records.changes,
+            time.time(),
+        )
+        known = self._verified.get(caller)
+        if known is not None and known.changes == changes and now < known.until_s:
+            return known.principal
+        key, _, secret = token.partition(":")
+        if (found := identities.credential(key)) and found.matches(secret):
             with self._audited(key, address):
-                return identities.owner(key, address)
+                principal = identities.owner(key, address)
+            if len(self._verified) >= VERIFIED_MAX:
+                self._verified.clear()
+            ends = [end for end in (found.expires, found.previous_expires) if end > now]
+            self._verified[caller] = _Verified(principal, changes, min(ends, default=math.inf))
+            return principal
         if identities.handles(token):
             await self.catch_up()
             with self._audited(key, address):

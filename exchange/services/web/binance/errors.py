@@ -165,7 +165,7 @@ def _code(problem: Problem, rejected: int) -> tuple[int, str]:
     return BY_STATUS.get(problem.status, -1000), ""
 
 
-def error_response(problem: Problem, rejected: int = 0) -> web.Response:
+def error_response(problem: Problem, rejected: int = 0) -> web.StreamResponse:
     """The HTTP response."""
     status, error = binance_error(problem, rejected)
     response = json_response(error, status)

@@ -18,6 +18,7 @@ from exchange.model.orders.forced import forced_cause
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.market.account_views import client_order_id
+from exchange.services.web.market.units import transact_ns
 from exchange.services.web.market.venue_reports import with_order_terms
 from exchange.services.web.trading.tags import Row, list_id, order_id, read_tags
 
@@ -75,7 +76,7 @@ def order_fields(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
     kind = TYPE_NAMES.get(
         row.ord_type, "LIMIT_MAKER" if row.flags & OrderFlag.POST_ONLY else "LIMIT"
     )
-    updated = style.time(row.transact_time.ToNanoseconds())
+    updated = style.time(transact_ns(row))
     is_waiting = row.ord_status == api.ORD_STATUS_SUSPENDED
     if isinstance(row, Order):
         is_waiting |= row.is_waiting
@@ -143,7 +144,7 @@ def fill_fields(pair: Pair, report: AnyReport) -> Json:
         "quoteQty": pair.notional(report.last_px * report.last_qty, report.last_qty),
         "commission": pair.style.amount(report.commission),
         "commissionAsset": report.commission_currency or pair.instrument.currency,
-        "time": pair.style.time(report.transact_time.ToNanoseconds()),
+        "time": pair.style.time(transact_ns(report)),
         "isBuyer": report.side == api.SIDE_BUY,
         "isMaker": report.liquidity == api.LIQUIDITY_MAKER,
         "isBestMatch": True,

@@ -59,7 +59,7 @@ async def _watch(app: web.Application) -> None:
         gateway.ctx.spawn(countdown.watch(gateway, shard))
 
 
-async def _handle(endpoint: Endpoint, request: web.Request) -> web.Response:
+async def _handle(endpoint: Endpoint, request: web.Request) -> web.StreamResponse:
     """Parameters come in the query, the body or both, and are signed exactly as they were sent."""
     call = Caller.anonymous(request, request.headers.get("X-MBX-TIME-UNIT", ""))
     try:

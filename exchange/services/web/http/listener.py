@@ -31,7 +31,12 @@ def too_many_connections(scope: str, limit: int) -> Problem:
 
 
 class Connection(web.RequestHandler):
-    """An HTTP connection that is counted, and closed unless it sends a request in time."""
+    """An HTTP connection that is counted, and closed unless it sends a request in time.
+
+    Attributes:
+        checked_host: the last Host header that was found to be served.
+        is_proxy: the peer is a trusted proxy.
+    """
 
     def __init__(
         self, server: web.Server, counts: Counts, config: Config, proxies: Proxies
@@ -47,7 +52,8 @@ class Connection(web.RequestHandler):
         self._counts = counts
         self._config, self._proxies = config, proxies
         self._scopes: list[str] = []
-        self._is_refused = False
+        self._is_refused = self.is_proxy = self.is_secure = False
+        self.checked_host: str | None = None
         self.first_request_deadline = loop.call_later(FIRST_REQUEST_S, self.force_close)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -55,7 +61,9 @@ class Connection(web.RequestHandler):
         super().connection_made(transport)
         limits = {"this server": self._config.connections}
         peer = transport.get_extra_info("peername")
-        if peer and not is_loopback(peer[0]) and not self._proxies.trusts(peer[0]):
+        self.is_proxy = bool(peer) and self._proxies.trusts(peer[0])
+        self.is_secure = transport.get_extra_info("sslcontext") is not None
+        if peer and not is_loopback(peer[0]) and not self.is_proxy:
             limits[peer[0]] = self._config.address_connections
         for scope, limit in limits.items():
             if not self._counts.acquire(scope, limit):

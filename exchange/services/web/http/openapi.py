@@ -38,7 +38,7 @@ PROTOBUF_TYPES = {
 def install(app: web.Application) -> None:
     """Add the route of the document."""
 
-    async def handle(_: web.Request) -> web.Response:
+    async def handle(_: web.Request) -> web.StreamResponse:
         return json_response(document())
 
     app.router.add_get("/openapi.json", handle)

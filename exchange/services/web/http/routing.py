@@ -15,6 +15,7 @@ from exchange.services.runtime import Permission
 from exchange.services.web.decoding import (
     BODY_BYTES_MAX,
     Params,
+    View,
     convert,
     form_fields,
     json_object,
@@ -60,7 +61,7 @@ class Route:
         elif body and json_object(body):  # a filter that was ignored could cancel too much
             raise invalid("body", f"{self.method} takes its fields in the query string")
         else:
-            fields = form_fields(query)
+            fields = form_fields(query) if query else {}
         for name, value in request.match_info.items():
             if name in fields:
                 raise invalid(name, "is already in the path")
@@ -69,7 +70,7 @@ class Route:
         if key and self.key_field and not fields.get(self.key_field):
             fields[self.key_field] = key.strip('"').encode(errors="replace").decode()
         result = await self.answer(call, fields)
-        if isinstance(result, web.StreamResponse):
+        if not isinstance(result, View) and isinstance(result, web.StreamResponse):  # a slow check
             return result
         return json_response(result, self.status)
 
@@ -102,8 +103,11 @@ def route(
             if key_field == "requestId" and fields.get(key_field, "") == "":
                 fields[key_field] = new_id()
             params = convert(fields, takes, strict=strict)
-            with retried_with("requestId", fields.get("requestId", "")):
-                return await (function(call, params) if "params" in hints else function(call))
+            work = function(call, params) if "params" in hints else function(call)
+            if "requestId" not in fields:
+                return await work
+            with retried_with("requestId", fields["requestId"]):
+                return await work
 
         keys = [name for name in KEY_FIELDS if name in takes.__struct_encode_fields__]
         key_field = keys[0] if keys and method != "GET" else ""

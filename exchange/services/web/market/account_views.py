@@ -11,7 +11,7 @@ import msgspec
 
 from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.client import messages
-from exchange.link.reports import AnyReport
+from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.enums import (
     CancelReason,
     ExecType,
@@ -25,7 +25,7 @@ from exchange.model.orders.forced import forced_cause
 from exchange.services.web.decoding import View, one_of
 from exchange.services.web.market.generated import ShownTerms
 from exchange.services.web.market.triggered_stops import is_triggered
-from exchange.services.web.market.units import Market, Markets, stamp_text
+from exchange.services.web.market.units import Market, Markets, stamp_text, transact_text
 
 SideName = Annotated[str, one_of(Side)]
 TypeName = Annotated[str, one_of(OrdType)]
@@ -201,8 +201,7 @@ def order_view(market: Market, row: messages.Order | AnyReport) -> Order:
         remaining_quantity=market.quantity(row.leaves_qty),
         price=market.price_if(row.price),
         average_price=market.price_if(row.avg_px),
-        updated_at=stamp_text(row.transact_time),
-        expires_at=stamp_text(row.expire_time),
+        updated_at=transact_text(row),
         first_order_id=str(row.first_order_id) if row.first_order_id else None,
         forced=forced_cause(row).upper() or None,
         triggered=is_triggered(row),
@@ -213,8 +212,10 @@ def order_view(market: Market, row: messages.Order | AnyReport) -> Order:
         order.cancel_reason = name_of(CancelReason, row.cancel_reason)
     if row.flags:
         _add_flags(order, row.flags)
-    if row.HasField("terms"):
-        _add_terms(order, market, row.terms)
+    if not isinstance(row, PlainReport):
+        order.expires_at = stamp_text(row.expire_time)
+        if row.HasField("terms"):
+            _add_terms(order, market, row.terms)
     return order
 
 
@@ -267,7 +268,7 @@ def fill_view(market: Market, report: AnyReport) -> Fill:
         fee=report.commission or "0",
         fee_currency=report.commission_currency or market.instrument.currency,
         liquidity=LIQUIDITY.get(report.liquidity),
-        time=stamp_text(report.transact_time),
+        time=transact_text(report),
         first_order_id=str(report.first_order_id) if report.first_order_id else None,
         forced=forced_cause(report).upper() or None,
     )

@@ -13,6 +13,8 @@ from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import new_id
 from exchange.errors import invalid
+from exchange.link.commands import PlainOrder, PlainReplace
+from exchange.link.conversions import compact_replace
 from exchange.model.enums import OrdType, Side, StpMode, TimeInForce
 from exchange.model.notation.decimals import field_units
 from exchange.model.orders.term_table import NAMED_TERMS, Term, Unit
@@ -68,10 +70,15 @@ class NewOrder(NewTerms, frozen=True):
     self_trade_prevention: Annotated[str, one_of(StpMode)] | None = None
 
     def command(self, market: Market, account: str) -> pb.NewOrder:
-        """The gRPC command. Which fields go together is left to the engine."""
+        """`compact_command` as a message, to which terms can be added."""
+        order = self.compact_command(market, account)
+        return order.message() if isinstance(order, PlainOrder) else order
+
+    def compact_command(self, market: Market, account: str) -> PlainOrder | pb.NewOrder:
+        """A record if possible. Which fields go together is left to the engine."""
         if (self.quantity is None) == (self.cash_amount is None):
             raise invalid("quantity", "give either it or, for a market order, cashAmount")
-        order = pb.NewOrder(
+        plain = PlainOrder(
             cl_ord_id=self.client_order_id or new_id(),
             symbol=market.symbol,
             account=account,
@@ -82,8 +89,13 @@ class NewOrder(NewTerms, frozen=True):
             order_qty=market.quantity_units(self.quantity, "quantity"),
             price=market.price_units(self.price, "price"),
             flags=sum(compress(FLAGS.values(), _flags_of(self))) | market.order_flags,
-            terms=None if _terms_of(self) == _NO_TERMS else self._terms(market),
         )
+        terms = None if _terms_of(self) == _NO_TERMS else self._terms(market)
+        if terms is None and not self.expires_at:
+            return plain
+        order = plain.message()
+        if terms is not None:
+            order.terms.CopyFrom(terms)
         if self.expires_at:
             order.expire_time.FromNanoseconds(datetime_ns(self.expires_at, "expiresAt"))
         return order
@@ -109,8 +121,8 @@ class Amendment(Amendable, frozen=True):
     time_in_force: LifetimeName | None = None
     expires_at: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
 
-    def command(self, market: Market, order: common_pb2.Order) -> pb.ReplaceOrder:
-        """The gRPC command that changes `order`."""
+    def command(self, market: Market, order: common_pb2.Order) -> PlainReplace | pb.ReplaceOrder:
+        """The command that changes `order`."""
         terms = _term_units(self, market)
         terms["ord_type"] = choose(OrdType, self.order_type, "orderType")
         terms["time_in_force"] = choose(TimeInForce, self.time_in_force, "timeInForce")
@@ -121,13 +133,14 @@ class Amendment(Amendable, frozen=True):
             raise invalid("body", "give a new quantity, price, type, time in force or term")
         if terms["trail"] and order.terms.trail and order.terms.trail_unit != _trail_unit(self):
             raise invalid("trailAmount", "a trail keeps its unit: an amount or basis points")
-        return pb.ReplaceOrder(
+        command = pb.ReplaceOrder(
             cl_ord_id=self.client_order_id or new_id(),
             order_id=self.order_id,
             order_qty=market.quantity_units(self.quantity, "quantity"),
             price=price,
             terms=common_pb2.ChangedTerms(**terms, price_scaled=not market.scale.is_default),
         )
+        return compact_replace(command)
 
 
 def _trail_unit(request: Amendable) -> int:

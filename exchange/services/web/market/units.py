@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from exchange.client.messages import Order, Trade
 from exchange.errors import invalid
-from exchange.link.reports import AnyReport
+from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import INT64_MAX, decimal_text, field_units
 from exchange.model.notation.price_scale import PriceScale
@@ -23,12 +23,29 @@ from exchange.services.runtime import Context
 from exchange.services.web.config import Config
 from exchange.services.web.problems import Problem
 
+_text = functools.lru_cache(maxsize=8192)(decimal_text)
+
 
 @functools.lru_cache(maxsize=64)
 def time_text(ns: int) -> str:
     """RFC 3339 in UTC, with nanoseconds."""
     seconds, nanos = divmod(ns, NS_PER_S)
-    return f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime(seconds))}.{nanos:09d}Z"
+    return f"{_second_text(seconds)}.{nanos:09d}Z"
+
+
+@functools.lru_cache(maxsize=64)
+def _second_text(seconds: int) -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds))
+
+
+def transact_ns(row: AnyReport | Order) -> int:
+    """When an order last changed."""
+    return row.ts_ns if isinstance(row, PlainReport) else row.transact_time.ToNanoseconds()
+
+
+def transact_text(row: AnyReport | Order) -> str | None:
+    """The same as text; None if it is unset."""
+    return time_text(row.ts_ns) if isinstance(row, PlainReport) else stamp_text(row.transact_time)
 
 
 def stamp_text(stamp: Timestamp) -> str | None:
@@ -58,7 +75,7 @@ class Market:
 
     def at(self, row: AnyReport | Trade | Order) -> Market:
         """The market at the time of a report, trade or finished order."""
-        if not row.HasField("former_terms"):
+        if isinstance(row, PlainReport) or not row.HasField("former_terms"):
             return self
         names = "qty_decimals", "currency", "contract_multiplier"
         former = {name: getattr(row.former_terms, name) for name in names}
@@ -71,7 +88,7 @@ class Market:
 
     def price(self, units: int) -> str:
         """A displayed price."""
-        return self.scale.text(units)
+        return _text(units - self.instrument.price_offset, self.instrument.price_decimals)
 
     def price_if(self, units: int) -> str | None:
         """A displayed price; None for the API's 0."""
@@ -83,7 +100,7 @@ class Market:
 
     def quantity(self, units: int | str) -> str:
         """A displayed quantity."""
-        return decimal_text(int(units or 0), self.qty_decimals)
+        return _text(int(units or 0), self.qty_decimals)
 
     def notional(self, units: int | str, quantity: int | str) -> str:
         """A sum of price times quantity over a total `quantity`, in the quote currency."""

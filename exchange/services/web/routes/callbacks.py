@@ -20,11 +20,11 @@ def install(app: web.Application) -> None:
     app.router.add_post(f"{PREFIX}/custody/{{name:[a-z0-9_-]+}}", _custody_report)
 
 
-async def _kyc_result(request: web.Request) -> web.Response:
+async def _kyc_result(request: web.Request) -> web.StreamResponse:
     return json_response({"status": (await _relay(request, "ApplyProviderResult")).status})
 
 
-async def _custody_report(request: web.Request) -> web.Response:
+async def _custody_report(request: web.Request) -> web.StreamResponse:
     payment = await _relay(request, "ApplyCustodyReport", custodian=request.match_info["name"])
     return json_response({"id": payment.id, "state": payment.state})
 

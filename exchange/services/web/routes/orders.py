@@ -87,7 +87,7 @@ class Canceled(View):
 
 
 @route("POST", "/orders", Permission.TRADE, status=201, accepted=SubmitParentResponse.DESCRIPTOR)
-async def place_order(call: Call, params: NewOrder) -> Order | web.Response:
+async def place_order(call: Call, params: NewOrder) -> Order | web.StreamResponse:
     """Place an order.
 
     A retry with the same clientOrderId returns the same order and places nothing.
@@ -99,7 +99,7 @@ async def place_order(call: Call, params: NewOrder) -> Order | web.Response:
         with retried_with("clientOrderId", request.request_id):
             answer = await call.client.call(request)
         return json_response(MessageToDict(answer, always_print_fields_with_no_presence=True), 202)
-    command = params.command(market, call.account(params.account))
+    command = params.compact_command(market, call.account(params.account))
     return outcome_view(market, await call.gateway.orders.send(call.principal, command))
 
 

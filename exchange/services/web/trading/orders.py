@@ -16,6 +16,7 @@ from exchange.client import NotFoundError, RefusedError, new_id
 from exchange.client.messages import Order
 from exchange.errors import invalid
 from exchange.link.commands import PlainCancel
+from exchange.link.conversions import compact_order
 from exchange.link.reports import AnyReport
 from exchange.model.orders.identity import REUSE_ID, is_session_scope
 from exchange.model.orders.retirement import DEFAULT_WINDOW
@@ -135,7 +136,7 @@ async def _send_unless_spent(call: Call, command: pb.NewOrder) -> Reports | None
     Programs written for 0.2.0 may repeat an order all day, so the retry horizon does not apply.
     """
     try:
-        reports = await call.gateway.orders.send(call.principal, command)
+        reports = await call.gateway.orders.send(call.principal, compact_order(command))
     except Rejection as rejection:
         if rejection.is_repeat or rejection.code == "DUPLICATE_CL_ORD_ID":
             return None
@@ -162,7 +163,7 @@ async def send_order(
             reports = await _send_unless_spent(call, command)
         if reports is None:
             command.flags |= REUSE_ID * may_reuse
-            reports = await call.gateway.orders.send(call.principal, command)
+            reports = await call.gateway.orders.send(call.principal, compact_order(command))
     except Rejection as rejection:
         name_shard(call, market, rejection)
         raise

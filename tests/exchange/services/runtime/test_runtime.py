@@ -7,6 +7,7 @@ import hmac
 import time
 import urllib.request
 from itertools import pairwise
+from unittest import mock
 
 import pytest
 import sqlalchemy as sa
@@ -140,6 +141,22 @@ async def test_a_gateway_acts_with_the_rights_of_a_key_until_it_is_revoked(tmp_p
         (order,) = (event for event in events if event.log_index == log_index)
         assert (order.principal, order.address, order.gateway) == ("alice", "192.0.2.7", "gate")
         assert {event.gateway for event in events if event.kind == "refusal"} == {"gate", "grpc"}
+
+
+async def test_a_verified_key_is_still_bound_to_its_secret_address_and_lifetime(tmp_path):
+    async with venue(tmp_path, secure=True, gate=Service(idle)) as v:
+        auth, here = v.context("gate").auth, "192.0.2.7"
+        made = await v.admin.create_api_key(member="alice", lifetime_s=600, allowed_networks=[here])
+        token = f"{made.key}:{made.secret}"
+        await auth.catch_up()
+        assert await auth.bearer(token, here) is await auth.bearer(token, here)
+        assert await refusal(auth.bearer(f"{token}x", here)) == "INVALID_TOKEN"
+        assert await refusal(auth.bearer(token, "192.0.2.8")) == "INVALID_TOKEN"
+        with mock.patch("time.time", return_value=time.time() + 601):
+            assert await refusal(auth.bearer(token, here)) == "INVALID_TOKEN"
+        await v.admin.revoke_api_key(made.key)
+        await auth.catch_up()
+        assert await refusal(auth.bearer(token, here)) == "INVALID_TOKEN"
 
 
 async def test_a_service_api_is_discovered_and_authorised(tmp_path):
