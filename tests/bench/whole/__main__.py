@@ -1,7 +1,8 @@
 """Start `exchange up` and load it from many sessions, one order per message.
 
-This build, release 0.2.0 and the floor (floor.cpp) take turns, each alone on the machine. The
-release comes from LOCKSTEP_RELEASED_BUILD, or is built from git history. Needs Linux and g++.
+This build, release 0.3.0 and a contender such as the floor (floor.cpp) take turns, each alone on
+the machine. The release comes from LOCKSTEP_RELEASED_BUILD, or is built from git history. Needs
+Linux and g++, and for one row libquickfix-dev.
 
     python -m tests.bench.whole
     python -m tests.bench.whole sustained --alone --rate 20000 --seconds 10
@@ -34,7 +35,7 @@ SETUPS = {
 def parse(arguments):
     parser = argparse.ArgumentParser(
         description=__doc__,
-        epilog="rows:\n" + "\n".join(f"  {name:<12}{row.__doc__}" for name, row in ROWS.items()),
+        epilog="rows:\n" + "\n".join(f"  {name:<14}{row.__doc__}" for name, row in ROWS.items()),
         formatter_class=argparse.RawTextHelpFormatter,
     )
     add = parser.add_argument

@@ -65,7 +65,10 @@ std::unique_ptr<Session> open_session(string_view protocol, const string& run, s
                                       const string& login) {
   string user = login.substr(0, login.find(':')), password = login.substr(user.size() + 1);
   if (protocol == "ouch") return std::make_unique<Ouch>(run, user, password);
-  if (protocol == "fix") return std::make_unique<Fix>("L" + run + to_string(number), user, password);
+  if (protocol == "fix") {  // an acceptor with fixed sessions gets the user as the SenderCompID
+    string sender = password == "-" ? user : "L" + run + to_string(number);
+    return std::make_unique<Fix>(sender, user, password);
+  }
   if (protocol == "rest") return std::make_unique<Rest>(login);
   if (protocol == "grpc") return std::make_unique<Grpc>(login);
   fail("unknown protocol " + string(protocol));

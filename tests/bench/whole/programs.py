@@ -1,4 +1,4 @@
-"""The load client and the floor, compiled on demand."""
+"""The load client and the contenders, compiled on demand."""
 
 from __future__ import annotations
 
@@ -6,14 +6,29 @@ import hashlib
 import json
 import os
 import subprocess
+import sys
 import tempfile
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
+from cli.local.ports import free_ports
 from tests.released_build import ROOT
 
 HERE = Path(__file__).parent
+HAS_QUICKFIX = Path("/usr/include/quickfix").is_dir()
+EXECUTOR_SETTINGS = """[DEFAULT]
+ConnectionType=acceptor
+BeginString=FIX.4.4
+SenderCompID=LOCKSTEP
+StartTime=00:00:00
+EndTime=00:00:00
+ResetOnLogon=Y
+SocketNodelay=Y
+UseDataDictionary=N
+SocketAcceptPort={port}
+FileStorePath={folder}
+"""
 
 
 class Load(NamedTuple):
@@ -49,15 +64,15 @@ class Result(NamedTuple):
         )
 
 
-def program(name):
+def program(name, flags=("-std=c++20", "-Wall", "-Wextra")):
     source = HERE / f"{name}.cpp"
     digest = hashlib.sha256(source.read_bytes() + (HERE / "sessions.hpp").read_bytes())
     path = ROOT / "build" / f"bench-{name}-{digest.hexdigest()[:12]}"
     if not path.exists():
         path.parent.mkdir(exist_ok=True)
         partial = path.with_suffix(f".{os.getpid()}")
-        flags = ["-std=c++20", "-O2", "-Wall", "-Wextra"]
-        subprocess.run([os.environ.get("CXX", "g++"), *flags, "-o", partial, source], check=True)
+        compiler = os.environ.get("CXX", "g++")
+        subprocess.run([compiler, "-O2", "-o", partial, source, *flags], check=True)
         partial.rename(path)
     return path
 
@@ -82,19 +97,41 @@ def result_of(client):
 
 
 @contextmanager
-def running_floor(copies, directory):
-    """A function that runs a load on the floor."""
+def _serving(command, protocol):
+    """A function that runs a load on a server, which prints its port and takes any login."""
 
     def run(load):
-        with started(load._replace(protocol="ouch"), port, ["any:"] * load.sessions) as client:
+        logins = [f"S{number}:-" for number in range(load.sessions)]
+        with started(load._replace(protocol=protocol), port, logins) as client:
             return result_of(client)
 
-    with (
-        tempfile.TemporaryDirectory(dir=directory) as folder,
-        subprocess.Popen([program("floor"), folder, str(copies)], stdout=subprocess.PIPE) as floor,
-    ):
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as server:
         try:
-            port = int(floor.stdout.readline())
+            port = int(server.stdout.readline())
             yield run
         finally:
-            floor.kill()
+            server.kill()
+
+
+@contextmanager
+def running_floor(copies, directory):
+    with (
+        tempfile.TemporaryDirectory(dir=directory) as folder,
+        _serving([program("floor"), folder, str(copies)], "ouch") as run,
+    ):
+        yield run
+
+
+@contextmanager
+def running_executor(sessions, directory):
+    executor = program("executor", ("-std=c++14", "-Wno-deprecated", "-lquickfix", "-lpthread"))
+    with tempfile.TemporaryDirectory(dir=directory) as folder:
+        text = EXECUTOR_SETTINGS.format(port=free_ports(1)[0], folder=folder)
+        text += "".join(f"[SESSION]\nTargetCompID=S{number}\n" for number in range(sessions))
+        (settings := Path(folder, "executor.cfg")).write_text(text)
+        with _serving([executor, settings], "fix") as run:
+            yield run
+
+
+def running_grpc_floor():
+    return _serving([sys.executable, "-m", "tests.bench.whole.grpc_floor"], "grpc")

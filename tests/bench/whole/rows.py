@@ -6,10 +6,16 @@ import math
 import time
 from functools import partial
 
-from tests.bench.whole.programs import Load, running_floor
+from tests.bench.whole.programs import (
+    HAS_QUICKFIX,
+    Load,
+    running_executor,
+    running_floor,
+    running_grpc_floor,
+)
 from tests.bench.whole.venue import Setup, running
 
-THIS, RELEASE, FLOOR = "this build", "0.2.0", "floor"
+THIS, RELEASE, FLOOR = "this build", "0.3.0", "floor"
 PROTOCOLS = ("ouch", "grpc", "rest", "fix")
 FIRST_RATES = {"ouch": 8000, "grpc": 2000, "rest": 1500, "fix": 1000}
 PROBE_S, SUSTAINED_S, WARM_UP_S = 4, 30, 0.3
@@ -137,14 +143,61 @@ def cpu(options):
             yield f"CPU us per order, {name}", "services" if services else without, value, without
 
 
+def _rates(options, setup, protocol, reference, contender):
+    load = Load(protocol.lower(), options.seconds or 5)
+    figure = f"{protocol} orders/s, 32 in flight ({setup})"
+    with contender as run:
+        result = run(load)
+    print(f"  {reference}: {result}")
+    yield figure, reference, result.rate, reference
+    for name, venue in _venues(options, setup):
+        yield figure, name, _measure(name, venue, load)[0].rate, reference
+
+
+def _rates_over_floor(options, protocol):
+    (setup,) = _setups(options, Setup())
+    floor = running_floor(1 if setup.single else 2, options.directory)
+    return _rates(options, setup, protocol, FLOOR, floor)
+
+
 def fix_rate(options):
     """32 FIX sessions with one order in flight each."""
-    load = Load("fix", options.seconds or 5)
-    for setup in _setups(options, Setup()):
-        figure = f"FIX orders/s, 32 in flight ({setup})"
-        yield figure, FLOOR, _floor(options, setup, load._replace(seconds=2)).rate, FLOOR
-        for name, venue in _venues(options, setup):
-            yield figure, name, _measure(name, venue, load)[0].rate, FLOOR
+    return _rates_over_floor(options, "FIX")
+
+
+def fix_quickfix(options):
+    """The same without consumers, and on a QuickFIX executor with a file store."""
+    if not HAS_QUICKFIX:
+        print("  left out: it needs libquickfix-dev")
+        return ()
+    setup = (options.setup or Setup())._replace(services=False, gateway="fix")
+    return _rates(options, setup, "FIX", "QuickFIX", running_executor(32, options.directory))
+
+
+def rest_rate(options):
+    """32 HTTP connections with one order in flight each."""
+    return _rates_over_floor(options, "REST")
+
+
+def grpc_rate(options):
+    """32 order sessions with one order in flight each, also on a server that only answers."""
+    return _rates(options, options.setup or Setup(), "gRPC", "grpcio", running_grpc_floor())
+
+
+def light_load(options):
+    """The cores that all processes use at 400 orders a second."""
+    (setup,) = _setups(options, Setup())
+    for name, venue in _venues(options, setup):
+        for protocol in options.protocols or ["ouch"]:
+            load = Load(protocol, options.seconds or 10, options.rate or 400)
+            venue.run_unwatched(load._replace(seconds=min(load.seconds, 2)))
+            before, began = venue.cpu_s(), time.monotonic()
+            result = venue.run_unwatched(load)
+            spent, seconds = _spent(venue, before), time.monotonic() - began
+            print(f"  {name}, {protocol}: {result}")
+            _print_cpu(spent, result.orders)
+            figure = f"cores at {load.rate:,.0f} {protocol} orders/s ({setup})"
+            yield figure, name, sum(spent.values()) / seconds, RELEASE
 
 
 def fix_beside(options):
@@ -199,5 +252,8 @@ def idle(options):
 
 ROWS = {
     row.__name__.replace("_", "-"): row
-    for row in (sustained, cpu, fix_rate, fix_beside, ouch_tail, protocols, idle)
+    for row in (
+        *(sustained, cpu, light_load, fix_rate, fix_quickfix, rest_rate, grpc_rate),
+        *(fix_beside, ouch_tail, protocols, idle),
+    )
 }

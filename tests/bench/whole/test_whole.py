@@ -11,7 +11,7 @@ import pytest
 
 from tests.bench import ouch_bench
 from tests.bench.whole.__main__ import main
-from tests.bench.whole.programs import Load, result_of, started
+from tests.bench.whole.programs import HAS_QUICKFIX, Load, result_of, started
 from tests.bench.whole.rows import PROTOCOLS, THIS
 from tests.bench.whole.venue import FUNDED, running
 
@@ -31,6 +31,18 @@ def test_every_protocol_and_the_floor_accept_all_orders(tmp_path, capsys):
     printed = capsys.readouterr().out
     assert printed.count(" refused") == printed.count(", 0 of ") == 2 * len(PROTOCOLS) + 2
     assert " x floor" in printed
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(300)
+@pytest.mark.skipif(not HAS_QUICKFIX, reason="needs libquickfix-dev")
+def test_the_outside_contenders_accept_all_orders(tmp_path, capsys):
+    rows = ["fix-quickfix", "grpc-rate", "light-load", "--alone", "--setup=bare-single"]
+    main([*rows, "--seconds=0.2", f"--directory={tmp_path}"])
+
+    printed = capsys.readouterr().out
+    assert printed.count(" refused") == printed.count(", 0 of ") == 5
+    assert all(text in printed for text in (" x QuickFIX", " x grpcio", "cores at 400"))
 
 
 @pytest.mark.slow

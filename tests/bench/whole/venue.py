@@ -9,7 +9,7 @@ import tempfile
 import time
 import tomllib
 from collections import defaultdict
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -22,6 +22,7 @@ from cli.local.config_edits import edited
 from cli.local.demo_setup import MEMBERS
 from cli.local.local_auth import local_token
 from cli.local.local_exchange import read_endpoint
+from cli.local.ports import free_ports
 from exchange.api.v1.runtime_service_pb2 import HeartbeatRequest
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import Client
@@ -34,15 +35,21 @@ FUNDED = tuple(f"firm{number}" for number in range(8))
 
 
 class Setup(NamedTuple):
-    """`funded`: authentication, edition 0.4 and cash accounts. `settings`: lines of node.toml."""
+    """`funded`: authentication, edition 0.4 and cash accounts. `settings`: lines of node.toml.
+
+    `gateway`: a service that runs alone, where `services` is off.
+    """
 
     single: bool = False
     services: bool = True
     funded: bool = False
     settings: tuple[str, ...] = ()
+    gateway: str = ""
 
     def __str__(self):
         nodes = "one node" if self.single else "cluster"
+        if self.gateway:
+            return f"{nodes}, only {self.gateway}"
         return f"{nodes}, {'default' if self.services else 'no'} services"
 
 
@@ -51,6 +58,7 @@ class Venue:
         self.client, self.start_s = client, start_s
         self.data, self._members, self._keys = data, MEMBERS, defaultdict(list)
         self._supervisor = psutil.Process(read_endpoint(data).pid)
+        self._gateways, self._ports = [], {}
         status = client.status()
         self._primary = next(x.endpoint for x in status.nodes if x.name == status.header.node)
 
@@ -61,6 +69,25 @@ class Venue:
             self.client.create_member(name)
             self.client.adjust_cash(name, name, "USD", "1000000000000", reason="bench")
             self.client.adjust_position(name, name, "ABC", 10**9, price="100", reason="bench")
+
+    @contextmanager
+    def gateway(self, exchange, name):
+        """Run one service without its companions."""
+        (self._ports[name],) = free_ports(1)
+        command = [*exchange, "service", "run", name, "--data", self.data.parent / name]
+        command += ["--endpoints", read_endpoint(self.data).endpoint, "--set=companions=false"]
+        command += [f"--set={name}.listen=127.0.0.1:{self._ports[name]}"]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+            try:
+                self._gateways.append(psutil.Process(process.pid))
+                deadline = time.monotonic() + CATCH_UP_S
+                while not any(row.state == "running" for row in self.client.services()):
+                    if process.poll() is not None or time.monotonic() > deadline:
+                        raise ConnectionError(f"the {name} service did not start")
+                    time.sleep(0.1)
+                yield
+            finally:
+                process.terminate()
 
     def run_unwatched(self, load):
         """Run a load with no query beside it."""
@@ -101,12 +128,18 @@ class Venue:
         services, found = defaultdict(list), defaultdict(float)
         for row in self.client.services():
             services[row.pid].append(row.name)
-        for process in (self._supervisor, *self._supervisor.children(recursive=True)):
+        for process in (
+            self._supervisor,
+            *self._supervisor.children(recursive=True),
+            *self._gateways,
+        ):
             with suppress(psutil.NoSuchProcess):  # a snapshot's child
                 found["+".join(services[process.pid]) or _name(process)] += measure(process)
         return found
 
     def _port(self, protocol):
+        if protocol in self._ports:
+            return self._ports[protocol]
         if protocol == "grpc":
             endpoint = self._primary
         elif protocol == "ouch":
@@ -166,6 +199,7 @@ def running(tree, setup, directory):
                 venue = Venue(data, client, start_s)
                 if setup.funded:
                     venue.fund()
-                yield venue
+                with venue.gateway(exchange, setup.gateway) if setup.gateway else nullcontext():
+                    yield venue
         finally:
             subprocess.check_output([*exchange, "down", "--data", data])
