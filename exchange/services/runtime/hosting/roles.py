@@ -6,10 +6,10 @@ from collections.abc import Collection
 from typing import NamedTuple
 
 GATEWAYS = ("fix", "web", "consolidator")
-FEEDS = ("marketdata", "orders", "itch")
-"""They read every event, but customers wait for their answers, so they keep normal priority."""
+FEEDS = ("marketdata", "itch")
+"""They publish each event at once, so they should share no interpreter with long writes."""
 
-CONSUMERS = ("surveillance", "audit", "clearing", "history", "kafka", "reporting")
+CONSUMERS = ("history", "audit", "surveillance", "clearing", "kafka", "reporting")
 """No order or sign-in waits for these. The costliest come first; they are dealt out in turn."""
 
 CONSUMER_NICE = 5
@@ -17,7 +17,10 @@ CONSUMER_NICE = 5
 
 CONSUMER_PROCESSES_MAX = 4
 FEED_CORES = 4
-"""With fewer cores the feeds run in the main process, which saves a copy of the reference data."""
+"""With fewer cores the feeds and `orders` run in the main process, which saves memory."""
+
+ITCH_CORES = 8
+"""With so many, ITCH does not wait for market-data queries either."""
 
 MAIN = "main"
 
@@ -38,12 +41,17 @@ def assign_roles(
     def chosen(names: Collection[str]) -> tuple[str, ...]:
         return tuple(name for name in names if name in services)
 
-    consumers, feeds = chosen(CONSUMERS), chosen(FEEDS if cores >= FEED_CORES else ())
+    consumers, itch = chosen(CONSUMERS), chosen(["itch"] if cores >= ITCH_CORES else ())
+    feeds = chosen([name for name in FEEDS if name not in itch] if cores >= FEED_CORES else ())
+    orders = chosen(["orders"] if cores >= FEED_CORES else ())
+    apart = {*GATEWAYS, *feeds, *itch, *orders, *consumers}
     count = consumer_processes or min(max(cores // 2, 1), CONSUMER_PROCESSES_MAX)
-    others = tuple(name for name in services if name not in {*GATEWAYS, *feeds, *consumers})
+    others = tuple(name for name in services if name not in apart)
     roles = [
         Role(MAIN, others),
         Role("feeds", feeds),
+        Role("itch", itch),
+        Role("orders", orders),
         Role("fix", chosen(["fix"])),
         Role("consolidator", chosen(["consolidator"])),
         *(Role(f"web{n + 1}", chosen(["web"])) for n in range(web_processes)),

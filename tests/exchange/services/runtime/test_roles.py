@@ -22,6 +22,14 @@ def test_every_service_runs_once_and_only_consumers_yield(cores, consumers):
     assert sum(bool(role.nice) for role in roles) == consumers
 
 
+def test_more_cores_give_the_readers_of_every_event_their_own_processes():
+    four, eight = ({role.services for role in assign_roles(service_names(), n)} for n in (4, 8))
+
+    assert {("orders",), ("marketdata", "itch")} <= four
+    assert {("orders",), ("marketdata",), ("itch",)} <= eight
+    assert {"history", "audit", "clearing", "surveillance"} <= {names[0] for names in eight}
+
+
 def test_no_process_is_empty_and_web_has_as_many_as_configured():
     roles = assign_roles(["audit", "web"], 16, web_processes=2, consumer_processes=3)
 
