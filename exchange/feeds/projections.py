@@ -28,10 +28,11 @@ from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.money.risk_event import TradeFees
+from exchange.model.orders.retirement import TradesRetired
 
 ORDER_FLOW = kinds_of(
     *(e.Accepted, e.Rejected, e.Replaced, e.Requeued, e.Canceled, e.CancelRejected),
-    *(e.Trade, TradeFees, e.LevelChanged, e.BboChanged),
+    *(e.Trade, TradeFees, TradesRetired, e.LevelChanged, e.BboChanged),
 )
 """Events that change no reference data, status or notice."""
 

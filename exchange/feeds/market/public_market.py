@@ -22,6 +22,7 @@ from exchange.model.event import (
     AccountChanged,
     BboChanged,
     Canceled,
+    CancelRejected,
     Event,
     InstrumentChanged,
     KillSwitchChanged,
@@ -30,15 +31,20 @@ from exchange.model.event import (
     PhaseChanged,
     Rejected,
     Replaced,
+    Requeued,
     Trade,
 )
 from exchange.model.money.perpetual import PerpetualChanged
 from exchange.model.money.risk_event import TradeFees
+from exchange.model.orders.retirement import TradesRetired
 from exchange.model.versions.rules_version import RulesActivated
 from exchange.model.wire.codec import encode_batch, encode_event
 from exchange.model.wire.records import EVENT_KIND
 
-_TRADING = {Accepted, Rejected, Canceled, Replaced, Trade, TradeFees, LevelChanged, BboChanged}
+_TRADING = {
+    *(Accepted, Rejected, Replaced, Requeued, Canceled, CancelRejected),
+    *(Trade, TradeFees, TradesRetired, LevelChanged, BboChanged),
+}
 NOT_TRADING = kinds_of(*(one for one in EVENT_KIND if one not in _TRADING))
 """A batch without any of these changes only the books."""
 

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from functools import reduce
 from itertools import groupby
-from operator import attrgetter, or_
 from typing import NamedTuple
 
 from exchange.model.batches import event_scan
@@ -106,12 +104,15 @@ def continues(last_seq: int, batch: EventBatch) -> bool:
 
 def raws_of(batches: Sequence[EventBatch]) -> tuple[bytes, ...]:
     """The bytes of each batch, as native code takes a page."""
-    return tuple(map(attrgetter("raw"), batches))
+    return tuple([batch.raw for batch in batches])
 
 
 def kinds_in(batches: Sequence[EventBatch]) -> int:
     """The kinds of event in any of the batches, one bit a kind."""
-    return reduce(or_, {batch._kinds or batch.kinds for batch in batches}, 0)  # noqa: SLF001 - saves a call
+    kinds = 0
+    for batch in batches:
+        kinds |= batch._kinds or batch.kinds  # noqa: SLF001 - saves a call
+    return kinds
 
 
 def having(batches: Sequence[EventBatch], wanted: event_scan.Kinds) -> list[EventBatch]:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
+from operator import attrgetter
 
 import msgspec
 import sqlalchemy as sa
@@ -15,6 +16,7 @@ from exchange.services.audit.forks import Forks, forks_in
 from exchange.services.audit.heads import Head, NotAuthentic
 from exchange.services.audit.keyring import Keyring
 from exchange.services.audit.schema import BLOCKS, INDEX, NODES, SEGMENTS, TIP
+from exchange.services.runtime.state.bulk import insert
 
 TILE_HEIGHT = 8
 """Nodes below this height are not stored but recomputed from their records."""
@@ -50,11 +52,13 @@ def _index_of(block: Block) -> tuple[int, int, set[int]]:
     keys = set()
     for field, bits in _BUCKET_BITS.items():
         if field == "log_index":
-            ids = {event.log_index for event in block.access}
+            columns: list[Iterable[int]] = [set(map(attrgetter(field), block.access))]
         else:
-            ids = set().union(*(values for _, values in mentions(block.batches, field)))
-        keys |= {index_key(field, bucket << bits) for bucket in {n >> bits for n in ids if n}}
-    times = [batch.head.ts_ns for batch in block.batches] + [one.ts_ns for one in block.access]
+            columns = [values for _, values in mentions(block.batches, field)]
+        buckets = {n >> bits for values in columns for n in values if n}
+        keys |= {index_key(field, bucket << bits) for bucket in buckets}
+    times = {batch.head.ts_ns for batch in block.batches}
+    times.update(map(attrgetter("ts_ns"), block.access))
     return min(times, default=0), max(times, default=0), keys
 
 
@@ -97,16 +101,17 @@ class TrailWriter:
             min_ns, max_ns, keys = _index_of(block)
             row = {"first": first, "min_ns": min_ns, "max_ns": max_ns, "data": block.pack()}
             db.execute(BLOCKS.insert(), row)
-            if keys:
-                db.execute(INDEX.insert(), [{"key": key, "block": first} for key in keys])
-        if nodes := [
-            {"height": height, "position": position, "hash": node}
+            insert(db, INDEX, [(key, first) for key in keys])
+        nodes = [
+            (height, position, node)
             for height, (start, hashes) in enumerate(levels[TILE_HEIGHT:], TILE_HEIGHT)
             for position, node in enumerate(merkle.split(hashes), start)
-        ]:
-            db.execute(NODES.insert(), nodes)
-        tip.forks = [*tip.forks, *forks_in(block, first)]
-        moved = {event.log_id: event.number for event in block.access if event.log_id}
+        ]
+        insert(db, NODES, nodes)
+        newest = dict(zip(map(attrgetter("log_id"), block.access), block.access, strict=True))
+        if "" in newest:  # the trail's own records
+            tip.forks = [*tip.forks, *forks_in(block, first)]
+        moved = {log_id: event.number for log_id, event in newest.items() if log_id}
         idle = [cursor for cursor in tip.cursors.items() if cursor[0] not in moved]
         tip.cursors = dict(idle[-CURSORS_MAX:]) | moved
         self._save(db)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
+from itertools import chain
 
 from exchange.native.topics import SCAN
 from exchange.services.itch.mold import HEADER, PAYLOAD_MAX, join_messages, split_messages
@@ -14,7 +15,10 @@ _MESSAGES_PER_PACKET_MAX = 100
 
 
 class MessageLog:
-    """Holds at least the newest `retained` messages; `grown` pulses when there are new ones."""
+    """Holds at least the newest `retained` messages; `grown` pulses when there are new ones.
+
+    The newest stay in memory until they fill half a row. Call `flush` before a commit.
+    """
 
     def __init__(self, db: sqlite3.Connection, session: str, retained: int) -> None:
         self.session, self._name = session, session.encode()
@@ -23,30 +27,39 @@ class MessageLog:
         self.next_sequence: int = (
             db.execute("SELECT max(last) FROM packets").fetchone()[0] or 0
         ) + 1
+        self._unwritten, self._unwritten_from = bytearray(), self.next_sequence
 
     @property
     def first_sequence(self) -> int:
         """The oldest message kept."""
         row = self._db.execute("SELECT first FROM packets ORDER BY last LIMIT 1").fetchone()
-        return int(row[0]) if row else self.next_sequence
+        return int(row[0]) if row else self._unwritten_from
 
     def append(self, blocks: bytes) -> list[bytes]:
         """Number and keep messages; returns their packets."""
-        packets, rows, sequence = [], [], self.next_sequence
+        packets = []
         for count, payload in SCAN.split_blocks(blocks, PAYLOAD_MAX) or ():
-            packets.append(HEADER.pack(self._name, sequence, count) + payload)
-            sequence += count
-        for count, payload in SCAN.split_blocks(blocks, _ROW_BYTES) or ():
-            rows.append((self.next_sequence + count - 1, self.next_sequence, payload))
+            packets.append(HEADER.pack(self._name, self.next_sequence, count) + payload)
             self.next_sequence += count
-        if rows:
-            self._db.executemany("INSERT INTO packets VALUES (?,?,?)", rows)
-            self._db.execute(
-                "DELETE FROM packets WHERE last < ?", (self.next_sequence - self._retained,)
-            )
+        if packets:
+            self._unwritten += blocks
+            held = self.next_sequence - self._unwritten_from
+            if len(self._unwritten) >= _ROW_BYTES // 2 or held >= self._retained:
+                self.flush()
             self.grown.set()
             self.grown.clear()
         return packets
+
+    def flush(self) -> None:
+        """Write the newest messages to the database, and drop the oldest."""
+        rows, first = [], self._unwritten_from
+        for count, payload in SCAN.split_blocks(bytes(self._unwritten), _ROW_BYTES) or ():
+            rows.append((first + count - 1, first, payload))
+            first += count
+        if rows:
+            self._db.executemany("INSERT INTO packets VALUES (?,?,?)", rows)
+            self._db.execute("DELETE FROM packets WHERE last < ?", (first - self._retained,))
+            self._unwritten, self._unwritten_from = bytearray(), first
 
     def header(self, sequence: int, count: int = 0) -> bytes:
         """A packet header; without a count, a heartbeat."""
@@ -57,8 +70,9 @@ class MessageLog:
         found: list[bytes] = []
         if self.first_sequence <= sequence < self.next_sequence:
             query = "SELECT first, payload FROM packets WHERE last >= ? ORDER BY last"
-            for first, payload in self._db.execute(query, (sequence,)):
-                found += split_messages(payload)[max(sequence - first, 0) :]
+            newest = [(self._unwritten_from, self._unwritten)]
+            for first, payload in chain(self._db.execute(query, (sequence,)), newest):
+                found += split_messages(bytes(payload))[max(sequence - first, 0) :]
                 if len(found) >= count:
                     break
         return found[:count]

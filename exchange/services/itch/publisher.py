@@ -65,6 +65,7 @@ async def publish(ctx: Context[Config]) -> None:
     live_from, is_live = (await ctx.client.status()).last_seq, False
 
     def state() -> _Saved:
+        messages.flush()
         return msgspec.structs.replace(saved, image=market.image())
 
     async for page in follow(ctx, market, cache, state, prefer=ctx.config.source):
@@ -176,10 +177,11 @@ class _Line:
 
     async def send(self, packets: list[bytes]) -> None:
         for at in range(0, len(packets), GROUP):
+            if at:
+                await asyncio.sleep(0)
             self._multicast(group := packets[at : at + GROUP], self._data)
             if self._fec:
                 self._multicast(self._fec.parity(group), self._parity)
-            await asyncio.sleep(0)
 
     def _multicast(self, packets: list[bytes], to: tuple[str, int]) -> None:
         try:

@@ -139,7 +139,8 @@ class Products(PublicMarket):
             self.tickers[instrument.instrument_id].bbo = bid + ask
 
     def saved(self) -> ProductState:
-        """The state to checkpoint."""
+        """The state to checkpoint. The tape is written up to it."""
+        self.tape.flush()
         return msgspec.structs.replace(self.state, image=self.image(), tickers=dict(self.tickers))
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ from exchange.feeds.market.adjustments import Adjustment, adjusted
 from exchange.feeds.market.candles import HOUR, MINUTE, SECOND, Bar, Tick, bar_of, merged
 from exchange.model.enums import ExecType
 from exchange.model.units import TIMESTAMP_MAX_NS
-from exchange.services.runtime.state.bulk import insert_rows
+from exchange.services.runtime.state.bulk import INSERT, insert_rows
 
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS prints (
@@ -33,6 +33,10 @@ CREATE TABLE IF NOT EXISTS adjustments (instrument, last_trade_id, price, qty);
 _PUBLISH = """
 INSERT INTO prints SELECT instrument, seq, ts_ns, trade_id, exec_type, price, qty, aggressor, dark
 FROM trades WHERE instrument = ? AND trade_id >= ?"""
+UNWRITTEN_MAX = 1024
+"""So many trades hold the event loop for a few milliseconds when they are written."""
+
+_TRADES_PER_BAR = 16  # an instrument's bars cost as much as this many trades
 _FINER = {SECOND: 0, MINUTE: SECOND, HOUR: MINUTE}
 _TRADE, _BUST = ExecType.TRADE.value, ExecType.TRADE_CANCEL.value
 _decode = msgspec.json.Decoder(Bar).decode
@@ -59,25 +63,57 @@ class Print(NamedTuple):
 
 
 class Tape:
-    """The trades of all instruments."""
+    """The trades of all instruments.
+
+    New ones wait in memory until there are many or the tape is read. Call `flush` before a commit.
+    """
 
     def __init__(self, db: sqlite3.Connection) -> None:
-        self._db = db
+        self._connection = db
+        self._failure: sqlite3.Error | None = None
+        self._unwritten: list[tuple[Any, ...]] = []
+        self._unwritten_last: dict[int, tuple[Any, ...]] = {}
+
+    @property
+    def _db(self) -> sqlite3.Connection:
+        self.flush()
+        return self._connection
 
     def add(self, prints: Sequence[tuple[Any, ...]]) -> list[Print]:
         """Record the fields of Prints. Returns amendments, with their trades' times."""
         trades = [one for one in prints if one[4] == _TRADE]
+        self._unwritten += trades
+        self._unwritten_last |= {one[0]: one for one in trades if not one[8]}
+        if len(self._unwritten) + _TRADES_PER_BAR * len(self._unwritten_last) >= UNWRITTEN_MAX:
+            self.flush()
+        if len(trades) == len(prints):
+            return []
         changes = [Print(*one) for one in prints if one[4] != _TRADE]
-        insert_rows(self._db.execute, "INSERT INTO trades", trades)
         insert_rows(self._db.execute, "INSERT INTO prints", [one[:-1] for one in changes])
+        return list(filter(None, map(self._amend, changes)))
+
+    def flush(self) -> None:
+        """Write the waiting trades and their bars. A failure is final, also if a query met it."""
+        if self._failure:
+            raise self._failure
+        if not self._unwritten:
+            return
+        trades, self._unwritten, self._unwritten_last = self._unwritten, [], {}
+        try:
+            self._write(trades)
+        except sqlite3.Error as error:
+            self._failure = error
+            raise
+
+    def _write(self, trades: list[tuple[Any, ...]]) -> None:
+        insert_rows(self._db.execute, f"{INSERT} trades", trades)
         self._db.executemany(_PUBLISH, {one[0]: one[3] for one in reversed(trades)}.items())
         seconds: defaultdict[tuple[int, int], list[Tick]] = defaultdict(list)
         for number, _, ts_ns, trade_id, _, price, qty, side, dark, spread in trades:
             if not dark:
-                seconds[number, ts_ns - ts_ns % SECOND].append((trade_id, price, qty, side, spread))
+                seconds[number, ts_ns // SECOND].append((trade_id, price, qty, side, spread))
         for (number, second), ticks in seconds.items():
-            self._extend(number, bar_of(second, ticks), *_FINER)
-        return list(filter(None, map(self._amend, changes)))
+            self._extend(number, bar_of(second * SECOND, ticks), *_FINER)
 
     def add_marks(self, number: int, ts_ns: int, mark: int, index: int) -> None:
         """Record a mark and an index price; 0 is none."""
@@ -208,6 +244,8 @@ class Tape:
 
     def last(self, number: int) -> tuple[int, int]:
         """Price and quantity of the newest lit trade that stands; zeros if there is none."""
+        if trade := self._unwritten_last.get(number):
+            return trade[5:7]
         row = self._db.execute(
             "SELECT price, qty FROM trades WHERE instrument = ? AND NOT dark AND exec_type != ? "
             "ORDER BY trade_id DESC LIMIT 1",

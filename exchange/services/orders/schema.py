@@ -6,12 +6,12 @@ A *place* is an event's sequence number plus its shard's id base, so it is uniqu
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING, Any
 
 import sqlalchemy as sa
 
-from exchange.services.runtime.state.bulk import insert_rows
+from exchange.services.runtime.state.bulk import insert as insert  # noqa: PLC0414
 
 if TYPE_CHECKING:
     from alembic.operations import Operations
@@ -154,17 +154,6 @@ LOST = sa.Table(
 )
 """What forks took back. Member and account ids can be issued again, so it goes by names.
 `item` is the id of a fill, or a negative number for an order."""
-
-
-def insert(
-    db: sa.Connection, table: sa.Table, rows: Sequence[tuple[Any, ...]], tail: str = ""
-) -> None:
-    """Insert tuples in the order of the table's columns, without SQLAlchemy's work per row."""
-    head = f"INSERT INTO {table.name} ({','.join(table.c.keys())})"
-    if db.dialect.name == "sqlite":
-        insert_rows(db.exec_driver_sql, head, rows, tail)
-    elif rows:
-        db.exec_driver_sql(f"{head} VALUES ({','.join(['%s'] * len(table.c))}) {tail}", list(rows))
 
 
 def select_in(

@@ -178,6 +178,7 @@ async def test_market_data_has_the_same_tape_and_tickers(seed, monkeypatch):
             for page in paged(batches, 30):
                 market.fold(page)
                 tickers.append(repr(sorted(market.tickers.items())))
+            market.tape.flush()
             return tickers, list(cache.db.iterdump())
 
     native = [folded(every_command(seed)), folded(busy_market(seed)[:300])]

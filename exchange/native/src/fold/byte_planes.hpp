@@ -18,10 +18,10 @@ struct Group {
   // `planes` has `size` buffers of `rows.size()` bytes.
   void transpose(char* const* planes) const {
     constexpr size_t kTile = 16, kStripe = 256;
-    size_t tiled = size >= kTile ? rows.size() / kStripe * kStripe : 0;
+    size_t tiled = size >= kTile ? rows.size() / kTile * kTile : 0;
     for (size_t first = 0; first < tiled; first += kStripe)
       for (size_t column = 0; column < size; column += kTile)
-        for (size_t row = first; row < first + kStripe; row += kTile)
+        for (size_t row = first; row < std::min(first + kStripe, tiled); row += kTile)
           transpose_tile(row, std::min(column, size - kTile), planes);
     for (size_t column = 0; column < size; ++column)
       for (size_t row = tiled; row < rows.size(); ++row) planes[column][row] = rows[row][column];

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "sha256_x86.hpp"
 #include "vectors.hpp"
 
 namespace lockstep::sha256 {
@@ -76,7 +77,7 @@ LOCKSTEP_WIDEST_VECTORS static void compress(const uint8_t* padded, size_t block
 class Many {
  public:
   // The message is the concatenation of the parts.
-  void add(std::initializer_list<std::string_view> parts) {
+  [[gnu::always_inline]] void add(std::initializer_list<std::string_view> parts) {
     size_t size = 0;
     for (std::string_view part : parts) size += part.size();
     size_t blocks = (size + 8) / kBlock + 1, length = blocks * kBlock;
@@ -95,7 +96,7 @@ class Many {
     std::memcpy(begin + length - 8, &bits, 8);
     group.numbers[group.count++] = digests_.size();
     digests_.emplace_back();
-    if (group.count == kLanes) run(group, blocks);
+    if (group.count == kLanes) run_full(group, blocks);
   }
 
   std::string_view finish() {
@@ -110,6 +111,21 @@ class Many {
     std::array<size_t, kLanes> numbers{};
     size_t count = 0;
   };
+
+  void run_full(Group& group, size_t blocks) {
+#ifdef __x86_64__
+    if (x86::is_fastest()) {
+      for (size_t lane = 0; lane < kLanes; lane += 2) {
+        const uint8_t* padded[] = {&group.padded[lane * blocks * kBlock], &group.padded[(lane + 1) * blocks * kBlock]};
+        void* digests[] = {&digests_[group.numbers[lane]], &digests_[group.numbers[lane + 1]]};
+        x86::hash_two(padded, blocks, kInitial, kRounds, digests);
+      }
+      group.count = 0;
+      return;
+    }
+#endif
+    run(group, blocks);
+  }
 
   void run(Group& group, size_t blocks) {
     uint32_t state[8][kLanes];

@@ -221,7 +221,7 @@ Ref columns(py::Views batches, std::string_view steps, std::string_view widths) 
   if (!found.plan(steps, widths)) return none();
   for (std::string_view raw : batches)
     if (!found.scan(raw)) return none();
-  return py::list(found.columns, [](const Column& one) { return py::tuple(py::bytes(one.data), py::packed(one.offsets)); });
+  return py::list(found.columns, [](const Column& one) { return py::tuple(py::bytes(one.data()), py::packed(one.offsets)); });
 }
 
 PyMethodDef functions[] = {

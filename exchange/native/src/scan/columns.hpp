@@ -1,6 +1,7 @@
 // Copies fields of event records into columns, by a plan made from the layout tables.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <utility>
@@ -17,18 +18,28 @@ struct ColumnStep {
   uint16_t kind, source, offset, size, column;
 };
 
-struct Column {
+class Column {
+ public:
   size_t width = 0;  // 0 = strings
-  std::string data;
   std::vector<int64_t> offsets{0};
 
+  std::string_view data() const { return {buffer_.data(), used_}; }
+
+  // A value narrower than the column is padded with zeros.
   void put(const char* from, size_t size) {
-    data.append(from, size);
-    if (!width)
-      offsets.push_back(static_cast<int64_t>(data.size()));
-    else if (size < width)
-      data.append(width - size, '\0');
+    size_t end = used_ + std::max(size, width);
+    if (end > buffer_.size()) buffer_.resize(2 * end);
+    char* to = buffer_.data() + std::exchange(used_, end);
+    if (size == 8) std::memcpy(to, from, 8);  // a constant size needs no call
+    else if (size == 4) std::memcpy(to, from, 4);
+    else if (size == 1) *to = *from;
+    else if (size) std::memcpy(to, from, size);
+    if (!width) offsets.push_back(static_cast<int64_t>(end));
   }
+
+ private:
+  std::string buffer_;
+  size_t used_ = 0;
 };
 
 class ColumnScan {

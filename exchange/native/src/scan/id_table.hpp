@@ -11,6 +11,7 @@ namespace lockstep::scan {
 template <class Value>
 class IdTable {
  public:
+  size_t size() const { return values_.size() - free_.size(); }
   Value* find(int64_t id) const { return slots_[place(id)].value; }
 
   // A new value is to be assigned: it may hold what an erased one left.
@@ -47,7 +48,11 @@ class IdTable {
     Value* value = nullptr;
   };
 
-  static size_t hash(int64_t id) { return static_cast<uint64_t>(id) * 0x9E3779B97F4A7C15ull >> 32; }
+  // Ids that count up fill a cache line of slots before they move to another.
+  static size_t hash(int64_t id) {
+    auto bits = static_cast<uint64_t>(id);
+    return ((bits >> 2) * 0x9E3779B97F4A7C15ull >> 32) ^ (bits & 3);
+  }
   size_t place(int64_t id) const {
     size_t mask = slots_.size() - 1, at = hash(id) & mask;
     while (slots_[at].value && slots_[at].id != id) at = (at + 1) & mask;

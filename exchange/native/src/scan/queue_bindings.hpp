@@ -40,10 +40,13 @@ inline Ref position(OrderQueues& self, uint64_t order_id) {
 }
 
 inline Ref save(OrderQueues& self) {
-  std::vector<QueuedOrder> all;
+  size_t count = 0;
+  for (const auto& [instrument_id, book] : self.books) count += book.orders.size();
+  Ref all = py::blank_bytes(count * sizeof(QueuedOrder));
+  uint8_t* at = py::writable(all);
   for (const auto& [instrument_id, book] : self.books)
-    book.orders.each([&](const QueuedOrder& o) { all.push_back(o); });
-  return py::tuple(self.last_reference, packed(all));
+    book.orders.each([&](const QueuedOrder& o) { std::memcpy(at, &o, sizeof o), at += sizeof o; });
+  return py::tuple(self.last_reference, all);
 }
 
 inline Ref restore(OrderQueues& self, int64_t last_reference, std::string_view rows) {

@@ -57,6 +57,8 @@ class Stored(dict[K, V]):
 
     def save(self, db: sa.Connection) -> None:
         """Write the changes."""
+        if not self.changed:
+            return
         bodies = {json_text(k): json_text(self[k]) if k in self else None for k in self.changed}
         replace_state(db, self._kind, bodies)
         self.changed.clear()

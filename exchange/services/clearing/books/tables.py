@@ -120,7 +120,7 @@ def insert(db: sa.Connection, table: sa.TableClause, rows: Sequence[tuple[Any, .
     target = f"{table.name} ({', '.join(names)})"
     if db.dialect.name == "sqlite":
         db.exec_driver_sql(_CACHE)
-        bulk.insert_rows(db.exec_driver_sql, f"INSERT INTO {target}", rows)
+        bulk.insert_rows(db.exec_driver_sql, f"{bulk.INSERT} {target}", rows)
     else:
         _copy(db, target, rows)
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from enum import IntEnum
-from itertools import accumulate, groupby
-from operator import itemgetter
+from functools import reduce
+from itertools import accumulate, pairwise
+from operator import mul
 from typing import Any
 
 import pyarrow as pa
@@ -14,7 +15,7 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from exchange.feeds.market.adjustments import Adjustment
-from exchange.feeds.market.candles import SECOND, bar_of
+from exchange.feeds.market.candles import SECOND, Bar
 from exchange.feeds.refdata.directory import Directory
 from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch, having
@@ -74,7 +75,7 @@ def to_parquet(table: pa.Table) -> bytes:
     if "cl_ord_id" in table.column_names:
         encodings["cl_ord_id"] = "DELTA_BYTE_ARRAY"
     plain = {*encodings, "data", "order_qty", "leaves_qty"}
-    page_per_plane = {"write_batch_size": 1, "data_page_size": 4096}
+    page_per_plane = {"write_batch_size": 1, "data_page_size": 8192}
     sink = pa.BufferOutputStream()
     with pq.ParquetWriter(
         sink,
@@ -109,6 +110,8 @@ def _scan(batches: Batches, events: Any, *names: str) -> dict[str, pa.Array]:
 def _labels(numbers: pa.Array, label: Callable[[int], str]) -> pa.Array:
     coded = numbers.dictionary_encode()
     wanted = pa.array(map(label, coded.dictionary.to_pylist()), pa.string()).dictionary_encode()
+    if len(wanted.dictionary) == len(wanted):
+        return pa.DictionaryArray.from_arrays(coded.indices, wanted.dictionary, safe=False)
     return wanted.take(coded.indices)
 
 
@@ -140,7 +143,9 @@ def _listed(arrays: dict[str, pa.Array], directory: Directory) -> pa.Table:
 def events_table(batches: Batches) -> pa.Table:
     """Every batch, without loss, as byte planes."""
     groups, planes = zip(*to_planes(batches), strict=True)
-    return pa.table({"group": groups, "data": pa.array(planes, pa.large_binary())})
+    return pa.table(
+        {"group": pa.array(groups, pa.int64()), "data": pa.array(planes, pa.large_binary())}
+    )
 
 
 def orders_table(batches: Batches, directory: Directory) -> pa.Table:
@@ -161,7 +166,7 @@ def orders_table(batches: Batches, directory: Directory) -> pa.Table:
         changes |= {"fee": _cash(changes.pop(fee[0])), "fee_currency": changes.pop("currency")}
         parts.append(pa.table(changes).filter(is_kept))
     table = pa.concat_tables(parts, promote_options="default").sort_by("seq")
-    arrays = {name: table[name].combine_chunks() for name in table.column_names}
+    arrays = {name: _whole(table[name]) for name in table.column_names}
     arrays |= {name: _words(arrays[name], enum) for name, enum in _ORDER_WORDS.items()}
     arrays["kind"] = _words(arrays["kind"], e.EventKind)
     arrays["reason"] = _words(arrays["reason"].fill_null(0), CancelReason, RejectReason)
@@ -176,6 +181,11 @@ def orders_table(batches: Batches, directory: Directory) -> pa.Table:
     added = {name: arrays.pop(name) for name in _ADDED}
     table = _listed(arrays, directory)
     return pa.table([*table.columns, *added.values()], [*table.column_names, *added])
+
+
+def _whole(column: pa.ChunkedArray) -> pa.Array:
+    """Unlike `combine_chunks`, it does not copy a single chunk."""
+    return column.chunk(0) if column.num_chunks == 1 else column.combine_chunks()
 
 
 def _fills(batches: Batches, side: Side, names: Sequence[str]) -> pa.Table:
@@ -239,12 +249,19 @@ def candles_table(trades: pa.Table) -> pa.Table:
     """One-second candles of the lit trades. A second may continue in the next file or terms."""
     lit = trades.filter(pc.invert(trades["dark"])).sort_by("instrument_id")
     seconds = pc.divide(lit["ts"].cast("int64"), SECOND)
-    wanted = lit["instrument_id"], seconds, lit["trade_id"], lit["price"], lit["qty"]
-    terms = lit["symbol"].cast(pa.string()), lit["qty_decimals"]
-    ticks = zip(*(column.to_pylist() for column in (*wanted, *terms)), strict=True)
+    terms = lit["instrument_id"], seconds, lit["symbol"].cast(pa.string()), lit["qty_decimals"]
+    changes = reduce(pc.or_, (pc.not_equal(one[1:], one[:-1]) for one in terms)).combine_chunks()
+    ends = [*(at + 1 for at in pc.indices_nonzero(changes).to_pylist()), len(lit)]
+    ids, prices, qtys = (lit[name].to_pylist() for name in ("trade_id", "price", "qty"))
     bars = [
-        bar_of(second * SECOND, [(row[2], row[3], row[4], 0, None) for row in group])
-        for (_, second, *_), group in groupby(ticks, itemgetter(0, 1, 5, 6))
+        Bar(
+            seconds[at].as_py() * SECOND,
+            *(prices[at], max(prices[at:end]), min(prices[at:end]), prices[end - 1]),
+            *(ids[at], ids[end - 1], end - at),
+            *(sum(qtys[at:end]), sum(map(mul, prices[at:end], qtys[at:end]))),
+        )
+        for at, end in pairwise([0, *ends])
+        if end
     ]
     firsts = pa.array(accumulate((bar.trade_count for bar in bars), initial=0), pa.int64())[:-1]
     table = lit.select(["symbol", "instrument_id", *_SCALES]).take(firsts)

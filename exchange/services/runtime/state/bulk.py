@@ -9,12 +9,30 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from itertools import chain
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    import sqlalchemy as sa
 
 Execute = Callable[[str, tuple[Any, ...]], object]
 
+INSERT = "INSERT OR FAIL INTO"
+"""After an error the caller must roll back. SQLite then copies no pages to undo one statement."""
+
 _SIZES = (256, 64, 16, 4, 1)
 """Rows per statement. There are few sizes, so the prepared statements are reused."""
+
+
+def insert(
+    db: sa.Connection, table: sa.Table, rows: Sequence[tuple[Any, ...]], tail: str = ""
+) -> None:
+    """Insert tuples in the order of the table's columns, without SQLAlchemy's work per row."""
+    target = f"{table.name} ({','.join(table.c.keys())})"
+    if db.dialect.name == "sqlite":
+        insert_rows(db.exec_driver_sql, f"{INSERT} {target}", rows, tail)
+    elif rows:
+        cells = ",".join(["%s"] * len(table.c))
+        db.exec_driver_sql(f"INSERT INTO {target} VALUES ({cells}) {tail}", list(rows))  # noqa: S608 - our names
 
 
 def insert_rows(execute: Execute, head: str, rows: Sequence[Sequence[Any]], tail: str = "") -> None:
@@ -34,7 +52,7 @@ def insert_columns(
     for at, column in enumerate(columns.values()):
         cells[at::width] = column
     names = ",".join((*same, *columns))
-    head = f"INSERT INTO {table} ({names}) SELECT {'?,' * len(same)}* FROM ("  # noqa: S608 - our names
+    head = f"{INSERT} {table} ({names}) SELECT {'?,' * len(same)}* FROM ("  # noqa: S608 - our names
     _insert(execute, (head, ")"), tuple(same.values()), tuple(cells), width)
 
 
