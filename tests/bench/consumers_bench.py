@@ -1,6 +1,6 @@
 """CPU time per order of each default consumer, without a node or a network.
 
-`python -m tests.bench.consumers_bench [ORDERS [ORDERS_PER_ENTRY [CONSUMER...]]]`
+`python -m tests.bench.consumers_bench [ORDERS [ORDERS_PER_ENTRY [CONSUMER...]]] [--against 0.3.0]`
 
 Four members trade one share: 82 % of the orders rest and 18 % are IOC. Each consumer gets the pages
 that it would get at RATE orders a second, and writes to its own SQLite file or folder.
@@ -8,15 +8,18 @@ that it would get at RATE orders a second, and writes to its own SQLite file or 
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 import gc
 import random
+import subprocess
 import sys
 import tempfile
 import time
 from contextlib import AsyncExitStack, closing
 from functools import partial
 from pathlib import Path
+from statistics import median
 
 from msgspec.structs import replace
 
@@ -57,6 +60,7 @@ from exchange.services.surveillance import watcher
 from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.recorder import ABC, order
+from tests.released_build import ROOT, optimised_tree
 
 RATE, MEMBERS, CENT = 24_000, 4, 10**7
 SINGLY_MAX = 32
@@ -116,6 +120,7 @@ async def _itch(pages, where, cleanup):
     feed, messages = ItchFeed(MarketImage()), message_log.MessageLog(cache.db, "0" * 10, 10**7)
     for page in pages(5):
         messages.append(feed.apply_all(page))
+    messages.flush()
     cache.checkpoint(feed.market.seq, feed.market.image, at_once=True)
 
 
@@ -199,9 +204,44 @@ def bench_consumers(report, where, *, quick):
             report.value(f"consumers.n{per_entry}.{name}.cpu_us_per_order", [us], "us")
 
 
-if __name__ == "__main__":
-    count, size = [*map(int, sys.argv[1:3]), 0, 0][:2]
+def _line(figures):
+    return " ".join(f"{name} {value:.2f}" for name, value in figures.items())
+
+
+def _run_in(tree, arguments):
+    """The figures of a tree's own copy of this program, which knows that tree's page lengths."""
+    command = ["env", f"PYTHONPATH={tree}", sys.executable, "-m", __spec__.name, *arguments]
+    words = subprocess.check_output(command, cwd=tree, text=True).split()
+    return dict(zip(words[::2], map(float, words[1::2]), strict=True))
+
+
+def compare(release, arguments, turns):
+    """Print the medians of both builds, and of their ratio in each turn."""
+    tree, rows = optimised_tree(release), {"this build": [], release: [], "ratio": []}
+    for _ in range(turns):
+        rows["this build"].append(ours := _run_in(ROOT, arguments))
+        rows[release].append(theirs := _run_in(tree, arguments))
+        rows["ratio"].append({name: ours[name] / theirs[name] for name in ours})
+    for title, runs in rows.items():
+        print(f"{title:11}", _line({name: median(one[name] for one in runs) for name in runs[0]}))
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("orders", type=int, nargs="?", default=100_000)
+    parser.add_argument("per_entry", type=int, nargs="?", default=4)
+    parser.add_argument("consumers", nargs="*", default=list(CONSUMERS))
+    parser.add_argument("--against", choices=["0.3.0"], help="take turns with this release")
+    parser.add_argument("--turns", type=int, default=3)
+    options = parser.parse_args()
+    sizes = options.orders, options.per_entry
+    if options.against:
+        compare(options.against, [*map(str, sizes), *options.consumers], options.turns)
+        return
     with tempfile.TemporaryDirectory() as temporary:
-        run = measure(Path(temporary), count or 100_000, size or 4, sys.argv[3:] or CONSUMERS)
-        figures = asyncio.run(run)
-    print(*(f"{n} {us:.1f}" for n, us in figures.items()), f"all {sum(figures.values()):.1f}")
+        figures = asyncio.run(measure(Path(temporary), *sizes, options.consumers))
+    print(_line(figures | {"all": sum(figures.values())}))
+
+
+if __name__ == "__main__":
+    main()
