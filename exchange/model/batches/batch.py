@@ -10,6 +10,8 @@ from typing import NamedTuple
 from exchange.model.batches import event_scan
 from exchange.model.event import EventKind
 from exchange.model.store.histories import Fork, HistoryStarted
+from exchange.model.store.namespaces import OUCH_SESSIONS
+from exchange.model.store.record_store import RecordChanged
 from exchange.model.wire.codec import (
     BATCH_HEAD_SIZE,
     BatchHead,
@@ -21,6 +23,7 @@ from exchange.model.wire.codec import (
 
 _FIRST_KIND = slice(BATCH_HEAD_SIZE + 2, BATCH_HEAD_SIZE + 3)
 _HISTORY_STARTED = bytes([EventKind.HISTORY_STARTED])
+_RECORDS = event_scan.kinds_of(RecordChanged)
 
 
 class EventBatch:
@@ -121,12 +124,26 @@ def having(batches: Sequence[EventBatch], wanted: event_scan.Kinds) -> list[Even
     return [batch for batch in batches if batch.kinds & wanted.mask] if is_any else []
 
 
+def is_session_checkpoint(event: object) -> bool:
+    """Whether an event only saves an OUCH session, as a busy node does several times a second."""
+    return isinstance(event, RecordChanged) and event.record.namespace == OUCH_SESSIONS
+
+
 def runs_of(
     batches: Sequence[EventBatch], rare: event_scan.Kinds
 ) -> Iterator[tuple[bool, Sequence[EventBatch]]]:
-    """Split a page into runs of batches with (True) and without an event of some rare kinds."""
+    """Split a page into runs of batches with (True) and without an event of some rare kinds.
+
+    Session checkpoints do not count, since only nodes read them.
+    """
+
+    def has_rare(batch: EventBatch) -> bool:
+        if (found := batch.kinds & rare.mask) != _RECORDS.mask:
+            return bool(found)
+        return not all(is_session_checkpoint(one.event) for one in batch.of_kinds(_RECORDS))
+
     if kinds_in(batches) & rare.mask:
-        for is_rare, run in groupby(batches, lambda batch: bool(batch.kinds & rare.mask)):
+        for is_rare, run in groupby(batches, has_rare):
             yield is_rare, list(run)
     elif batches:
         yield False, batches

@@ -20,7 +20,7 @@ from exchange.client.errors import Fault
 from exchange.client.feeds.events import EventCursor, Page, Position
 from exchange.engine.port import Engine
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS
-from exchange.model.batches.batch import having
+from exchange.model.batches.batch import runs_of
 from exchange.model.batches.event_scan import Kinds
 from exchange.model.store.histories import Fork, fork_of
 from exchange.model.store.shards import id_base
@@ -247,8 +247,9 @@ class Shard(Clients):
             async with aclosing(self._pages(cursor, kinds, linger_ms, prefer)) as pages:
                 async for page in pages:
                     if page.position.seq > reference.position.seq:
-                        for batch in having(page.batches, DIRECTORY_KINDS):
-                            await reference.reach(batch.head.last_seq)
+                        for is_change, run in runs_of(page.batches, DIRECTORY_KINDS):
+                            if is_change:
+                                await reference.reach(run[-1].head.last_seq)
                     yield page
                     self._progress[cursor] = page.position.seq
         finally:

@@ -16,9 +16,12 @@ from msgspec.structs import replace
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.engine.build import build_engine
 from exchange.feeds.refdata.directory import Directory
-from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.batch import EventBatch, having, runs_of
+from exchange.model.batches.event_scan import kinds_of
 from exchange.model.command import CancelOrder, CreateInstrument, CreateMember, OpenSession
 from exchange.model.enums import OrderFlag, Side, StpMode
+from exchange.model.store.namespaces import OUCH_SESSIONS
+from exchange.model.store.record_store import PutRecord, RecordChanged
 from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.native.topics import FOLD
 from exchange.services.audit import merkle
@@ -92,7 +95,15 @@ def busy_market(seed):
             stp = chance.choice((StpMode.ALLOW, StpMode.CANCEL_RESTING))
             name = f"o{len(owners) - 1}"
             commands.append(order(owners[-1], name, side, qty, price, flags=flags, stp=stp))
+        if index % 7 == 0:
+            commands.append(PutRecord(0, OUCH_SESSIONS, f"k{index}", b"saved", f"r{index}", "op"))
     return batches
+
+
+def test_session_checkpoints_do_not_split_a_page():
+    batches, records = busy_market(1), kinds_of(RecordChanged)
+    assert len(having(batches, records)) > 100
+    assert list(runs_of(batches, records)) == [(False, batches)]
 
 
 def paged(batches, size):

@@ -18,8 +18,9 @@ from exchange.rpc.translate.header import response_header
 
 FRAGMENT_BYTES = 4 << 20
 PAGE_BYTES = 1 << 20
-BUSY_BATCHES, BUSY_LINGER_MS = 2, 5
-"""While entries come faster than pages go, the stream pauses so long, even without `linger_ms`."""
+BUSY_BATCHES, BUSY_LINGER_MS = 2, 4
+"""While entries come faster than pages go, the stream pauses so long, even without `linger_ms`.
+The native path delivers every 5 ms, so there the pause has ended before the next page."""
 
 LINGER_MS_MAX = 1000
 KIND_MAX = 255

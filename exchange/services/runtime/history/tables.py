@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from enum import IntEnum
@@ -143,9 +144,10 @@ def _listed(arrays: dict[str, pa.Array], directory: Directory) -> pa.Table:
 def events_table(batches: Batches) -> pa.Table:
     """Every batch, without loss, as byte planes."""
     groups, planes = zip(*to_planes(batches), strict=True)
-    return pa.table(
-        {"group": pa.array(groups, pa.int64()), "data": pa.array(planes, pa.large_binary())}
-    )
+    offsets = array("q", accumulate(map(len, planes), initial=0))
+    buffers = [None, pa.py_buffer(offsets), pa.py_buffer(b"".join(planes))]
+    data = pa.Array.from_buffers(pa.large_binary(), len(planes), buffers)
+    return pa.table({"group": pa.array(groups, pa.int64()), "data": data})
 
 
 def orders_table(batches: Batches, directory: Directory) -> pa.Table:

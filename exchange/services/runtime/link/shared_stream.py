@@ -15,6 +15,7 @@ from bisect import bisect_right
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from functools import partial
+from operator import attrgetter
 from typing import NamedTuple
 
 from exchange.client import ClientError
@@ -224,7 +225,7 @@ class SharedStream:
             gone = self._chunks[done - 1]
             self._start = Chunk(Page([], gone.page.position), gone.end)
             del self._chunks[:done]
-        for reader in self._readers:
+        for reader in sorted(self._readers, key=attrgetter("linger_ms")):  # live feeds run first
             reader.wake.set()
 
 

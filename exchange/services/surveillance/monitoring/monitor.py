@@ -11,7 +11,7 @@ import msgspec
 from exchange.feeds.members.forced_orders import forced_orders
 from exchange.feeds.refdata.directory import Directory
 from exchange.model import event as e
-from exchange.model.batches.batch import EventBatch, raws_of, runs_of
+from exchange.model.batches.batch import EventBatch, is_session_checkpoint, raws_of, runs_of
 from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import AssetClass, Phase, Side
@@ -121,7 +121,12 @@ class Monitor(Tracker):
             *rows(batches, orders, *_HEAD, *_ORDER, "reason", "canceled_qty"),
             *rows(batches, e.Trade, *_HEAD, *_TRADE),
             *rows(batches, e.BboChanged, *_HEAD, "instrument_id", "bid_price", "ask_price"),
-            *((r.seq, b.head.ts_ns, 0, r.event) for b in batches for r in b.of_kinds(_RARE)),
+            *(
+                (r.seq, b.head.ts_ns, 0, r.event)
+                for b in batches
+                for r in b.of_kinds(_RARE)
+                if not is_session_checkpoint(r.event)
+            ),
         ]
         for batch in batches if self.state.undated else ():
             ts_ns = batch.head.ts_ns
