@@ -2,7 +2,8 @@
 
 A size is a number of instruments. Each comes with 100 funded accounts, 50 users and 1,000 past
 orders, all of one trading day. A size is filled once and kept in --directory. Every run measures a
-copy of it, so runs start from the same state.
+copy of it, so runs start from the same state. Size 10000 needs about 20 GB of memory and 40 GB of
+disk. Under `nice` on a busy machine, the consumers get too little CPU to keep their leases.
 
     python -m tests.bench.at_size
     python -m tests.bench.at_size pages sign-in --sizes 10 100

@@ -57,7 +57,7 @@ class KeptVenue(Venue):
         nodes = [x for x in self.client.status().nodes if x.name != "arbiter"]
         services = self.client.services()
         return [
-            *([] if services and (self.data / "services.json").exists() else ["the services"]),
+            *{*READERS, "fix", "web"} - {x.name for x in services},
             *(x.name for x in nodes if x.applied_seq < applied),
             *(x.name for x in services if not _has(x, goal.last_seq)),
         ]
