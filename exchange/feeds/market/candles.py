@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from itertools import compress
 from operator import mul
 from typing import NamedTuple
@@ -77,6 +78,7 @@ def merged(start_ns: int, bars: Iterable[Bar]) -> Bar:
     return Bar._make((start_ns, *prices, firsts[0], lasts[-1], *map(sum, sums)))
 
 
+@lru_cache(64)
 def period_of(text: str, most_ns: int = DAY) -> int:
     """Nanoseconds of an interval or window such as `5m`. Raises ValueError."""
     advice = f"must be whole seconds from 1s to {show_length(most_ns)}, such as 15s, 5m or 4h"
