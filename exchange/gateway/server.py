@@ -184,12 +184,14 @@ class GatewayServer:
             core.refuse_reads()
         if self._market is not None:
             self._market.catch_up()
+            self._codec.learn(self._market.directory)
 
     def _market_servicers(
         self, core: Core, heartbeat_s: float
     ) -> tuple[Servicers, tuple[Policy, ...]]:
         credentials, codec, limits = self._credentials, self._codec, self._config.limits
         credentials.keys.use(core.directory.records)
+        codec.learn(core.directory)
         self._runtime = RuntimeServicer(
             core,
             credentials,

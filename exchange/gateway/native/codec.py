@@ -53,7 +53,7 @@ class NativeOrderCodec:
         commands_max: int = UNBOUNDED,
     ) -> SessionMessage:
         """As OrderCodec.decode."""
-        self._learn(directory)
+        self.learn(directory)
         found = self._codec.decode(raw, member_id, session_id, bool(directory.shards.own))
         if found is None:
             return self._python.decode(
@@ -81,7 +81,7 @@ class NativeOrderCodec:
         reports_max: int = REPORTS_MAX,
     ) -> list[bytes]:
         """As OrderCodec.encode."""
-        self._learn(directory)
+        self.learn(directory)
         numbers = message.request_nos
         parts = self._codec.encode(
             numbers if isinstance(numbers, memoryview) else array("Q", numbers).tobytes(),
@@ -106,7 +106,7 @@ class NativeOrderCodec:
 
     def executions(self, excerpt: Excerpt, directory: Directory) -> bytes:
         """As OrderCodec.executions."""
-        self._learn(directory)
+        self.learn(directory)
         part = self._codec.executions(
             excerpt.raw, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns
         )
@@ -114,11 +114,12 @@ class NativeOrderCodec:
 
     def trades(self, excerpt: Excerpt, directory: Directory) -> bytes:
         """As OrderCodec.trades."""
-        self._learn(directory)
+        self.learn(directory)
         part = self._codec.trades(excerpt.raw, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns)
         return self._python.trades(excerpt, directory) if part is None else part
 
-    def _learn(self, directory: Directory) -> None:
+    def learn(self, directory: Directory) -> None:
+        """As OrderCodec.learn."""
         if directory is not self._directory:
             self._codec, self._directory, self._named_count = _codec_with_reasons(), directory, 0
         if directory.named_count == self._named_count:

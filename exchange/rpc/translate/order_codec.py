@@ -79,6 +79,9 @@ class OrderCodec(Protocol):
     def events_per_message(self) -> int:
         """Of a stream: what clients take, and is written in 4 ms, for which all orders wait."""
 
+    def learn(self, directory: Directory) -> None:
+        """Copy new names now. Otherwise the first order after a failover waits for them all."""
+
     def decode(
         self,
         raw: bytes,
@@ -130,6 +133,9 @@ class PythonOrderCodec:
 
     name = PYTHON
     events_per_message = EXCERPT_EVENTS
+
+    def learn(self, directory: Directory) -> None:
+        """This codec keeps no names."""
 
     def decode(
         self,
