@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 import sqlalchemy as sa
 
-from exchange.services.runtime.state.bulk import insert_rows
+from exchange.services.runtime.state.bulk import insert
 
 T = TypeVar("T")
 KEYS_AT_ONCE = 500
@@ -20,8 +20,6 @@ def chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
 
 def insert_all(db: sa.Connection, table: sa.Table, rows: list[dict[str, Any]]) -> None:
     """Insert rows in order. They have the same keys, and no personal data or omitted default."""
-    if rows and db.dialect.name == "sqlite":
-        head = f"INSERT INTO {table.name} ({','.join(rows[0])})"
-        insert_rows(db.exec_driver_sql, head, [tuple(row.values()) for row in rows])
-    elif rows:
-        db.execute(table.insert(), rows)
+    if rows:
+        given = sa.table(table.name, *map(sa.column, rows[0]))
+        insert(db, given, [tuple(row.values()) for row in rows])

@@ -24,7 +24,7 @@ _SIZES = (256, 64, 16, 4, 1)
 
 
 def insert(
-    db: sa.Connection, table: sa.Table, rows: Sequence[tuple[Any, ...]], tail: str = ""
+    db: sa.Connection, table: sa.TableClause, rows: Sequence[tuple[Any, ...]], tail: str = ""
 ) -> None:
     """Insert tuples in the order of the table's columns, without SQLAlchemy's work per row."""
     target = f"{table.name} ({','.join(table.c.keys())})"
