@@ -81,7 +81,7 @@ _SETTINGS: dict[str, Layout[Any]] = {
 """The lists of a `RiskView`, as the C++ module names them too."""
 
 FORK_FROM_ORDERS = 10_000
-"""Ids of orders of the day; with fewer a snapshot is written sooner than a process is forked."""
+"""Order ids, accounts or records; with fewer, writing a snapshot is quicker than a fork."""
 
 
 class NativeEngine:
@@ -151,8 +151,11 @@ class NativeEngine:
     def begin_snapshot(self) -> Capture:
         """Capture a large state by a fork, a small one at once."""
         index, next_event_seq, *_ = self._core.counters()
+        least, usage = self._fork_from_orders, self.usage()
+        has_many_accounts = any(self._rows(ACCOUNT_LIMITS, "limits", least))  # ids are consecutive
+        is_large = has_many_accounts or usage.records + usage.requests >= least
         try:
-            forked = self._core.begin_snapshot(self._fork_from_orders)
+            forked = self._core.begin_snapshot(0 if is_large else least)
         except _core.CaptureError as error:
             raise CaptureLost(str(error)) from error
         if forked is not None:

@@ -22,10 +22,12 @@ import pytest
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.capture import CaptureLost, HeldCapture
 from exchange.engine.port import NATIVE
+from exchange.model.command import CloseSession
+from exchange.model.units import DAY_NS
 from exchange.model.wire.codec import encode_command, encode_entry
 from tests.bench.workload import PlainWorkload
 from tests.exchange.engine.native.whole_market import WholeMarket
-from tests.recorder import START_NS
+from tests.recorder import START_NS, Recorder
 
 if NATIVE not in BUILT_ENGINES:
     pytest.skip("the native engine is not built: no C++20 compiler", allow_module_level=True)
@@ -213,6 +215,17 @@ def test_few_orders_are_written_sooner_than_a_child_is_forked() -> None:
     capture = engine.begin_snapshot()
     assert isinstance(capture, HeldCapture)
     assert capture.wait() == engine.snapshot()
+
+
+def test_many_accounts_are_captured_by_a_child_after_the_days_ids_are_gone() -> None:
+    venue = Recorder(NativeEngine(fork_from_orders=20))
+    venue.open_market(members=20)
+    venue.wait(2 * DAY_NS)
+    venue.send(CloseSession(0, "close", "op"))
+    assert venue.engine.usage().requests < 20
+    capture = venue.engine.begin_snapshot()
+    assert isinstance(capture, ForkedCapture)
+    assert bytes(capture.wait()) == venue.engine.snapshot()
 
 
 def begun(engine: NativeEngine) -> Iterator[ForkedCapture]:
