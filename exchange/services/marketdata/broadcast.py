@@ -38,7 +38,7 @@ class Broadcast:
 
     def touch(self, topic: str, *instrument_ids: int) -> None:
         """Wake the readers of these instruments on the next beat."""
-        if instrument_ids and self._readers:
+        if instrument_ids:
             if not self._touched:
                 asyncio.get_running_loop().call_soon(self._cadence.request, self._wake)
             self._touched.update((topic, number) for number in (*instrument_ids, EVERY))

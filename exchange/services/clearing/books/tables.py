@@ -148,9 +148,14 @@ def _copy(db: sa.Connection, target: str, rows: Sequence[tuple[Any, ...]]) -> No
 
 def replace_state(db: sa.Connection, kind: str, bodies: dict[str, str | None]) -> None:
     """Write records of one kind by key; None deletes."""
-    keys, step = list(bodies), 2000
+    is_sqlite = db.dialect.name == "sqlite"  # PostgreSQL's COPY cannot replace a row
+    keys, step = [key for key, body in bodies.items() if body is None or not is_sqlite], 2000
     for start in range(0, len(keys), step):
         db.execute(
             STATE.delete().where(STATE.c.kind == kind, STATE.c.key.in_(keys[start : start + step]))
         )
-    insert(db, STATE, [(kind, key, body) for key, body in bodies.items() if body is not None])
+    rows = [(kind, key, body) for key, body in bodies.items() if body is not None]
+    if is_sqlite:
+        bulk.insert_rows(db.exec_driver_sql, f"REPLACE INTO {STATE.name} (kind, key, body)", rows)
+    else:
+        insert(db, STATE, rows)

@@ -47,6 +47,8 @@ STATE = sa.Table(
     sa.Column("seq", sa.BigInteger, nullable=False, default=0),
     sa.Column("ts_ns", sa.BigInteger, nullable=False, default=0),
 )
+_MOVE = STATE.update().filter_by(service=sa.bindparam("row"), seq=sa.bindparam("former"))
+"""Built once: that costs more than running it, and every write does."""
 
 
 class Store:
@@ -284,8 +286,8 @@ class Store:
         key = f"{self.name}!writes"
         if not self._writes:
             db.execute(STATE.insert().values(service=key))
-        row = STATE.update().filter_by(service=key, seq=self._writes)
-        if not db.execute(row.values(seq=self._writes + 1)).rowcount:
+        change = {"row": key, "former": self._writes, "seq": self._writes + 1}
+        if not db.execute(_MOVE, change).rowcount:
             raise StoreWentBack(self.name)
         return self._writes + 1
 
@@ -293,9 +295,8 @@ class Store:
         return f"{self.name}@{shard}" if shard else self.name
 
     def _advance(self, db: sa.Connection, shard: int, position: Position) -> None:
-        own = STATE.c.service == self._row_of(shard)
-        row = STATE.update().where(own, STATE.c.seq == self.positions[shard].seq)
-        if not db.execute(row.values(position._asdict())).rowcount:
+        own = {"row": self._row_of(shard), "former": self.positions[shard].seq}
+        if not db.execute(_MOVE, own | position._asdict()).rowcount:
             raise OperatorFault(f"another copy of {self.name} writes to {self.engine.url}")
 
     def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> dict[int, Position]:
