@@ -308,6 +308,10 @@ class History(Generic[R]):
         waiting = self._unwritten.read_from(seq, max_bytes or READ_BYTES)
         return waiting or self.read_from(seq, max_bytes)
 
+    def unwritten_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
+        """As `batches_from`, but [] unless `seq` is in memory. The store may be closed."""
+        return self._unwritten.read_from(seq, max_bytes) if seq <= self.last_seq else []
+
     def member_batches(self, member_id: int, seq: int, limit: int) -> list[int]:
         """first_seq of batches that concern a member, from the one that may hold `seq`."""
         start = self.batch_at(seq).head.first_seq if seq <= self.last_seq else seq

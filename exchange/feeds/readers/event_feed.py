@@ -20,8 +20,25 @@ class EventReader:
     def __init__(self) -> None:
         self.wake = asyncio.Event()
         self.is_closed = False
+        self._resumed = asyncio.Event()
         self.skipped: BatchHead | None = None
         self._mask = 0
+
+    def close(self) -> None:
+        """End its waits and pauses."""
+        self.is_closed = True
+        self._resumed.set()
+        self.wake.set()
+
+    async def pause(self, seconds: float) -> None:
+        """Sleep, at most until the feed's end."""
+        self._resumed.clear()
+        timer = asyncio.get_running_loop().call_later(seconds, self._resumed.set)
+        try:
+            if not self.is_closed:
+                await self._resumed.wait()
+        finally:
+            timer.cancel()
 
     def notify(self, batches: Sequence[EventBatch]) -> None:
         """End the wait, unless it is for other kinds of event."""
@@ -71,5 +88,4 @@ class EventFeed:
     def close(self) -> None:
         """End all open streams."""
         for reader in self._readers:
-            reader.is_closed = True
-            reader.wake.set()
+            reader.close()

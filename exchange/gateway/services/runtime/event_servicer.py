@@ -81,7 +81,13 @@ class EventServicer:
                 sent_seq, quiet_until = seq, time.monotonic() + request.quiet_ms / 1000
                 linger_ms = max(request.linger_ms, BUSY_LINGER_MS * (len(batches) >= BUSY_BATCHES))
                 if linger_ms and batches and seq >= max(newest, request.awaited_seq):
-                    await asyncio.sleep(linger_ms / 1000)
+                    await reader.pause(linger_ms / 1000)
+            # What a pause has held back: the log may be pruned before this node serves again.
+            if held := core.feeds.history.unwritten_from(seq + 1, PAGE_BYTES):
+                for message in self._messages(held, mask, seq, ts_ns):
+                    yield message
+            elif seq > sent_seq:
+                yield self._message(seq, ts_ns)
         raise call.end_of_stream()
 
     async def ReplayEvents(

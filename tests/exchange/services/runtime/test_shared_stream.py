@@ -156,3 +156,19 @@ async def test_a_quiet_stream_sends_wanted_batches_at_once_and_its_position_late
                 assert page.position == (head.last_seq, head.ts_ns)
                 traded = await trade(v)
                 assert [one.head.last_seq for one in (await anext(silent)).batches] == [traded]
+
+
+@pytest.mark.usefixtures("endless_pauses")
+async def test_a_node_that_stops_sends_what_it_has_held_back(tmp_path, monkeypatch):
+    monkeypatch.setattr("exchange.feeds.index.history.SETTLE_PERIOD_S", 3600)
+    slow = Tap(linger_ms=HOUR_MS, kinds=kinds_of(Trade))
+    async with venue(tmp_path, slow=Service(slow.run)) as v:
+        traded = await trade(v)
+        await slow.shard.hurry()
+        await slow.reach(traded)
+        await slow.shard.sync()
+        traded = await trade(v, 2)
+        await v.stop_node()
+
+        await slow.reach(traded)
+        await eventually(lambda: slow.shard.directory_position.seq >= traded)
