@@ -144,7 +144,7 @@ async def test_every_dialogue_in_each_version(client, tmp_path):
 
 @pytest.mark.parametrize("number", [0, 1])
 async def test_perpetuals_pass_the_unchanged_dictionaries(client, tmp_path, number):
-    async with venue(tmp_path, "fix") as v:
+    async with venue(tmp_path, "fix", "orders") as v:
         port = v.endpoints["fix"].split(":")[1]
         async with quickfix(client, tmp_path, port, await v.api_key("alice")) as sessions:
             await perpetuals(fix := sessions.pop(number), v)
