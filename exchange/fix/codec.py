@@ -206,7 +206,7 @@ def to_wire(text: str) -> bytes:
     return text.encode("latin-1", "replace")
 
 
-_THREE_DIGITS = [f"{number:03}" for number in range(256)]
+_THREE_DIGITS = [f"{number:03}" for number in range(1000)]
 
 
 def _checksum(text: str) -> str:
@@ -217,18 +217,24 @@ def _checksum(text: str) -> str:
 
 def timestamp(seconds: float, nanos: int = 0) -> str:
     """A UTCTimestamp with milliseconds."""
-    return _format_millis(int(seconds * 1000) + nanos // 1_000_000)
+    return millis_timestamp(int(seconds * 1000) + nanos // 1_000_000)
 
 
 def precise_timestamp(ns: int, digits: int) -> str:
     """A UTCTimestamp with 0 to 9 decimals."""
     seconds, nanos = divmod(ns, 10**9)
-    return f"{_format_millis(seconds * 1000)[:-3]}{nanos:09}"[: 18 + digits].rstrip(".")
+    return f"{_second_text(seconds)}.{nanos:09}"[: 18 + digits].rstrip(".")
 
 
 @lru_cache(maxsize=64)
-def _format_millis(millis: int) -> str:
-    return time.strftime(f"%Y%m%d-%H:%M:%S.{millis % 1000:03}", time.gmtime(millis // 1000))
+def millis_timestamp(millis: int) -> str:
+    """The UTCTimestamp of milliseconds since the Unix epoch."""
+    return f"{_second_text(millis // 1000)}.{_THREE_DIGITS[millis % 1000]}"
+
+
+@lru_cache(maxsize=64)
+def _second_text(seconds: int) -> str:
+    return time.strftime("%Y%m%d-%H:%M:%S", time.gmtime(seconds))
 
 
 _TIMESTAMP = re.compile(r"(\d{8}-\d\d:\d\d):([0-5]\d|60)(?:\.(\d{1,12}))?")

@@ -20,6 +20,7 @@ from exchange.fix.codec import (
     Message,
     fields,
     frame,
+    millis_timestamp,
     parse,
     precise_timestamp,
     timestamp,
@@ -54,6 +55,7 @@ THIRD_PARTY_ROUTE = ((115, 128), (116, 129), (128, 115), (129, 116), (144, 145),
 FULL_ROUTE = ((50, 57), (57, 50), (142, 143), (143, 142), *THIRD_PARTY_ROUTE)
 
 _FIX42_BUSINESS_REASON_MAX = 5
+_MILLIS = 3
 _POSS_DUP = Tag.PossDupFlag.value
 
 
@@ -104,7 +106,7 @@ class Session:
         self.on_output: Callable[[], None] = lambda: None
         self._clock = clock
         self._sent_at = self._received_at = self._asked_at = clock()
-        self.use_precision(3)
+        self.use_precision(_MILLIS)
         self._deadline = clock() + LOGON_TIMEOUT_S
         self._logon_sent = self._test_sent = False
         self._output: list[str] = []
@@ -115,10 +117,12 @@ class Session:
 
     def use_precision(self, digits: int) -> None:
         """Write SendingTime with this many decimals."""
-        self._digits, self._resolution_s = digits, 10.0 ** -max(digits, 3)
+        self._digits, self._resolution_s = digits, 10.0 ** -max(digits, _MILLIS)
         self._sending_time = self._timestamp(self._sent_at)
 
     def _timestamp(self, now: float) -> str:
+        if self._digits == _MILLIS:
+            return millis_timestamp(int(now * 1e6) // 1000)
         return precise_timestamp(int(now * 1e6) * 1000, self._digits)
 
     def logon(self, *extra: Field, heartbeat_s: int = 30, reset: bool = False) -> None:

@@ -19,6 +19,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.feeds.refdata.directory import Directory
 from exchange.fix.codec import FIX42, FIX44, FIXT11, fields, frame, parse
 from exchange.fix.validation import HEADER
+from exchange.link.conversions import order_message
 from exchange.model.enums import AssetClass
 from exchange.model.market.instrument import Instrument, OptionTerms
 from exchange.services.fix.application import commands, parties, staleness
@@ -134,7 +135,7 @@ class Session(Peer):
         named = instrument, stated_order_id(message), message.get(1), message[54]
         if kind == "F":
             return commands.cancel(message), named
-        new = commands.new_order(message, instrument, self.listings)
+        new = order_message(commands.new_order(message, instrument, self.listings))
         if kind == "D":
             kept = parties.kept_tags((), routing=False, is_fix42=message[8] == FIX42)
             return new, parties.tags_of(message, kept)

@@ -28,7 +28,7 @@ from alembic.operations import Operations
 from msgspec import msgpack
 
 from exchange.model.notation.decimals import INT64_MAX
-from exchange.services.fix.changes import Change, Entry, newest_first, rows_of
+from exchange.services.fix.changes import Change, Entry, Rows, newest_first, rows_of
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
 ROWS_PER_READ = 16
@@ -204,7 +204,8 @@ class SessionStore:
             self._checkpoint_due.set()
 
     def _apply(self, changes: list[Change]) -> None:
-        rows, many = rows_of(changes), self._execute_many
+        rows: Rows = rows_of(changes)
+        many = self._execute_many
         with self.transaction():
             if len(rows.sessions) != many(
                 "UPDATE fix_sessions SET revision = ?, begin_string = ?, "

@@ -87,7 +87,7 @@ class Context(Clients, Generic[C]):
         super().__init__(name, shared.link, routed=len(logs) > 1)
         self.name = name
         self.shards = [Shard(name, log, self.spawn, is_one_of_many=len(logs) > 1) for log in logs]
-        self.home = self.shards[0]
+        self.home, self.is_sharded = self.shards[0], len(self.shards) > 1
         self.events, self.stored = self.home.events, self.home.stored
         self.settings = shared.plan.settings
         self.config: C = config_under(self.home.directory.edition, shared.plan, name)
@@ -130,14 +130,9 @@ class Context(Clients, Generic[C]):
         """The last event that the service has processed; None if it follows no stream."""
         return self.home.seq
 
-    @property
-    def is_sharded(self) -> bool:
-        """Whether it covers several shards."""
-        return len(self.shards) > 1
-
     def instrument_at(self, symbol: str, venue_seq: int) -> Instrument | None:
         """The terms of a symbol at an event, whose number includes its shard's `id_base`."""
-        shard = self.shard_at(venue_seq) if len(self.shards) > 1 else self.home
+        shard = self.shard_at(venue_seq) if self.is_sharded else self.home
         return shard.directory.named_at(symbol, venue_seq - shard.id_base)
 
     def shard_at(self, venue_seq: int) -> Shard:

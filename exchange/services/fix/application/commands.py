@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from datetime import date, datetime, time, tzinfo
-from functools import lru_cache
 from operator import attrgetter
 
 import msgspec
-from msgspec import structs
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
@@ -46,6 +44,7 @@ _ON_CLOSE = {"5": "1", "B": "2"}
 """Market and limit on close, as FIX 4.2 writes what later versions put in TimeInForce."""
 _RULE_80A = CAPACITIES | {"I": api.ORDER_FLAG_AGENCY}
 _TEMPLATE_BYTES_MAX = 1024
+_TEMPLATES_MAX = 32_768
 _TRAILING = "a"
 _INSTRUCTIONS: dict[str, int] = {**FLAGS, **dict.fromkeys((*PEGS, _TRAILING, "1", "5"), 0)}
 _PEG_PRICE_TYPES = {"2": "M", "4": "P", "5": "R", "8": _TRAILING}
@@ -92,28 +91,48 @@ def new_order(
         order = _translate(message, instrument)
         _add_expiry(order, message, listings.zone(instrument))
         return order
-    template, terms, px, qty = _template(instrument, *map(get, _TEMPLATE_TAGS))
-    plain = structs.replace(
-        template,
-        cl_ord_id=message[11],
-        order_qty=units(38, get(38), qty),
-        price=price(44, get(44), px),
+    key = (instrument.symbol, *map(get, _TEMPLATE_TAGS))
+    template = _templates.get(key)
+    if template is None or template.instrument != instrument:
+        if len(_templates) >= _TEMPLATES_MAX:
+            _templates.clear()
+        template = _templates[key] = _template(instrument, key[1:])
+    like = template.order
+    plain = PlainOrder(
+        message[11],
+        like.symbol,
+        like.side,
+        like.ord_type,
+        like.time_in_force,
+        units(38, get(38), instrument.qty_decimals),
+        price(44, get(44), template.scale),
+        like.account,
+        like.stp_mode,
+        like.flags,
     )
-    if terms is None:
+    if template.terms is None:
         return plain
     order = plain.message()
-    order.terms.CopyFrom(terms)
+    order.terms.CopyFrom(template.terms)
     return order
 
 
-@lru_cache(maxsize=4096)
-def _template(
-    instrument: Instrument, *texts: str | None
-) -> tuple[PlainOrder, api.OrderTerms | None, PriceScale, int]:
+class _Template(msgspec.Struct):
+    instrument: Instrument
+    order: PlainOrder
+    terms: api.OrderTerms | None
+    scale: PriceScale
+
+
+_templates: dict[tuple[str | None, ...], _Template] = {}  # an instrument is slow to hash
+
+
+def _template(instrument: Instrument, texts: tuple[str | None, ...]) -> _Template:
     message = Message((tag, text) for tag, text in zip(_TEMPLATE_TAGS, texts, strict=True) if text)
     order = _translate(message, instrument)
     plain = PlainOrder(*(getattr(order, name) for name in PlainOrder.__struct_fields__))
-    return plain, order.terms if order.HasField("terms") else None, *scales(instrument)
+    terms = order.terms if order.HasField("terms") else None
+    return _Template(instrument, plain, terms, scales(instrument)[0])
 
 
 def _translate(message: Message, instrument: Instrument) -> pb.NewOrder:

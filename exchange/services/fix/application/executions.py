@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
-from operator import attrgetter
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
@@ -53,7 +52,6 @@ LIVE_ORDERS_MAX = 50_000
 
 _ACKNOWLEDGED = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_REPLACED})
 _REFUSED = frozenset({api.EXEC_TYPE_REJECTED, api.EXEC_TYPE_CANCEL_REJECTED})
-_live_fields = attrgetter(*LiveOrder.__struct_fields__)
 _DUPLICATE = api.REJECT_REASON_DUPLICATE_CL_ORD_ID
 
 
@@ -549,4 +547,14 @@ def _is_of(shard: Shard, session_id: int) -> bool:
 
 def live_order(order: AnyReport | api.Order) -> LiveOrder:
     """What is cached of an order."""
-    return LiveOrder(*_live_fields(order))
+    return LiveOrder(
+        order.order_id,
+        order.symbol,
+        order.side,
+        order.ord_type,
+        order.time_in_force,
+        order.flags,
+        order.account,
+        order.ord_status,
+        order.first_order_id,
+    )

@@ -17,7 +17,7 @@ from exchange.client.decimals import INT64_MAX
 from exchange.fix.codec import Message, parse
 from exchange.fix.tags import Tag
 from exchange.link.commands import AnyCommand, PlainOrder, PlainReplace
-from exchange.link.conversions import compact_replace
+from exchange.link.conversions import compact_replace, order_message
 from exchange.model.market.instrument import Instrument
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.fix.application import commands
@@ -403,9 +403,7 @@ class OrderEntry(Desk):
             instrument = await self.peer.instrument({55: order.symbol})
             required(message, 54)
             required(message, 40)
-            new = commands.new_order(message, instrument, self.peer.listings)
-            if isinstance(new, PlainOrder):
-                new = new.message()
+            new = order_message(commands.new_order(message, instrument, self.peer.listings))
             changed = conversion(message, new, order, now)
             if converts := changed.ByteSize() and await self._can_convert(order.symbol):
                 order, now = converted(changed, order, now)

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
+from exchange.link.conversions import order_message
 from exchange.model.enums import OrderFlag, Side
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.errors import UNSUPPORTED_COMBINATION, Refusal
@@ -102,7 +103,7 @@ class ListRequest:
             fields[RENAMED.get(short, short)] = value
         try:
             params = convert(fields, Placement)
-            command = params.command(self._pair, self._account)
+            command = order_message(params.command(self._pair, self._account))
         except ClientFault as fault:
             field, _, problem = fault.message.partition(": ")
             if field in self._shared or field in given or field in {"side", "quantity"}:

@@ -9,6 +9,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client import new_id
 from exchange.client.messages import Order
+from exchange.link.conversions import AnyOrder
 from exchange.services.web.binance.endpoints import Caller, Json
 from exchange.services.web.binance.order_shapes import (
     STP_NAMES,
@@ -59,7 +60,7 @@ def as_response(pair: Pair, record: OrderRecord) -> Json:
     return fields | {"transactTime": fields["updateTime"], "fills": []}
 
 
-async def submit(call: Caller, pair: Pair, command: pb.NewOrder, *, is_named: bool) -> Reports:
+async def submit(call: Caller, pair: Pair, command: AnyOrder, *, is_named: bool) -> Reports:
     """Place an order. If the client has named it, it may take the id of a finished one."""
     reuses_id = is_named and call.follows_binance("binance_reuses_ids")
     return await send_order(
@@ -67,7 +68,7 @@ async def submit(call: Caller, pair: Pair, command: pb.NewOrder, *, is_named: bo
     )
 
 
-def sent_fields(pair: Pair, command: pb.NewOrder, reports: Reports) -> Json:
+def sent_fields(pair: Pair, command: AnyOrder, reports: Reports) -> Json:
     """The spot API's response to a new order."""
     return order_fields(pair, reports[-1]) | {
         "selfTradePreventionMode": STP_NAMES[command.stp_mode or pair.instrument.stp_default],
@@ -75,7 +76,7 @@ def sent_fields(pair: Pair, command: pb.NewOrder, reports: Reports) -> Json:
     }
 
 
-async def send(call: Caller, pair: Pair, command: pb.NewOrder, *, is_named: bool) -> Json:
+async def send(call: Caller, pair: Pair, command: AnyOrder, *, is_named: bool) -> Json:
     """`submit`, with the answer of the spot API."""
     return sent_fields(pair, command, await submit(call, pair, command, is_named=is_named))
 

@@ -6,8 +6,8 @@ from typing import Annotated, Literal
 
 import msgspec
 
-from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import invalid
+from exchange.link.conversions import AnyOrder
 from exchange.model.enums import Side
 from exchange.model.notation.decimals import INT64_MAX, field_units
 from exchange.model.notation.spelling import one_of
@@ -51,8 +51,8 @@ class Placement(OneSymbol, frozen=True):
         """What stays with the order."""
         return Tags(self.strategy_id, self.strategy_type)
 
-    def command(self, pair: Pair, account: str) -> pb.NewOrder:
-        """The gRPC command."""
+    def command(self, pair: Pair, account: str) -> AnyOrder:
+        """The command, as a record if possible."""
         kind, lifetime = self.kind, self.time_in_force or "GTC"
         side = one_of(self.side, Side.__members__, "side")
         if pair.style.is_strict:
@@ -81,7 +81,7 @@ class Placement(OneSymbol, frozen=True):
             self_trade_prevention=STP_MODES[one_of(mode, STP_MODES, "selfTradePreventionMode")]
             if mode
             else None,
-        ).command(pair, account)
+        ).compact_command(pair, account)
         if self.strategy_id is not None or self.strategy_type is not None:
             command.tags = self.tags.text()
         return command

@@ -7,10 +7,11 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import Literal
 
-from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError, new_id
 from exchange.client.messages import ExecutionReport, Order
 from exchange.errors import invalid
+from exchange.link.commands import PlainOrder
+from exchange.link.conversions import AnyOrder, order_message
 from exchange.model.enums import OrdStatus
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import order_lists, orders
@@ -68,9 +69,9 @@ class Reduction(OneSymbol, frozen=True):
     new_client_order_id: ClientId = ""
 
 
-async def _check_stop(call: Caller, pair: Pair, command: pb.NewOrder, name: str) -> Json | None:
+async def _check_stop(call: Caller, pair: Pair, command: AnyOrder, name: str) -> Json | None:
     """Refuse a stop that the market has passed, or return it if a first attempt has placed it."""
-    if not call.follows_binance("binance_checks_stops"):
+    if isinstance(command, PlainOrder) or not call.follows_binance("binance_checks_stops"):
         return None
     try:
         await check_trigger(call, pair, command)
@@ -96,7 +97,7 @@ async def try_out(call: Caller, params: Trial) -> Json:
     """Check an order's parameters and filters, but not the account's funds."""
     pair = await call.pairs.get(params.symbol)
     command = params.command(pair, call.account())
-    check_filters(pair, command)
+    check_filters(pair, order_message(command))
     await _check_stop(call, pair, command, "")
     if not params.compute_commission_rates:
         return {}
@@ -139,7 +140,7 @@ async def cancel_replace(call: Caller, params: Replacement) -> Json:
     if not (params.cancel_order_id or params.cancel_orig_client_order_id):
         raise invalid("cancelOrderId", "it or cancelOrigClientOrderId is required")
     command = params.command(pair, call.account())
-    check_filters(pair, command)
+    check_filters(pair, order_message(command))
     earlier = await _check_stop(call, pair, command, name)
     old = OrderRef(
         params.symbol,

@@ -14,7 +14,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import new_id
 from exchange.errors import invalid
 from exchange.link.commands import PlainOrder, PlainReplace
-from exchange.link.conversions import compact_replace
+from exchange.link.conversions import AnyOrder, compact_replace, order_message
 from exchange.model.enums import OrdType, Side, StpMode, TimeInForce
 from exchange.model.notation.decimals import field_units
 from exchange.model.orders.term_table import NAMED_TERMS, Term, Unit
@@ -71,10 +71,9 @@ class NewOrder(NewTerms, frozen=True):
 
     def command(self, market: Market, account: str) -> pb.NewOrder:
         """`compact_command` as a message, to which terms can be added."""
-        order = self.compact_command(market, account)
-        return order.message() if isinstance(order, PlainOrder) else order
+        return order_message(self.compact_command(market, account))
 
-    def compact_command(self, market: Market, account: str) -> PlainOrder | pb.NewOrder:
+    def compact_command(self, market: Market, account: str) -> AnyOrder:
         """A record if possible. Which fields go together is left to the engine."""
         if (self.quantity is None) == (self.cash_amount is None):
             raise invalid("quantity", "give either it or, for a market order, cashAmount")

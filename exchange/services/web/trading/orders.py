@@ -16,7 +16,7 @@ from exchange.client import NotFoundError, RefusedError, new_id
 from exchange.client.messages import Order
 from exchange.errors import invalid
 from exchange.link.commands import PlainCancel
-from exchange.link.conversions import compact_order
+from exchange.link.conversions import AnyOrder, compact_order
 from exchange.link.reports import AnyReport
 from exchange.model.orders.identity import REUSE_ID, is_session_scope
 from exchange.model.orders.retirement import DEFAULT_WINDOW
@@ -130,7 +130,7 @@ async def require_tags(call: Call, market: Market) -> None:
         raise Problem(422, "RULES_VERSION_TOO_OLD", detail)
 
 
-async def _send_unless_spent(call: Call, command: pb.NewOrder) -> Reports | None:
+async def _send_unless_spent(call: Call, command: AnyOrder) -> Reports | None:
     """None if the id is in use, unless by the same order, and that is open or has traded.
 
     Programs written for 0.2.0 may repeat an order all day, so the retry horizon does not apply.
@@ -146,7 +146,7 @@ async def _send_unless_spent(call: Call, command: pb.NewOrder) -> Reports | None
 
 
 async def send_order(
-    call: Call, market: Market, command: pb.NewOrder, *, reuses_id: bool, is_strict: bool = True
+    call: Call, market: Market, command: AnyOrder, *, reuses_id: bool, is_strict: bool = True
 ) -> Reports:
     """Place an order. With `reuses_id` it may take the id of a finished one.
 
@@ -179,9 +179,13 @@ def name_shard(call: Call, market: Market, rejection: Rejection) -> None:
         )
 
 
-def with_terms(command: pb.NewOrder, reports: Reports) -> Reports:
+def with_terms(command: AnyOrder, reports: Reports) -> Reports:
     """An order's reports, the last of them with its terms."""
-    if command.HasField("terms") and not reports[-1].HasField("terms"):
+    if (
+        isinstance(command, pb.NewOrder)
+        and command.HasField("terms")
+        and not reports[-1].HasField("terms")
+    ):
         reports[-1] = with_order_terms(reports[-1], command.terms)
     return reports
 
