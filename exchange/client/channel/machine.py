@@ -12,7 +12,9 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, Generic, NamedTuple, TypeVar, cast
+from typing import Any, Generic, TypeVar, cast
+
+import msgspec
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.link.commands import AnyCommand, PlainCommand, message_of, put_command, read_commands
@@ -24,7 +26,7 @@ COMMAND_BYTES_SPARE = 24
 Tag = TypeVar("Tag")
 
 
-class Message(NamedTuple):
+class Message(msgspec.Struct, gc=False):
     """Commands that the node admits together: fixed records, or an OrderSessionRequest."""
 
     raw: bytes
@@ -37,15 +39,13 @@ class Message(NamedTuple):
         return message_of(read_commands(self.raw), self.first_no) if self.is_fixed else self.raw
 
 
-class Post(Generic[Tag]):
+class Post(msgspec.Struct, Generic[Tag], eq=False):
     """Commands that fit one message, with their results so far and the owner's `tag`."""
 
-    __slots__ = ("is_in_doubt", "message", "results", "tag")
-
-    def __init__(self, message: Message, tag: Tag) -> None:
-        self.message, self.tag = message, tag
-        self.results: list[Any] = []
-        self.is_in_doubt = False
+    message: Message
+    tag: Tag
+    results: list[Any]
+    is_in_doubt: bool = False
 
 
 class SessionMachine(Generic[Tag]):
@@ -98,7 +98,7 @@ class SessionMachine(Generic[Tag]):
 
     def add(self, message: Message, tag: Tag) -> None:
         """Queue what `encode` or `split` gave."""
-        self.unsent.append(Post(message, tag))
+        self.unsent.append(Post(message, tag, []))
         self.unanswered += message.size
 
     def messages(self, commands_max: int, bytes_max: int) -> Iterator[Message]:
@@ -106,7 +106,11 @@ class SessionMachine(Generic[Tag]):
         unsent, sent = self.unsent, self.sent
         while unsent:
             post = unsent.popleft()
-            raw, is_fixed, first_no, count = post.message
+            if not unsent:
+                sent[post.message.first_no] = post
+                yield post.message
+                return
+            raw, is_fixed, first_no, count = msgspec.structs.astuple(post.message)
             sent[first_no], parts = post, [raw]
             room = bytes_max - MESSAGE_BYTES_SPARE - len(raw)
             while unsent:
@@ -118,8 +122,7 @@ class SessionMachine(Generic[Tag]):
                 sent[more.first_no] = unsent.popleft()
                 parts.append(more.raw)
                 count += more.size
-            is_alone = len(parts) == 1
-            yield post.message if is_alone else Message(b"".join(parts), is_fixed, first_no, count)
+            yield Message(b"".join(parts), is_fixed, first_no, count)
 
     def answer(self, results: Sequence[Any]) -> list[Post[Tag]]:
         """Take the next results of a session. Returns the posts that they complete."""

@@ -6,23 +6,24 @@ The node ends a tail at anything rare, such as a bust. The stream then fills the
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Sequence
-from typing import Any, NamedTuple, cast
+from typing import Any, cast
 
 import grpc
+import msgspec
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import ResponseHeader
-from exchange.client.channel.order_channel import Ending, LaneKey, OrderChannel, rpc_error
+from exchange.client.channel.order_channel import TICK_S, Ending, LaneKey, OrderChannel, rpc_error
 from exchange.client.orders.shared_stream import SharedStream, StreamLane
 from exchange.client.transport.caller import Caller
-from exchange.client.transport.streams import Call, messages_of
+from exchange.client.transport.streams import SILENCE_S, Call, messages_of
 from exchange.link.reports import PlainReport, read_reports
 
 UNREAD_BYTES_MAX = 4 << 20
 """A reader that is further behind loses its tail, and catches up on the stream."""
 
 
-class PlainPage(NamedTuple):
+class PlainPage(msgspec.Struct, gc=False):
     """As a SubscribeExecutionsResponse."""
 
     header: ResponseHeader
@@ -54,7 +55,7 @@ class _Spliced:
         self._caller, self._request, self._line = caller, request, caller.line
         self._stream: SharedStream | None = SharedStream(caller, request)
         self._tail: _TailLane | None = None
-        self._is_open = False
+        self._is_open = self.times_itself = False
         self._tail_from = self._streamed_to = 0
 
     async def read(self) -> Any:
@@ -66,6 +67,7 @@ class _Spliced:
                 self._stream.cancel()
                 self._stream, self._streamed_to = None, page.seq
             return page
+        self.times_itself = True
         while (page := await cast("_TailLane", self._tail).read()).seq < self._streamed_to:
             pass
         for rows in (page.reports, page.mass_cancel_reports):
@@ -97,14 +99,20 @@ class _TailLane(StreamLane):
     def __init__(self, channel: OrderChannel, key: LaneKey, request: Any) -> None:
         super().__init__(channel, key, request, is_tail=True)
         self._header = ResponseHeader()
-        self._unread_bytes = 0
+        self._unread_bytes = self._silent_ticks = 0
 
     async def read(self) -> Any:
         if not self._messages and not await self._wait():
-            raise rpc_error(grpc.StatusCode.UNAVAILABLE, "the node ended a report tail")
+            raise TimeoutError  # only `tick` ends a tail without an error
         size, page = self._messages.popleft()
         self._unread_bytes -= size
         return page
+
+    def tick(self) -> None:
+        self._silent_ticks += 1
+        if self._silent_ticks * TICK_S > SILENCE_S:
+            self.leave()
+            self.ended(Ending(rpc_error(grpc.StatusCode.OK, "")))
 
     def receive(self, response: pb.LaneResponse) -> None:
         self._header = self._parse(response.message).header
@@ -126,6 +134,7 @@ class _TailLane(StreamLane):
     def _put(self, size: int, page: Page) -> None:
         self._messages.append((size, page))
         self._unread_bytes += size
+        self._silent_ticks = 0
         self._arrived.set()
         if self._unread_bytes > UNREAD_BYTES_MAX:
             self.leave()

@@ -82,8 +82,11 @@ async def messages_of(
         lives = False
         try:
             while True:
-                async with asyncio.timeout(silence_s):
+                if getattr(call, "times_itself", False):  # which saves a timer per message
                     message = await read_message(call)
+                else:
+                    async with asyncio.timeout(silence_s):
+                        message = await read_message(call)
                 if message is None:
                     break
                 yield message

@@ -276,6 +276,17 @@ async def test_a_reader_that_falls_behind_misses_nothing(service, monkeypatch):
     assert [type(one) for one in (reports[0], reports[-1])] == [PlainReport, pb.ExecutionReport]
 
 
+async def test_a_silent_tail_is_opened_again(service):
+    pages = await tail_of(client := acting(service, ALICE))
+    lanes = (await on_channel(service)).lanes
+    (tail,) = lanes.values()
+    for _ in range(41):
+        tail.tick()
+    assert not lanes
+    await submit_plain(client, order("a"))
+    assert [one.cl_ord_id for one in await read(pages, "a")] == ["a"]
+
+
 async def test_a_bad_frame_ends_its_link_with_a_reason(service, alice):
     record = order("a").record()
     for kind, size, content, reason in [

@@ -24,7 +24,7 @@ Result = AnyResult | ClientError | None
 """An error means that the command had no effect; None, that its outcome is unknown."""
 
 _Request = tuple[asyncio.Future[Result], float]
-_CANCELS = frozenset({PlainCancel, pb.CancelOrder})
+CANCELS = PlainCancel, pb.CancelOrder
 
 
 class KeySession:
@@ -53,7 +53,7 @@ class KeySession:
         reply: asyncio.Future[Result] = self._loop.create_future()
         machine, deadline = self._machine, self._loop.time() + timeout_s
         try:
-            refuse_when_full(machine.unanswered, are_cancels=type(command) in _CANCELS)
+            refuse_when_full(machine.unanswered, are_cancels=type(command) in CANCELS)
         except OverloadedError as error:
             reply.set_result(error)
             return reply

@@ -6,7 +6,6 @@ A key that may have order sessions gets one per shard. An investor's orders are 
 from __future__ import annotations
 
 import time
-from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
 
@@ -16,7 +15,7 @@ from exchange.client import AsyncClient, ClientError, OutcomeUnknownError
 from exchange.client.rejections import explain_rejection
 from exchange.client.shards.moved_symbols import is_duplicate, is_misrouted
 from exchange.client.transport.caller import submit_plain
-from exchange.link.commands import PlainCancel, PlainCommand, PlainOrder
+from exchange.link.commands import PlainCommand, PlainOrder
 from exchange.link.reports import AnyReport, PlainResult
 from exchange.model.enums import OrdType, Side
 from exchange.model.reject import RejectReason
@@ -25,7 +24,7 @@ from exchange.rpc.translate.status import REASONS
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows
 from exchange.services.runtime.shard import CLIENTS_CACHED
 from exchange.services.web.config import Config
-from exchange.services.web.market.key_session import Command, KeySession, Result
+from exchange.services.web.market.key_session import CANCELS, Command, KeySession, Result
 from exchange.services.web.problems import STATUSES, Problem, problem_of
 
 ANSWER_S = 15.0
@@ -65,7 +64,7 @@ class OrderEntry:
     def __init__(self, ctx: Context[Config], observe: Callable[[Shard, float], None]) -> None:
         self._ctx = ctx
         self._observe = observe
-        self._waiting: Counter[Principal] = Counter()
+        self._waiting: dict[Principal, int] = {}
         self._sessions: dict[tuple[Principal, Shard], KeySession] = {}
         ctx.cleanup.callback(self._close)
         self._client = lru_cache(CLIENTS_CACHED)(self._client_for)
@@ -105,11 +104,10 @@ class OrderEntry:
         started, shard, waiting = time.monotonic(), self._shard(command), self._waiting
         if shard.is_down:
             raise problem_of(shard.outage())
-        if waiting[principal] >= WAITING_MAX * (
-            2 if isinstance(command, PlainCancel | pb.CancelOrder) else 1
-        ):
+        count = waiting.get(principal, 0)
+        if count >= WAITING_MAX and count >= WAITING_MAX * (1 + isinstance(command, CANCELS)):
             raise Problem(429, "QUEUE_FULL", f"{WAITING_MAX} orders of this key are waiting")
-        waiting[principal] += 1
+        waiting[principal] = count + 1
         try:
             reports: Sequence[AnyReport] | None = None
             if listed:
@@ -124,9 +122,8 @@ class OrderEntry:
         except OutcomeUnknownError:
             raise _unknown(command) from None
         finally:
-            waiting[principal] -= 1
-            if not waiting[principal]:
-                del waiting[principal]
+            if count := waiting.pop(principal) - 1:
+                waiting[principal] = count
         self._observe(shard, time.monotonic() - started)
         if not isinstance(first := reports[0], pb.ExecutionReport) or not first.reject_reason:
             return reports
@@ -139,6 +136,8 @@ class OrderEntry:
 
     def _shard(self, command: Command) -> Shard:
         ctx = self._ctx
+        if not ctx.is_sharded:
+            return ctx.home
         if isinstance(command, PlainOrder | pb.NewOrder):
             return ctx.shard_of(command.symbol)
         return next((s for s in ctx.shards if s.number == shard_number(command.order_id)), ctx.home)
