@@ -6,20 +6,25 @@ import asyncio
 import logging
 import secrets
 import ssl
-import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from contextlib import ExitStack
 from functools import cached_property
-from typing import cast
+from typing import TypeVar
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.link import frames
+from exchange.link.keepalive import keep_alive
 
 log = logging.getLogger("lockstep.client")
 
-CONNECT_S = 1.5
-BLOCKED_S = 600.0
-"""No link is tried for so long after a timeout, since a firewall would delay every failover."""
+CONNECT_S = 0.5
+"""For TCP alone. A firewall that drops the packets delays each failover by this."""
 
+GREETING_S = 5.0
+LOOK_S = 0.05
+"""Timeouts are counted in such steps, so that a stall of this process counts as one."""
+
+T = TypeVar("T")
 OnFrame = Callable[[int, int, int, bytes], None]
 """Takes a frame's kind, lane, number and content."""
 
@@ -31,17 +36,19 @@ class Link(asyncio.Protocol):
 
     def __init__(self, ticket: bytes, on_frame: OnFrame) -> None:
         loop = asyncio.get_running_loop()
-        self.greeted: asyncio.Future[bool] = loop.create_future()
+        self._greeted: asyncio.Future[bool] = loop.create_future()
         self.closed: asyncio.Future[None] = loop.create_future()
         self._ticket, self._on_frame = ticket, on_frame
         self._parts: list[bytes] = []
         self._missing = frames.GREETING_BYTES
         self._is_trusted = False
 
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Greet the node."""
-        self.transport = cast("asyncio.Transport", transport)
-        self.transport.write(self._ticket[: frames.GREETING_BYTES])
+    async def greet(self, transport: asyncio.Transport) -> bool:
+        """Whether the node knows the ticket."""
+        self.transport = transport
+        if not transport.is_closing():
+            transport.write(self._ticket[: frames.GREETING_BYTES])
+        return await self._greeted
 
     def data_received(self, data: bytes) -> None:
         """Hand over each whole frame."""
@@ -61,16 +68,17 @@ class Link(asyncio.Protocol):
 
     def _check_greeting(self, data: bytes) -> int:
         size = frames.GREETING_BYTES
-        if not self.greeted.done():
+        if not self._greeted.done():
             self._is_trusted = secrets.compare_digest(data[:size], self._ticket[size:])
-            self.greeted.set_result(self._is_trusted)
+            self._greeted.set_result(self._is_trusted)
         return size if self._is_trusted else len(data)
 
     def connection_lost(self, _: Exception | None) -> None:
         """Nothing more arrives."""
-        if not self.greeted.done():
-            self.greeted.set_result(False)
-        self.closed.set_result(None)
+        if not self._greeted.done():
+            self._greeted.set_result(False)
+        if not self.closed.done():
+            self.closed.set_result(None)
 
 
 class Dialer:
@@ -78,41 +86,62 @@ class Dialer:
 
     def __init__(self, roots: bytes | None, *, has_tls: bool) -> None:
         self._roots, self._has_tls = roots, has_tls
-        self._blocked_until = 0.0
 
     @cached_property
     def _context(self) -> ssl.SSLContext:
-        return ssl.create_default_context(cadata=self._roots and self._roots.decode())
+        context = ssl.create_default_context(cadata=self._roots and self._roots.decode())
+        context.minimum_version = ssl.TLSVersion.TLSv1_3
+        return context
 
-    async def connect(self, name: str, offer: pb.LinkOffer, on_frame: OnFrame) -> Link | None:
-        """None, and a warning, if it fails. `name` is the host that the gRPC channel expects."""
-        if offer.version != frames.VERSION or time.monotonic() < self._blocked_until:
+    async def connect(
+        self, name: str, has_ended: Callable[[], bool], offer: pb.LinkOffer, on_frame: OnFrame
+    ) -> Link | None:
+        """None, and a warning, if it fails.
+
+        `name` is the host that the gRPC channel expects, and `has_ended` asks about its call.
+        """
+        if offer.version != frames.VERSION:
             return None
         link, host = Link(offer.ticket, on_frame), offer.host or name
+        loop = asyncio.get_running_loop()
         try:
-            async with asyncio.timeout(CONNECT_S):
-                await self._greet(link, host, offer.port, name)
+            with ExitStack() as on_failure:
+                connecting = loop.create_connection(lambda: link, host, offer.port)
+                transport, _ = await _within(CONNECT_S, connecting, has_ended)
+                on_failure.callback(transport.abort)
+                await _within(GREETING_S, self._greet(link, transport, name), has_ended)
+                on_failure.pop_all()
         except (OSError, ValueError) as error:
-            if isinstance(error, TimeoutError):
-                self._blocked_until = time.monotonic() + BLOCKED_S
-            log.warning(
-                "no gateway link to %s port %s (%s), so orders take the slower gRPC channel; "
-                "open that port, or correct the node's link_listen",
-                *(host, offer.port, str(error) or f"no answer in {CONNECT_S} s"),
-            )
+            if not has_ended():
+                log.warning(
+                    "no gateway link to %s port %s (%s), so orders take the slower gRPC channel; "
+                    "open that port, or correct the node's link_listen",
+                    *(host, offer.port, error),
+                )
             return None
         return link
 
-    async def _greet(self, link: Link, host: str, port: int, name: str) -> None:
-        context = self._context if self._has_tls else None
-        await asyncio.get_running_loop().create_connection(
-            lambda: link, host, port, ssl=context, server_hostname=name if context else None
-        )
-        is_accepted = False
-        try:
-            is_accepted = await link.greeted
-        finally:
-            if not is_accepted:
-                link.transport.abort()
-        if not is_accepted:
+    async def _greet(self, link: Link, transport: asyncio.Transport, name: str) -> None:
+        if transport.is_closing():
+            raise ConnectionError("the connection was closed at once")
+        keep_alive(transport.get_extra_info("socket"))
+        secured: asyncio.Transport | None = transport
+        if self._has_tls:
+            loop = asyncio.get_running_loop()
+            secured = await loop.start_tls(transport, link, self._context, server_hostname=name)
+        if not (secured and await link.greet(secured)):
             raise ConnectionError("the ticket is not known there")
+
+
+async def _within(seconds: float, work: Awaitable[T], has_ended: Callable[[], bool]) -> T:
+    task = asyncio.ensure_future(work)
+    try:
+        for _ in range(round(seconds / LOOK_S)):
+            await asyncio.wait([task], timeout=LOOK_S)
+            if task.done():
+                return task.result()
+            if has_ended():
+                break
+        raise TimeoutError(f"no answer in {seconds} s")
+    finally:
+        task.cancel()

@@ -255,6 +255,8 @@ class OrderChannel:
                 self._silent_ticks = 0
                 if self._dial and response.HasField("link"):
                     self._adopt(await self._dial(response.link, self._on_frame))
+                    if self.call.done():
+                        continue  # the next read says why
                 self._take(response)
         except RpcError as error:
             ending = Ending(error)

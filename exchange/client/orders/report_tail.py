@@ -10,13 +10,16 @@ from typing import Any, cast
 
 import grpc
 import msgspec
+from google.rpc.error_details_pb2 import ErrorInfo
+from google.rpc.status_pb2 import Status
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import ResponseHeader
 from exchange.client.channel.order_channel import TICK_S, Ending, LaneKey, OrderChannel, rpc_error
+from exchange.client.errors import DOMAIN
 from exchange.client.orders.shared_stream import SharedStream, StreamLane
 from exchange.client.transport.caller import Caller
-from exchange.client.transport.streams import SILENCE_S, Call, messages_of
+from exchange.client.transport.streams import SILENCE_S, SLOW_READER, Call, messages_of
 from exchange.link.reports import PlainReport, read_reports
 
 UNREAD_BYTES_MAX = 4 << 20
@@ -138,4 +141,7 @@ class _TailLane(StreamLane):
         self._arrived.set()
         if self._unread_bytes > UNREAD_BYTES_MAX:
             self.leave()
-            self.ended(Ending(rpc_error(grpc.StatusCode.UNAVAILABLE, "the reader is behind")))
+            status = Status()
+            status.details.add().Pack(ErrorInfo(reason=SLOW_READER, domain=DOMAIN))
+            code, details = grpc.StatusCode.RESOURCE_EXHAUSTED, status.SerializeToString()
+            self.ended(Ending(rpc_error(code, "the reader is behind", details)))

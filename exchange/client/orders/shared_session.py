@@ -8,17 +8,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from google.protobuf.message import DecodeError
+
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.channel.machine import Post, SessionMachine
 from exchange.client.errors import Fault, OverloadedError, UnavailableError
 from exchange.client.orders.carriers import Carrier, OnEnd, Session
 from exchange.client.orders.commands import Command
 from exchange.client.transport.caller import Caller
+from exchange.link.commands import put_command
 
 UNANSWERED_MAX = 4096
 """In-flight command limit per session; cancels get twice the limit."""
 
 CLOSED = Fault("CANCELLED", "SESSION_LEFT", "the session was closed")
+_CANCELS = frozenset({"cancel", "mass_cancel"})
 
 Done = Callable[[Sequence[pb.CommandResult]], None]
 
@@ -52,17 +56,21 @@ class SharedSession:
         Raises:
             OverloadedError: too many commands are unanswered; nothing was sent.
             ClientError: the session has ended; nothing was sent.
+            ValueError: there are no commands, or they are malformed.
         """
         if self._carrier.is_over:
             raise self._carrier.failure or UnavailableError(CLOSED)
-        items: Sequence[Command | pb.OrderCommand]
         if isinstance(commands, bytes):
-            items = pb.OrderSessionRequest.FromString(commands).commands if count else ()
+            items = _items_in(commands) if count else ()
         else:
-            items = commands
+            items = [pb.OrderCommand() for _ in commands]
+            for item, command in zip(items, commands, strict=True):
+                put_command(item, 0, command)
         if not items:
             raise ValueError("post needs commands, and their `count` if they are serialized")
-        refuse_when_full(self.unanswered, are_cancels=all(map(_is_cancel, items)))
+        refuse_when_full(
+            self.unanswered, are_cancels=all(x.WhichOneof("command") in _CANCELS for x in items)
+        )
         messages = list(self._machine.split(items, self.logon))
         for message in messages:
             self._machine.add(message, done if message is messages[-1] else None)
@@ -97,7 +105,8 @@ def refuse_when_full(unanswered: int, *, are_cancels: bool) -> None:
         raise OverloadedError(Fault("RESOURCE_EXHAUSTED", "QUEUE_FULL", text))
 
 
-def _is_cancel(one: Command | pb.OrderCommand) -> bool:
-    if isinstance(one, pb.OrderCommand):
-        return one.WhichOneof("command") in {"cancel", "mass_cancel"}
-    return isinstance(one, pb.CancelOrder | pb.MassCancel)
+def _items_in(raw: bytes) -> Sequence[pb.OrderCommand]:
+    try:
+        return pb.OrderSessionRequest.FromString(raw).commands
+    except DecodeError as error:
+        raise ValueError(f"the commands are no OrderSessionRequest: {error}") from None

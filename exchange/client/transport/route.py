@@ -106,7 +106,7 @@ class Line:
         )
         call = method(metadata=metadata)
         self.hold(call)
-        dial = partial(dialer.connect, self._host) if dialer else None
+        dial = partial(dialer.connect, self._host, call.done) if dialer else None
         opened = OrderChannel(call, on_silent, self._why_cancelled, dial)
         self.order_channels[metadata] = opened
         opened.is_retired = self._is_left

@@ -20,11 +20,12 @@ from exchange.gateway.link.hub import Hub
 from exchange.gateway.ouch.wire_transport import WireAcceptor
 from exchange.gateway.session.lane import Link
 from exchange.link.frames import GREETING_BYTES, TICKET_BYTES, VERSION
+from exchange.link.keepalive import keep_alive
 from exchange.rpc.ports import Borrower, Core
 from exchange.rpc.shutdown import Shutdown
 
 UNGREETED_MAX = 256
-"""Connections without a ticket. A further one replaces the oldest."""
+"""Connections without a ticket, and as many in a handshake. A further one replaces the oldest."""
 
 _ANY_HOST = frozenset({"0.0.0.0", "::"})  # noqa: S104
 
@@ -49,11 +50,15 @@ class LinkListener:
         """Listen. Raises OperatorFault."""
         config, loop = self._config, asyncio.get_running_loop()
         try:
-            accept = WireAcceptor(replace(config.tls, client_ca_file=""), self._connect)
+            accept = WireAcceptor(
+                replace(config.tls, client_ca_file=""), self._connect, UNGREETED_MAX
+            )
             server = await loop.create_server(accept, self._host, self._port, start_serving=False)
         except OSError as error:
             message = f"cannot listen on link_listen = {config.link_listen!r}: {error}"
             raise OperatorFault(f"{message}; choose another address") from error
+        for sock in server.sockets:
+            keep_alive(sock)
         self._hub = Hub(self._core, self._shutdown, config.limits.message_bytes)
         self._native.serve(self._hub)
         self._server, self._port = server, server.sockets[0].getsockname()[1]

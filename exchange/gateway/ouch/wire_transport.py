@@ -7,6 +7,7 @@ import logging
 import os
 import select
 import socket
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from typing import cast
@@ -34,7 +35,7 @@ class WireTransport(asyncio.Transport):
         self.wire, self._fd, self._make = wire, wire.fileno(), make
         self._loop = asyncio.get_running_loop()
         self._protocol = asyncio.Protocol()
-        self._is_reading = self._is_writing = self._is_full = False
+        self._is_reading = self._is_writing = self._is_full = self.is_established = False
         self._is_at_end = self._is_closing = self._is_gone = False
         self._timeout = self._loop.call_later(HANDSHAKE_S, self.abort)
         self._loop.add_reader(self._fd, self._shake_hands)
@@ -111,6 +112,7 @@ class WireTransport(asyncio.Transport):
         if self.wire.closed():
             self.abort()
         elif is_done:
+            self.is_established = True
             self._timeout.cancel()
             self._facts["certificate"] = self.wire.peer()[0] or None
             self._protocol = self._make()
@@ -149,9 +151,15 @@ class WireTransport(asyncio.Transport):
 
 
 class WireAcceptor(asyncio.Protocol):
-    """Moves each socket that asyncio accepts to a `WireTransport`. Raises OSError for bad files."""
+    """Moves each socket that asyncio accepts to a `WireTransport`. Raises OSError for bad files.
 
-    def __init__(self, tls: TlsConfig, make: Callable[[], asyncio.Protocol]) -> None:
+    A handshake fails once `handshakes_max` newer connections have come; 0 = only by its timeout.
+    """
+
+    def __init__(
+        self, tls: TlsConfig, make: Callable[[], asyncio.Protocol], handshakes_max: int = 0
+    ) -> None:
+        self._newest = deque[WireTransport](maxlen=handshakes_max)
         self._files, self._make = (tls.certificate_file, tls.key_file, tls.client_ca_file), make
         self._watched, self._is_stale = WatchedFiles(*self._files), False
         self._wires = Wires(*self._files)
@@ -169,7 +177,10 @@ class WireAcceptor(asyncio.Protocol):
         try:
             with socket.socket(fileno=os.dup(transport.get_extra_info("socket").fileno())) as own:
                 wire = self._wires(own, server_side=True, queue_bytes=QUEUE_BYTES_MAX)
-            WireTransport(wire, transport.get_extra_info("peername"), self._make)
+            newest = self._newest
+            if newest and len(newest) == newest.maxlen and not newest[0].is_established:
+                newest[0].abort()
+            newest.append(WireTransport(wire, transport.get_extra_info("peername"), self._make))
         except OSError as error:
             log.warning("cannot take a connection: %s", error)
         finally:

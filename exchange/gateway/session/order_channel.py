@@ -17,7 +17,6 @@ from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, aclosing, nullcontext
 from functools import partial
-from itertools import count
 from typing import Any, cast
 
 from google.protobuf.message import DecodeError
@@ -43,7 +42,7 @@ TICK_S = 0.5
 """Between checks of the lanes' credentials, and between signs of life while commands wait."""
 
 CUT_OFF_LOOKS = 5
-HEARTBEAT_TICKS = round(HEARTBEAT_S / TICK_S)
+CHECKS_PER_TURN = 32
 
 UNWRITTEN_MAX = 1 << 17
 """Commands and statuses that wait to be written. It is above what the sequencer admits."""
@@ -109,6 +108,8 @@ class OrderChannel:
         if not task.cancelled():
             task.exception()  # only the first cause of the end is reported
         ended.append(task)
+        for tail in list(self._trunk.tails):  # they do not wait for the writer, which may be stuck
+            tail.close("")
         self._trunk.progress.set()
 
     def _close(self, tasks: list[asyncio.Task[Any]], reason: str) -> None:
@@ -188,6 +189,7 @@ class OrderChannel:
         await self._has_link.wait()
         while link := self._trunk.link:
             await self._take_all(await link.read())
+            await asyncio.sleep(0)  # the native loop may have passed more meanwhile
 
     async def _take_all(self, messages: list[bytes]) -> None:
         trunk, limits = self._trunk, self._limits
@@ -243,8 +245,9 @@ class OrderChannel:
 
     async def _tick(self) -> None:
         """Raises ClientFault when the channel's own credentials are no longer valid."""
-        trunk = self._trunk
-        for ticks in count(1):
+        trunk, now = self._trunk, asyncio.get_running_loop().time
+        told_at = now()
+        while True:
             self._has_written = False
             await self._wait_a_tick()
             trunk.calls.admit("OrderChannel", "", "")
@@ -252,14 +255,16 @@ class OrderChannel:
             if is_owed and not self._has_written and self._core.may_tell:
                 self._is_tick_due = True
                 trunk.progress.set()
-            for lane in [*trunk.sessions, *trunk.streams, *trunk.tails]:
+            for number, lane in enumerate([*trunk.sessions, *trunk.streams, *trunk.tails], 1):
                 lane.recheck()
-                await asyncio.sleep(0)  # there may be thousands
-            if trunk.link:
-                trunk.idle |= trunk.sessions  # renews their permits
-                trunk.progress.set()
-                if not ticks % HEARTBEAT_TICKS:
-                    trunk.link.tell_positions()
+                if trunk.link and lane in trunk.sessions:
+                    trunk.idle.add(lane)  # renews its permit
+                    trunk.progress.set()
+                if not number % CHECKS_PER_TURN:
+                    await asyncio.sleep(0)
+            if trunk.link and now() >= told_at + HEARTBEAT_S:
+                told_at = now()
+                trunk.link.tell_positions()
 
     async def _wait_a_tick(self) -> None:
         """Meanwhile end the lanes that wait for what an isolated node cannot give."""

@@ -46,6 +46,7 @@ LIMIT, DAY, PX = pb.NewOrder(ord_type="ORD_TYPE_LIMIT").ord_type, 1, 10**9
 @pytest.fixture(autouse=True)
 def _patient(monkeypatch):
     monkeypatch.setattr("exchange.client.channel.link.CONNECT_S", TIMEOUT_S)
+    monkeypatch.setattr("exchange.client.channel.link.GREETING_S", TIMEOUT_S)
     monkeypatch.setattr(connection, "PERMIT_NS", 10**15)
     monkeypatch.setattr(connection, "HELD_UP_NS", 2**63)
 
@@ -336,13 +337,18 @@ async def test_orders_take_grpc_if_the_port_is_closed(venue, ops, caplog):
     assert "link_listen" in caplog.text
 
 
-async def test_a_link_has_tls_if_the_api_has(tmp_path):
+async def test_a_link_has_tls_if_the_api_has(tmp_path, monkeypatch):
+    monkeypatch.setattr("exchange.gateway.link.listener.UNGREETED_MAX", 1)
+    monkeypatch.setattr("exchange.gateway.ouch.wire_transport.HANDSHAKE_S", 3600)
     pki.init(keys := tmp_path / "pki", ["n1"], operators=["ops"])
     files = TlsConfig(*(f"{keys}/{name}" for name in ("n1.pem", "n1.key", "ca.pem")))
     config = NodeConfig(f"{tmp_path}/d", "n1", "127.0.0.1:0", tls=files)
     pems = Tls(*((keys / name).read_bytes() for name in ("ca.pem", "ops.key", "ops.pem")))
     async with running(config) as node, AsyncClient(node.endpoint, tls=pems, timeout=60) as service:
+        silent, writer = await asyncio.open_connection("127.0.0.1", node._host._server._links._port)
         await set_up(await linked(node, service))
+        with closing(writer):
+            assert await silent.read() == b""
         trader = await Trader().log_on(acting(service, ALICE))
         assert isinstance(await trader.send(order("a")), PlainResult)
         assert trader.carrier.channel.link.transport.get_extra_info("ssl_object")
