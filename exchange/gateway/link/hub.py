@@ -14,6 +14,7 @@ from exchange.feeds.members import source_filter
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.market.instrument import Instrument
 from exchange.model.reject import TEXT
+from exchange.model.store import namespaces as ns
 from exchange.native.loop import LOOP
 from exchange.rpc.access.access_log import Origin, record_rows
 from exchange.rpc.ports import Core
@@ -24,6 +25,11 @@ if TYPE_CHECKING:
     from exchange.gateway.session.pending import Pending
 
 _KEYS = 1 << 32
+_ROUTINE = (
+    *(ns.OUCH_SESSIONS, ns.SESSION_SCOPES, ns.CONSUMERS, ns.KAFKA_SINK, ns.PARENTS),
+    *(ns.COUNTDOWNS, ns.MARKS, ns.POSTINGS, ns.CLEARING_PROGRESS),
+)
+"""Records that change often and decide no caller's rights, so permits outlast them."""
 
 
 class _Settings(NamedTuple):
@@ -33,6 +39,7 @@ class _Settings(NamedTuple):
     header: bytes
     source_rules: bytes = source_filter.RULES
     forced_marks: tuple[bytes, ...] = source_filter.FORCED_MARKS
+    routine_namespaces: tuple[bytes, ...] = tuple(map(str.encode, _ROUTINE))
 
 
 class Hub:

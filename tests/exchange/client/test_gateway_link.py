@@ -184,6 +184,7 @@ async def test_a_revoked_key_enters_no_further_order(service, alice):
     trader = await Trader().log_on(keyed)
     await submit_plain(keyed, order("a"))
     assert isinstance((await submit_plain(keyed, order("b")))[0], PlainReport)
+    await service.put_record("fix.scope", "1/1", b"{}")  # which ends no permit
     assert isinstance(await trader.send(order("c")), PlainResult)
 
     await service.revoke_api_key(key)

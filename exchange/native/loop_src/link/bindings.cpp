@@ -13,14 +13,20 @@ using Machine = LinkMachine;
 
 Ref change(Self& self, auto&& work) { return perform(false, [&] { self->change(work); }), py::none(); }
 
+std::vector<std::string> texts(PyObject* settings, const char* name) {
+  Ref list(PySequence_List(py::attribute(settings, name)));
+  std::vector<std::string> found;
+  for (Py_ssize_t at = 0; at < py::size(list); ++at) found.emplace_back(py::view(py::item(list, at)));
+  return found;
+}
+
 Ref open(Self& self, PyObject* settings) {
   auto made = perform(false, [] { return std::make_shared<Gateways>(); });
   made->look([&](Machine& m) {
     m.answered_index = field<uint64_t>(settings, "applied_index"), m.answered_seq = field<uint64_t>(settings, "last_seq");
     m.frame_bytes_max = field<size_t>(settings, "frame_bytes_max");
     m.words.header = field<std::string>(settings, "header"), m.words.source_rules = field<std::string>(settings, "source_rules");
-    Ref marks(PySequence_List(py::attribute(settings, "forced_marks")));
-    for (Py_ssize_t at = 0; at < py::size(marks); ++at) m.words.forced_marks.emplace_back(py::view(py::item(marks, at)));
+    m.words.forced_marks = texts(settings, "forced_marks"), m.routine_namespaces = texts(settings, "routine_namespaces");
   });
   return self.held = made, py::none();
 }

@@ -38,6 +38,7 @@ class LinkMachine {
   std::map<uint32_t, Link> links;
   std::vector<Origin> origins;  // with a permit's key for the session
   std::vector<Posted> in_flight;
+  std::vector<std::string> routine_namespaces;
   size_t frame_bytes_max = 0;
   uint64_t answered_index = 0, answered_seq = 0;
 
@@ -126,11 +127,13 @@ class LinkMachine {
       bool is_large = raw.size() > kLargeBytes;
       if (is_large && !left) return false;
       std::bitset<256> kinds;
-      batch.each([&](const Record& r) { return kinds[static_cast<size_t>(r.kind)] = true; });
+      batch.each([&](const Record& r) {
+        if (r.kind == EventKind::RECORD_CHANGED_ && !is_routine(batch, r)) changed_index_ = batch.log_index();
+        return kinds[static_cast<size_t>(r.kind)] = true;
+      });
       if (!left && (kinds[EventKind::INSTRUMENT_CHANGED_] || kinds[EventKind::ACCOUNT_CHANGED_])) return false;
       Answers answers(words, raw);
       if (!give_results(batch, is_large ? nullptr : &answers, left)) return false;
-      if (kinds[EventKind::RECORD_CHANGED_]) changed_index_ = batch.log_index();
       if (is_large)
         while (!tails_.empty()) cut(tails_.begin());
       if (!tails_.empty()) give_reports(answers, kinds[EventKind::INSTRUMENT_CHANGED_]);
@@ -174,7 +177,12 @@ class LinkMachine {
     return link.has_news = true;
   }
 
-  // Keys, rights, leases and shards are records, so a change of any record ends all permits.
+  // Keys, rights, leases and shards are records, so any other change ends all permits.
+  bool is_routine(const Batch& batch, const Record& r) const {
+    RecordChanged e;
+    return batch.read(r, e) && std::ranges::count(routine_namespaces, e.record.namespace_);
+  }
+
   const Permit* permit_of(const Link& link, uint64_t lane, uint64_t now_ns) const {
     auto found = link.permits.find(lane);
     bool holds = found != link.permits.end() && found->second.checked_index >= changed_index_ && now_ns < found->second.until_ns;
