@@ -7,12 +7,14 @@ pending, so callers see no difference. The database alone is always a consistent
 from __future__ import annotations
 
 import asyncio
+import time
 from contextlib import suppress
 from pathlib import Path
 
 import sqlalchemy as sa
 from msgspec import msgpack
 
+from exchange.errors import OperatorFault
 from exchange.services.fix.changes import Change
 from exchange.services.fix.redo_log import RedoLog, read_records
 from exchange.services.fix.store import SessionStore, StoredJournal, TakenOverError
@@ -27,6 +29,15 @@ _encode = msgpack.Encoder().encode
 _decode = msgpack.Decoder(list[Change]).decode
 
 
+def refuse_unapplied(directory: Path) -> None:
+    """Raise OperatorFault if another kind of store would ignore commits in the redo log."""
+    if any(read_records(directory)):
+        raise OperatorFault(
+            f"fix.database is set, but the redo log in {directory} has commits that only the "
+            "default store reads; start once without fix.database, and stop cleanly"
+        )
+
+
 class BufferedStore(SessionStore):
     """`on_problem` and `on_timeout` may be called on the thread."""
 
@@ -38,7 +49,7 @@ class BufferedStore(SessionStore):
         self._revisions: dict[str, int] = {}
         self._applied_revisions: dict[str, int] = {}
         self._logged = self._applied = self._logged_at_switch = 0  # counts of changes
-        self._new_bytes = 0
+        self._new_bytes, self._logged_since_ns = 0, time.time_ns()
         self._is_full = asyncio.Event()
         self._recover(directory)
         self._redo = RedoLog(directory, fsync=fsync)
@@ -77,6 +88,14 @@ class BufferedStore(SessionStore):
         self._revisions.pop(comp_id, None)
         self._applied_revisions.pop(comp_id, None)
         self._redo.clear()
+
+    def prune(self, comp_id: str, before_ns: int) -> bool:
+        """Also drop the copies that a quiet gateway's redo log would keep."""
+        if self._logged_since_ns < before_ns:
+            self.settle()
+            self._redo.clear()
+            self._logged_since_ns = time.time_ns()
+        return super().prune(comp_id, before_ns)
 
     def settle(self, comp_id: str = "") -> None:
         """Bring the database up to date for a session, or for all."""

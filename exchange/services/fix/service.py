@@ -16,7 +16,7 @@ from storage.durable import fsync_directory
 async def run(ctx: Context[Config]) -> None:
     """Accept FIX sessions until cancelled."""
     from exchange.api.v1.fix_service_pb2 import DESCRIPTOR
-    from exchange.services.fix.buffered_store import BufferedStore
+    from exchange.services.fix.buffered_store import BufferedStore, refuse_unapplied
     from exchange.services.fix.gateway import Gateway
     from exchange.services.fix.restores import RestoreWatch
     from exchange.services.fix.servicer import FixServicer
@@ -25,6 +25,7 @@ async def run(ctx: Context[Config]) -> None:
     url, fsync, timeout_s = ctx.config.database, ctx.config.fsync, ctx.config.database_timeout_s
     engine = (await ctx.open_store(MIGRATIONS, url=url, timeout_s=timeout_s)).engine
     if url:  # other gateways may share it
+        refuse_unapplied(ctx.data_dir)
         store = SessionStore(engine, fsync=fsync, timeout_s=timeout_s)
     else:
         store = BufferedStore(engine, ctx.data_dir, fsync=fsync, timeout_s=timeout_s)

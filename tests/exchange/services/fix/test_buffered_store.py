@@ -12,6 +12,7 @@ from unittest import mock
 
 import pytest
 
+from exchange.errors import OperatorFault
 from exchange.files.live_copy import read_tree
 from exchange.model.versions.stored_format import Unreadable
 from exchange.services.fix import buffered_store
@@ -137,3 +138,17 @@ async def test_a_thread_applies_commits(store, tmp_path, monkeypatch):
 async def test_a_later_format_is_refused(start):
     with pytest.raises(Unreadable, match="format version 2"):
         await start({"redo-1": b"FIX redo\2".ljust(20, b"\0")})
+
+
+async def test_another_store_is_refused_until_the_log_is_applied(store, tmp_path):
+    store.commit(changed_journals(store))
+    with pytest.raises(OperatorFault, match="start once without"):
+        buffered_store.refuse_unapplied(tmp_path / "live")
+    store.close()
+    buffered_store.refuse_unapplied(tmp_path / "live")
+
+
+async def test_pruned_messages_leave_the_log_too(store, backup):
+    store.commit(changed_journals(store))
+    assert store.prune("A", time.time_ns())
+    assert (backup()["redo-0"], backup()["redo-1"]) == (b"", b"")
