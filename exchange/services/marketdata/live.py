@@ -16,7 +16,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.feeds.market.adjustments import watch_adjustments
 from exchange.feeds.market.indices import Index
 from exchange.model.enums import BreakerScope
-from exchange.model.market.instrument import NAME_PATTERN
+from exchange.model.market.instrument import NAME_PATTERN, Account
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.store.namespaces import ADJUSTMENTS
 from exchange.model.store.namespaces import INDICES as NAMESPACE
@@ -39,7 +39,7 @@ class LiveServicer(ProductServicer):
 
     def __init__(self, ctx: Context[Any], market: Products, quality: QualityConfig) -> None:
         super().__init__(market, quality, lambda: max(time.time_ns(), market.ts_ns))
-        self._ctx, self._owners = ctx, ctx.directory
+        self._ctx = ctx
         ctx.records.watch(NAMESPACE, Index)
         watch_adjustments(ctx.records)
         self._moved = asyncio.Event()
@@ -60,6 +60,12 @@ class LiveServicer(ProductServicer):
         seq = (await self._ctx.client.status()).last_seq
         while self._market.seq < seq:
             await self._moved.wait()
+
+    async def _account(self, account_id: int) -> Account | None:
+        """The market keeps no accounts, and may be ahead of the process's directory."""
+        if self._ctx.directory.account(account_id) is None:
+            await self._ctx.sync()
+        return self._ctx.directory.account(account_id)
 
     async def GetCandles(self, request: pb.GetCandlesRequest, call: Call) -> pb.GetCandlesResponse:
         """Refuse adjusted candles with trades that an unreadable adjustment may concern."""

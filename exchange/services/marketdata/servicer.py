@@ -16,7 +16,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.feeds.market.candles import DAY, MINUTE, Bar, period_of
 from exchange.feeds.market.order_queues import unpack_changes
 from exchange.model.enums import InstrumentStatus
-from exchange.model.market.instrument import Instrument
+from exchange.model.market.instrument import Account, Instrument
 from exchange.model.notation.decimals import field_units
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.rpc.access.principal import readable_member_id
@@ -44,7 +44,6 @@ class ProductServicer:
     def __init__(self, market: Products, quality: QualityConfig, now_ns: Callable[[], int]) -> None:
         self._market, self._quality, self._now_ns = market, quality, now_ns
         self._stream, self._read = market.broadcast.stream, market.turns.read
-        self._owners = market.directory
 
     async def catch_up(self) -> None:
         """Wait for the newest events; a replay has none to wait for."""
@@ -214,7 +213,8 @@ class ProductServicer:
         market, caller = self._market, call.principal
         member_id = readable_member_id(caller, "", market.directory)
         found = messages.queues_of(market).position(request.order_id)
-        owner = self._owners.account(found.account_id) if found else None
+        seq = market.seq
+        owner = await self._account(found.account_id) if found else None
         account = caller.account or request.account
         is_own = owner and member_id in (0, owner.member_id) and account in ("", owner.name)
         if found is None or not is_own:
@@ -222,7 +222,10 @@ class ProductServicer:
         order = pb.BookOrder()
         order.reference, order.price, order.qty, order.position, order.qty_ahead = found[2:]
         symbol = market.directory.symbol(found.instrument_id)
-        return pb.GetQueuePositionResponse(seq=market.seq, symbol=symbol, order=order)
+        return pb.GetQueuePositionResponse(seq=seq, symbol=symbol, order=order)
+
+    async def _account(self, account_id: int) -> Account | None:
+        return self._market.directory.account(account_id)
 
     async def GetIndices(self, request: pb.GetIndicesRequest, call: Call) -> pb.GetIndicesResponse:
         """All indices."""
