@@ -93,9 +93,13 @@ def role_of(principal: Principal) -> str:
     return principal.role or (principal.operator and OPERATOR) or (principal.member and TRADER)
 
 
-@lru_cache(maxsize=4096)
 def allows(principal: Principal, permission: Permission) -> bool:
     """Whether role and scopes both grant a permission."""
+    return _allows(principal, permission)
+
+
+@lru_cache(maxsize=4096)
+def _allows(principal: Principal, permission: Permission) -> bool:
     if permission is Permission.PUBLIC:
         return True
     scope, roles = _grant(principal, permission)
