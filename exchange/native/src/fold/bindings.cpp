@@ -4,6 +4,7 @@
 // caller's Python code then does the work, or says what is wrong.
 #include "topics.hpp"
 
+#include "access_records.hpp"
 #include "audit_leaves.hpp"
 #include "byte_planes.hpp"
 #include "order_fold.hpp"
@@ -90,6 +91,7 @@ Ref order_rows(Views batches, Views stored_orders, Views stored_trades, int64_t 
 }
 
 PyMethodDef functions[] = {
+    py::def<audit::access_records>("access_records", "Packed access events, each serialized."),
     py::def<leaf_hashes>("leaf_hashes", "The leaf hashes of an audit block."),
     py::def<parent_hashes>("parent_hashes", "The next level of a Merkle tree."),
     py::def<planes>("planes", "Batches as byte planes, for the history."),
