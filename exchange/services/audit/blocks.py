@@ -161,10 +161,13 @@ def trade_in(leaf: bytes) -> dict[str, str]:
 def mentions(batches: Sequence[EventBatch], field: str) -> Iterator[tuple[Any, Any]]:
     """Columns of seq and value for each place, nested or not, where events have such a field."""
     present = kinds_in(batches)
+    scans: dict[tuple[type, ...], list[str]] = {}
     for name, classes in _places(field).items():
         if any(present >> EVENT_KIND[one] & 1 for one in classes):
-            found = columns(batches, classes, "seq", name)
-            yield found["seq"], found[name]
+            scans.setdefault(classes, []).append(name)
+    for classes, names in scans.items():
+        found = columns(batches, classes, "seq", *names)
+        yield from ((found["seq"], found[name]) for name in names)
 
 
 @cache
