@@ -93,7 +93,6 @@ def _create_tokens(data: Path, others: Sequence[dict[str, Any]] = ()) -> None:
 
 async def invite_first_admin(data: Path, endpoints: str) -> list[str]:
     """Create an admin if the venue has authentication and no users. Returns the lines to show."""
-    from exchange.api.v1.access_service_pb2 import ListUsersRequest
     from exchange.api.v1.policy_service_pb2 import SetAccountPolicyRequest
     from exchange.client import AsyncClient, RefusedError
 
@@ -101,8 +100,7 @@ async def invite_first_admin(data: Path, endpoints: str) -> list[str]:
         return []
     lines = [f"authentication is on; exctl needs --token-file {token_path(data)}"]
     async with AsyncClient(endpoints, token=local_token(data), timeout=SETUP_S) as client:
-        first = await client.call(ListUsersRequest(page_size=1))
-        if first.users or first.next_page_token:
+        if await client.list_users():
             return lines
         try:
             await client.call(SetAccountPolicyRequest(cash_only=True))
