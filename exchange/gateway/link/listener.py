@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import secrets
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -23,6 +24,8 @@ from exchange.link.frames import GREETING_BYTES, TICKET_BYTES, VERSION
 from exchange.link.keepalive import keep_alive
 from exchange.rpc.ports import Borrower, Core
 from exchange.rpc.shutdown import Shutdown
+
+log = logging.getLogger("lockstep.gateway")
 
 UNGREETED_MAX = 256
 """Connections without a ticket, and as many in a handshake. A further one replaces the oldest."""
@@ -53,6 +56,10 @@ class LinkListener:
             accept = WireAcceptor(
                 replace(config.tls, client_ca_file=""), self._connect, UNGREETED_MAX
             )
+        except OSError as error:  # the API goes on with the files that it has read before
+            log.warning("no gateway links until [tls] is repaired and the node restarts: %s", error)
+            return
+        try:
             server = await loop.create_server(accept, self._host, self._port, start_serving=False)
         except OSError as error:
             message = f"cannot listen on link_listen = {config.link_listen!r}: {error}"

@@ -35,6 +35,7 @@ cluster_id = "prod"
 engine = "reference"
 codec = "python"
 order_path = "python"
+link_listen = "10.0.0.1:7301"
 durability = "metasync_off"
 log_map_bytes = 1_000_000
 index_map_bytes = 2_000_000
@@ -100,6 +101,7 @@ def test_every_setting_arrives(tmp_path: Path) -> None:
         engine="reference",
         codec="python",
         order_path="python",
+        link_listen="10.0.0.1:7301",
         durability="metasync_off",
         log_map_bytes=1_000_000,
         index_map_bytes=2_000_000,
