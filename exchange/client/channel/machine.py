@@ -1,4 +1,4 @@
-"""The state machine of every order sender: what is unsent, in flight or in doubt. It has no I/O.
+"""The state machine of the order senders: what is unsent, in flight or in doubt. It has no I/O.
 
     add ─▶ unsent ─ messages ─▶ sent ─ answer ─▶ done
               ▲                   │
@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar
 
 import msgspec
 
@@ -80,15 +80,18 @@ class SessionMachine(Generic[Tag]):
         commands_max, bytes_max = limits.commands_max, limits.message_bytes_max
         request, size, count = pb.OrderSessionRequest(), MESSAGE_BYTES_SPARE, 0
         for command in commands:
-            item_size = 0 if isinstance(command, PlainCommand) else command.ByteSize() + 1
-            if count and (not item_size or count >= commands_max or size + item_size > bytes_max):
+            if isinstance(command, PlainCommand):
+                item_size = bytes_max  # a record shares no message with the others
+            else:
+                item_size = command.ByteSize() + COMMAND_BYTES_SPARE
+            if count and (count >= commands_max or size + item_size > bytes_max):
                 yield self._numbered(request, count)
                 request, size, count = pb.OrderSessionRequest(), MESSAGE_BYTES_SPARE, 0
-            if item_size:
-                put_command(request.commands.add(), self._next_no + count, command)
-                size, count = size + item_size + COMMAND_BYTES_SPARE, count + 1
+            if isinstance(command, PlainCommand):
+                yield self.encode(command)
             else:
-                yield self.encode(cast("PlainCommand", command))
+                put_command(request.commands.add(), self._next_no + count, command)
+                size, count = size + item_size, count + 1
         if count:
             yield self._numbered(request, count)
 

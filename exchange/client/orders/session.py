@@ -176,6 +176,10 @@ class OrderSession:
             self._fail(error)
         except RuntimeError:  # closed while there was no connection
             self._fail(UnavailableError(CLIENT_CLOSED))
+        except BaseException:
+            if self._failure is None and (self._is_open or self._machine.unanswered):
+                self._fail(UnavailableError(LEFT))  # never leave a caller waiting forever
+            raise
         else:
             self.logon = self._carrier.logon
             self.reconnects += 1

@@ -183,7 +183,7 @@ class SessionStore:
 
         One that was taken over, or cannot be stored for its content, fails alone.
         """
-        now_ns, changed = time.time_ns(), [one for one in journals if one.has_changed()]
+        now_ns, changed = time.time_ns(), [one for one in journals if one.has_changed]
         if not changed:
             return {}
         try:
@@ -444,6 +444,7 @@ class StoredJournal:
         if failed := self._store.commit([self]):
             raise failed[self]
 
+    @property
     def has_changed(self) -> bool:
         """Whether a commit is needed. A position alone is no reason for one."""
         return bool(self._entries or self._changes) or (self.next_in, self.next_out) != self._stored
