@@ -317,7 +317,6 @@ MOVED = {
     "exchange.services.clearing.settlement.iso20022:instruction": ".instructions",
     "exchange.services.clearing.settlement.trades": "exchange.services.clearing.trades",
     "exchange.services.fix.protocol": "exchange.fix",
-    "exchange.services.fix.store:Rows": ".changes",
     "exchange.services.funding.books:CASH": ".replay",
     "exchange.services.funding.books:RECOVERED": ".payment",
     "exchange.services.history.archive": "exchange.services.runtime.history.archive",

@@ -24,17 +24,7 @@ from exchange.feeds.readers.event_feed import EventFeed
 from exchange.feeds.readers.read_scheduler import Turns
 from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import forks, unreadable_forks
-from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch
-from exchange.model.batches.event_scan import kinds_of
-from exchange.model.money.risk_event import TradeFees
-from exchange.model.orders.retirement import TradesRetired
-
-ORDER_FLOW = kinds_of(
-    *(e.Accepted, e.Rejected, e.Replaced, e.Requeued, e.Canceled, e.CancelRejected),
-    *(e.Trade, TradeFees, TradesRetired, e.LevelChanged, e.BboChanged),
-)
-"""Events that change no reference data, status or notice."""
 
 
 class Projections:

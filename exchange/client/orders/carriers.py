@@ -6,6 +6,7 @@ A carrier sends what its `SessionMachine` has queued and feeds it the results. I
 from __future__ import annotations
 
 import asyncio
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -106,7 +107,7 @@ class Session(Generic[Tag]):
         return carrier
 
 
-class Carrier:
+class Carrier(ABC):
     """A logon. `logon` is the exchange's answer, and `epoch` that of the primary that gave it."""
 
     def __init__(self, session: Session[Any], line: Line) -> None:
@@ -116,36 +117,35 @@ class Carrier:
         self.is_over = False
         self._session, self._machine, self._line = session, session.machine, line
         self._terms = pb.Logon(cancel_on_disconnect=session.cancel_on_disconnect)
-        self._joined_max = self._bytes_max = 0
 
+    @abstractmethod
     async def open(self) -> None:
         """Log on. Raises as a gRPC call does."""
-        raise NotImplementedError
 
     def flush(self, *, joins: bool = True) -> None:
         """Send the machine's unsent posts, unless this logon has ended."""
         if not self.is_over:
-            for message in self._machine.messages(joins * self._joined_max, self._bytes_max):
+            most = min(JOINED_MAX, self.logon.commands_max) if joins else 0
+            for message in self._machine.messages(most, self.logon.message_bytes_max):
                 self._send(message)
 
+    @abstractmethod
     def leave(self) -> None:
         """Log off after what was flushed. No callback is called afterwards."""
-        raise NotImplementedError
 
     def abort(self) -> None:
         """End at once."""
         self.leave()
 
-    async def finished(self) -> None:
+    async def finished(self) -> None:  # noqa: B027 - a lane has none
         """Wait until it has no task left."""
 
+    @abstractmethod
     def _send(self, message: Message) -> None:
-        raise NotImplementedError
+        """Write a message in a later turn of the loop."""
 
     def _logged_on(self, call: object, first: pb.OrderSessionResponse) -> None:
         self.logon, self.epoch = first.logon, first.header.epoch
-        self._joined_max = min(JOINED_MAX, first.logon.commands_max)
-        self._bytes_max = first.logon.message_bytes_max
         self._line.led_in(call, self.epoch)
 
     def _take(self, results: Sequence[Any]) -> None:

@@ -45,6 +45,9 @@ _TRADING = {
     *(Accepted, Rejected, Replaced, Requeued, Canceled, CancelRejected),
     *(Trade, TradeFees, TradesRetired, LevelChanged, BboChanged),
 }
+ORDER_FLOW = kinds_of(*_TRADING)
+"""Events that change no reference data, status or notice."""
+
 NOT_TRADING = kinds_of(*(one for one in EVENT_KIND if one not in _TRADING))
 """A batch without any of these changes only the books."""
 

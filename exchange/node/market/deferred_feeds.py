@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from itertools import groupby
 
-from exchange.feeds.projections import ORDER_FLOW
+from exchange.feeds.market.public_market import ORDER_FLOW
 from exchange.feeds.statistics import Statistics
 from exchange.ledger.ledger import Ledger
 from exchange.model.batches.batch import EventBatch

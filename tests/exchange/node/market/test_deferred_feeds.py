@@ -7,8 +7,8 @@ import threading
 from typing import cast
 
 from exchange.feeds.market import indications, status_feed, trading_states
+from exchange.feeds.market.public_market import ORDER_FLOW
 from exchange.feeds.members import risk_notices
-from exchange.feeds.projections import ORDER_FLOW
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS
 from exchange.node.market import core, session_ends
 from exchange.node.market.deferred_feeds import LateFold
