@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from cli.local.demo_setup import set_up
 from exchange.client import AsyncClient, ClientError
 from exchange.config.node_config import AuthConfig, NodeConfig
-from exchange.errors import ClientFault
+from exchange.errors import ClientFault, OperatorFault
 from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node
@@ -88,6 +88,11 @@ class Venue:
         await self.stop(name)
         self.host.runners[name] = Runner(name, self.host.shared)
         await self.host.settle(TIMEOUT_S)
+
+    async def crash(self, name):
+        """Restart a service after a failure, so that it saves nothing as it stops."""
+        self.context(name).fail(OperatorFault("crashed by the test"))
+        await self.restart(name)
 
     async def start_node(self, config):
         self.node = Node(config, on_fault=self.faults.append)

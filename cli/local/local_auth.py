@@ -93,6 +93,7 @@ def _create_tokens(data: Path, others: Sequence[dict[str, Any]] = ()) -> None:
 
 async def invite_first_admin(data: Path, endpoints: str) -> list[str]:
     """Create an admin if the venue has authentication and no users. Returns the lines to show."""
+    from exchange.api.v1.access_service_pb2 import ListUsersRequest
     from exchange.api.v1.policy_service_pb2 import SetAccountPolicyRequest
     from exchange.client import AsyncClient, RefusedError
 
@@ -100,7 +101,8 @@ async def invite_first_admin(data: Path, endpoints: str) -> list[str]:
         return []
     lines = [f"authentication is on; exctl needs --token-file {token_path(data)}"]
     async with AsyncClient(endpoints, token=local_token(data), timeout=SETUP_S) as client:
-        if await client.list_users():
+        first = await client.call(ListUsersRequest(page_size=1))
+        if first.users or first.next_page_token:
             return lines
         try:
             await client.call(SetAccountPolicyRequest(cash_only=True))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Protocol, TypeVar
 
@@ -37,9 +37,17 @@ async def record_page(
     size = page_size(request.page_size)
     records = core.directory.records.items(namespace, request.page_token)
     keys = [key for key, _ in islice(records, SCAN_MAX)]
-    found = await core.feeds.turns.read(
-        (key, one) if (one := row(key)) is not None else None for key in keys
-    )
+
+    def rows() -> Iterator[tuple[str, Row] | None]:
+        count = 0
+        for key in keys:
+            one = row(key)
+            yield None if one is None else (key, one)
+            count += one is not None
+            if count > size:  # the extra row shows that there is another page
+                return
+
+    found = await core.feeds.turns.read(rows())
     token = keys[-1] if len(keys) == SCAN_MAX else ""
     return [one for _, one in found[:size]], found[size - 1][0] if len(found) > size else token
 

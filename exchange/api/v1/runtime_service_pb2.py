@@ -26,7 +26,7 @@ from exchange.api.v1 import common_pb2 as exchange_dot_api_dot_v1_dot_common__pb
 from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/runtime_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\x1a\x1d\x65xchange/api/v1/options.proto\"\x89\x01\n\x16SubscribeEventsRequest\x12\x11\n\tafter_seq\x18\x01 \x01(\x04\x12\x13\n\x0b\x61\x66ter_ts_ns\x18\x02 \x01(\x03\x12\r\n\x05kinds\x18\x03 \x03(\r\x12\x11\n\tlinger_ms\x18\x04 \x01(\r\x12\x10\n\x08quiet_ms\x18\x05 \x01(\r\x12\x13\n\x0b\x61waited_seq\x18\x06 \x01(\x04\"\x9c\x01\n\x17SubscribeEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0b\n\x03seq\x18\x02 \x01(\x04\x12\r\n\x05ts_ns\x18\x03 \x01(\x03\x12\x0f\n\x07\x62\x61tches\x18\x04 \x03(\x0c\x12\x10\n\x08\x66ragment\x18\x05 \x01(\x0c\x12\x11\n\theartbeat\x18\x06 \x01(\x08\"N\n\x13ReplayEventsRequest\x12\x37\n\x06\x65vents\x18\x01 \x01(\x0b\x32\'.exchange.api.v1.SubscribeEventsRequest\"\x7f\n\x14ReplayEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x36\n\x04page\x18\x02 \x01(\x0b\x32(.exchange.api.v1.SubscribeEventsResponse\"\x95\x01\n\x1cSubscribeAccessEventsRequest\x12G\n\x05\x61\x66ter\x18\x01 \x03(\x0b\x32\x38.exchange.api.v1.SubscribeAccessEventsRequest.AfterEntry\x1a,\n\nAfterEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"\x93\x01\n\x1dSubscribeAccessEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12,\n\x06\x65vents\x18\x02 \x03(\x0b\x32\x1c.exchange.api.v1.AccessEvent\x12\x13\n\x0blast_number\x18\x03 \x01(\x04\"\x9d\x01\n\x10HeartbeatRequest\x12\x10\n\x08instance\x18\x01 \x01(\t\x12\x30\n\x08services\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x12\x16\n\x0etokens_version\x18\x03 \x01(\t\x12\x1b\n\x13revocations_version\x18\x04 \x01(\t\x12\x10\n\x08\x63overing\x18\x05 \x03(\t\"=\n\x13RevokedCertificates\x12\x0e\n\x06issuer\x18\x01 \x01(\x0c\x12\x16\n\x0eserial_numbers\x18\x02 \x03(\t\"\xa6\x02\n\x11HeartbeatResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x10\n\x08last_seq\x18\x03 \x01(\x04\x12\x11\n\tauth_mode\x18\x04 \x01(\t\x12\x16\n\x0etokens_version\x18\x05 \x01(\t\x12*\n\x06tokens\x18\x06 \x03(\x0b\x32\x1a.exchange.api.v1.TokenHash\x12\x15\n\rouch_endpoint\x18\x07 \x01(\t\x12\x1b\n\x13revocations_version\x18\x08 \x01(\t\x12\x35\n\x07revoked\x18\t \x03(\x0b\x32$.exchange.api.v1.RevokedCertificates\"\x15\n\x13ListServicesRequest\"\xa4\x02\n\x14ListServicesResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x30\n\x08services\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x12G\n\tconsumers\x18\x03 \x03(\x0b\x32\x34.exchange.api.v1.ListServicesResponse.ConsumersEntry\x12.\n\x06\x61\x62sent\x18\x04 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x1a\x30\n\x0e\x43onsumersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"C\n\x10HoldLeaseRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\x0f\n\x07release\x18\x03 \x01(\x08\"z\n\x11HoldLeaseResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\x0f\n\x07version\x18\x03 \x01(\x04\x12\x13\n\x0b\x64uration_ms\x18\x04 \x01(\r\"I\n\x19ReportAccessEventsRequest\x12,\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x1c.exchange.api.v1.AccessEvent\"M\n\x1aReportAccessEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\"I\n\x16VerifySignatureRequest\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0f\n\x07payload\x18\x02 \x01(\x0c\x12\x11\n\tsignature\x18\x03 \x01(\x0c\"Z\n\x17VerifySignatureResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0e\n\x06secret\x18\x02 \x01(\t\"7\n\tTokenHash\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x0e\n\x06sha256\x18\x03 \x01(\t\"\xe2\x03\n\rServiceStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\r\n\x05state\x18\x03 \x01(\t\x12\x0f\n\x07healthy\x18\x04 \x01(\x08\x12@\n\tendpoints\x18\x05 \x03(\x0b\x32-.exchange.api.v1.ServiceStatus.EndpointsEntry\x12\x10\n\x03seq\x18\x06 \x01(\x04H\x00\x88\x01\x01\x12\x12\n\nlag_events\x18\x07 \x01(\x04\x12\x0e\n\x06\x61larms\x18\x08 \x03(\t\x12\x0b\n\x03pid\x18\t \x01(\r\x12\x0f\n\x07version\x18\n \x01(\t\x12\x10\n\x08restarts\x18\x0b \x01(\r\x12\x0f\n\x07notices\x18\x0c \x03(\t\x12@\n\toverrides\x18\r \x03(\x0b\x32-.exchange.api.v1.ServiceStatus.OverridesEntry\x12*\n\x08\x66indings\x18\x0e \x03(\x0b\x32\x18.exchange.api.v1.Finding\x1a\x30\n\x0e\x45ndpointsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a\x30\n\x0eOverridesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x06\n\x04_seq\"G\n\x07\x46inding\x12\r\n\x05\x63heck\x18\x01 \x01(\t\x12\x0f\n\x07serious\x18\x02 \x01(\x08\x12\x0f\n\x07problem\x18\x03 \x01(\t\x12\x0b\n\x03\x66ix\x18\x04 \x01(\t\"\xac\x02\n\x0b\x41\x63\x63\x65ssEvent\x12\x0e\n\x06log_id\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\r\n\x05ts_ns\x18\x03 \x01(\x03\x12\x0c\n\x04kind\x18\x04 \x01(\t\x12\x11\n\tprincipal\x18\x05 \x01(\t\x12\x0e\n\x06member\x18\x06 \x01(\t\x12\x0c\n\x04role\x18\x07 \x01(\t\x12\x12\n\ncredential\x18\x08 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\t \x01(\t\x12\x0f\n\x07gateway\x18\n \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x0b \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x0c \x01(\t\x12\x11\n\tlog_index\x18\r \x01(\x04\x12\x18\n\x10\x66irst_command_no\x18\x0e \x01(\r\x12\x15\n\rcommand_count\x18\x0f \x01(\r\x12\x15\n\rarrival_ts_ns\x18\x10 \x01(\x03\x32\x8e\x03\n\x0c\x45ventService\x12{\n\x0fSubscribeEvents\x12\'.exchange.api.v1.SubscribeEventsRequest\x1a(.exchange.api.v1.SubscribeEventsResponse\"\x13\xca\xf3\x18\x0f\n\x0b\x65vents_read\x10\n0\x01\x12r\n\x0cReplayEvents\x12$.exchange.api.v1.ReplayEventsRequest\x1a%.exchange.api.v1.ReplayEventsResponse\"\x13\xca\xf3\x18\x0f\n\x0b\x65vents_read\x10\n0\x01\x12\x8c\x01\n\x15SubscribeAccessEvents\x12-.exchange.api.v1.SubscribeAccessEventsRequest\x1a..exchange.api.v1.SubscribeAccessEventsResponse\"\x12\xca\xf3\x18\x0e\n\naudit_read\x10\n0\x01\x32\xc0\x04\n\x0eRuntimeService\x12\x63\n\tHeartbeat\x12!.exchange.api.v1.HeartbeatRequest\x1a\".exchange.api.v1.HeartbeatResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x12m\n\x0cListServices\x12$.exchange.api.v1.ListServicesRequest\x1a%.exchange.api.v1.ListServicesResponse\"\x10\xca\xf3\x18\x0c\n\x06public\x10\x03 \x01\x12\x63\n\tHoldLease\x12!.exchange.api.v1.HoldLeaseRequest\x1a\".exchange.api.v1.HoldLeaseResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x12~\n\x12ReportAccessEvents\x12*.exchange.api.v1.ReportAccessEventsRequest\x1a+.exchange.api.v1.ReportAccessEventsResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x12u\n\x0fVerifySignature\x12\'.exchange.api.v1.VerifySignatureRequest\x1a(.exchange.api.v1.VerifySignatureResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/runtime_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\x1a\x1d\x65xchange/api/v1/options.proto\"\x89\x01\n\x16SubscribeEventsRequest\x12\x11\n\tafter_seq\x18\x01 \x01(\x04\x12\x13\n\x0b\x61\x66ter_ts_ns\x18\x02 \x01(\x03\x12\r\n\x05kinds\x18\x03 \x03(\r\x12\x11\n\tlinger_ms\x18\x04 \x01(\r\x12\x10\n\x08quiet_ms\x18\x05 \x01(\r\x12\x13\n\x0b\x61waited_seq\x18\x06 \x01(\x04\"\x9c\x01\n\x17SubscribeEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0b\n\x03seq\x18\x02 \x01(\x04\x12\r\n\x05ts_ns\x18\x03 \x01(\x03\x12\x0f\n\x07\x62\x61tches\x18\x04 \x03(\x0c\x12\x10\n\x08\x66ragment\x18\x05 \x01(\x0c\x12\x11\n\theartbeat\x18\x06 \x01(\x08\"N\n\x13ReplayEventsRequest\x12\x37\n\x06\x65vents\x18\x01 \x01(\x0b\x32\'.exchange.api.v1.SubscribeEventsRequest\"\x7f\n\x14ReplayEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x36\n\x04page\x18\x02 \x01(\x0b\x32(.exchange.api.v1.SubscribeEventsResponse\"\xa5\x01\n\x1cSubscribeAccessEventsRequest\x12G\n\x05\x61\x66ter\x18\x01 \x03(\x0b\x32\x38.exchange.api.v1.SubscribeAccessEventsRequest.AfterEntry\x12\x0e\n\x06packed\x18\x02 \x01(\x08\x1a,\n\nAfterEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"\xc8\x01\n\x1dSubscribeAccessEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12,\n\x06\x65vents\x18\x02 \x03(\x0b\x32\x1c.exchange.api.v1.AccessEvent\x12\x13\n\x0blast_number\x18\x03 \x01(\x04\x12\x33\n\x06packed\x18\x04 \x01(\x0b\x32#.exchange.api.v1.PackedAccessEvents\"Y\n\x12PackedAccessEvents\x12\x0e\n\x06log_id\x18\x01 \x01(\t\x12\x14\n\x0c\x66irst_number\x18\x02 \x01(\x04\x12\x0f\n\x07origins\x18\x03 \x03(\x0c\x12\x0c\n\x04rows\x18\x04 \x01(\x0c\"\x9d\x01\n\x10HeartbeatRequest\x12\x10\n\x08instance\x18\x01 \x01(\t\x12\x30\n\x08services\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x12\x16\n\x0etokens_version\x18\x03 \x01(\t\x12\x1b\n\x13revocations_version\x18\x04 \x01(\t\x12\x10\n\x08\x63overing\x18\x05 \x03(\t\"=\n\x13RevokedCertificates\x12\x0e\n\x06issuer\x18\x01 \x01(\x0c\x12\x16\n\x0eserial_numbers\x18\x02 \x03(\t\"\xa6\x02\n\x11HeartbeatResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x10\n\x08last_seq\x18\x03 \x01(\x04\x12\x11\n\tauth_mode\x18\x04 \x01(\t\x12\x16\n\x0etokens_version\x18\x05 \x01(\t\x12*\n\x06tokens\x18\x06 \x03(\x0b\x32\x1a.exchange.api.v1.TokenHash\x12\x15\n\rouch_endpoint\x18\x07 \x01(\t\x12\x1b\n\x13revocations_version\x18\x08 \x01(\t\x12\x35\n\x07revoked\x18\t \x03(\x0b\x32$.exchange.api.v1.RevokedCertificates\"\x15\n\x13ListServicesRequest\"\xa4\x02\n\x14ListServicesResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x30\n\x08services\x18\x02 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x12G\n\tconsumers\x18\x03 \x03(\x0b\x32\x34.exchange.api.v1.ListServicesResponse.ConsumersEntry\x12.\n\x06\x61\x62sent\x18\x04 \x03(\x0b\x32\x1e.exchange.api.v1.ServiceStatus\x1a\x30\n\x0e\x43onsumersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"C\n\x10HoldLeaseRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\x0f\n\x07release\x18\x03 \x01(\x08\"z\n\x11HoldLeaseResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0e\n\x06holder\x18\x02 \x01(\t\x12\x0f\n\x07version\x18\x03 \x01(\x04\x12\x13\n\x0b\x64uration_ms\x18\x04 \x01(\r\"I\n\x19ReportAccessEventsRequest\x12,\n\x06\x65vents\x18\x01 \x03(\x0b\x32\x1c.exchange.api.v1.AccessEvent\"M\n\x1aReportAccessEventsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\"I\n\x16VerifySignatureRequest\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0f\n\x07payload\x18\x02 \x01(\x0c\x12\x11\n\tsignature\x18\x03 \x01(\x0c\"Z\n\x17VerifySignatureResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x0e\n\x06secret\x18\x02 \x01(\t\"7\n\tTokenHash\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04role\x18\x02 \x01(\t\x12\x0e\n\x06sha256\x18\x03 \x01(\t\"\xe2\x03\n\rServiceStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\r\n\x05state\x18\x03 \x01(\t\x12\x0f\n\x07healthy\x18\x04 \x01(\x08\x12@\n\tendpoints\x18\x05 \x03(\x0b\x32-.exchange.api.v1.ServiceStatus.EndpointsEntry\x12\x10\n\x03seq\x18\x06 \x01(\x04H\x00\x88\x01\x01\x12\x12\n\nlag_events\x18\x07 \x01(\x04\x12\x0e\n\x06\x61larms\x18\x08 \x03(\t\x12\x0b\n\x03pid\x18\t \x01(\r\x12\x0f\n\x07version\x18\n \x01(\t\x12\x10\n\x08restarts\x18\x0b \x01(\r\x12\x0f\n\x07notices\x18\x0c \x03(\t\x12@\n\toverrides\x18\r \x03(\x0b\x32-.exchange.api.v1.ServiceStatus.OverridesEntry\x12*\n\x08\x66indings\x18\x0e \x03(\x0b\x32\x18.exchange.api.v1.Finding\x1a\x30\n\x0e\x45ndpointsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x1a\x30\n\x0eOverridesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\x42\x06\n\x04_seq\"G\n\x07\x46inding\x12\r\n\x05\x63heck\x18\x01 \x01(\t\x12\x0f\n\x07serious\x18\x02 \x01(\x08\x12\x0f\n\x07problem\x18\x03 \x01(\t\x12\x0b\n\x03\x66ix\x18\x04 \x01(\t\"\xac\x02\n\x0b\x41\x63\x63\x65ssEvent\x12\x0e\n\x06log_id\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\r\n\x05ts_ns\x18\x03 \x01(\x03\x12\x0c\n\x04kind\x18\x04 \x01(\t\x12\x11\n\tprincipal\x18\x05 \x01(\t\x12\x0e\n\x06member\x18\x06 \x01(\t\x12\x0c\n\x04role\x18\x07 \x01(\t\x12\x12\n\ncredential\x18\x08 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\t \x01(\t\x12\x0f\n\x07gateway\x18\n \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x0b \x01(\t\x12\x0e\n\x06\x64\x65tail\x18\x0c \x01(\t\x12\x11\n\tlog_index\x18\r \x01(\x04\x12\x18\n\x10\x66irst_command_no\x18\x0e \x01(\r\x12\x15\n\rcommand_count\x18\x0f \x01(\r\x12\x15\n\rarrival_ts_ns\x18\x10 \x01(\x03\x32\x8e\x03\n\x0c\x45ventService\x12{\n\x0fSubscribeEvents\x12\'.exchange.api.v1.SubscribeEventsRequest\x1a(.exchange.api.v1.SubscribeEventsResponse\"\x13\xca\xf3\x18\x0f\n\x0b\x65vents_read\x10\n0\x01\x12r\n\x0cReplayEvents\x12$.exchange.api.v1.ReplayEventsRequest\x1a%.exchange.api.v1.ReplayEventsResponse\"\x13\xca\xf3\x18\x0f\n\x0b\x65vents_read\x10\n0\x01\x12\x8c\x01\n\x15SubscribeAccessEvents\x12-.exchange.api.v1.SubscribeAccessEventsRequest\x1a..exchange.api.v1.SubscribeAccessEventsResponse\"\x12\xca\xf3\x18\x0e\n\naudit_read\x10\n0\x01\x32\xc0\x04\n\x0eRuntimeService\x12\x63\n\tHeartbeat\x12!.exchange.api.v1.HeartbeatRequest\x1a\".exchange.api.v1.HeartbeatResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x12m\n\x0cListServices\x12$.exchange.api.v1.ListServicesRequest\x1a%.exchange.api.v1.ListServicesResponse\"\x10\xca\xf3\x18\x0c\n\x06public\x10\x03 \x01\x12\x63\n\tHoldLease\x12!.exchange.api.v1.HoldLeaseRequest\x1a\".exchange.api.v1.HoldLeaseResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x12~\n\x12ReportAccessEvents\x12*.exchange.api.v1.ReportAccessEventsRequest\x1a+.exchange.api.v1.ReportAccessEventsResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x12u\n\x0fVerifySignature\x12\'.exchange.api.v1.VerifySignatureRequest\x1a(.exchange.api.v1.VerifySignatureResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -66,49 +66,51 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_REPLAYEVENTSRESPONSE']._serialized_start=498
   _globals['_REPLAYEVENTSRESPONSE']._serialized_end=625
   _globals['_SUBSCRIBEACCESSEVENTSREQUEST']._serialized_start=628
-  _globals['_SUBSCRIBEACCESSEVENTSREQUEST']._serialized_end=777
-  _globals['_SUBSCRIBEACCESSEVENTSREQUEST_AFTERENTRY']._serialized_start=733
-  _globals['_SUBSCRIBEACCESSEVENTSREQUEST_AFTERENTRY']._serialized_end=777
-  _globals['_SUBSCRIBEACCESSEVENTSRESPONSE']._serialized_start=780
-  _globals['_SUBSCRIBEACCESSEVENTSRESPONSE']._serialized_end=927
-  _globals['_HEARTBEATREQUEST']._serialized_start=930
-  _globals['_HEARTBEATREQUEST']._serialized_end=1087
-  _globals['_REVOKEDCERTIFICATES']._serialized_start=1089
-  _globals['_REVOKEDCERTIFICATES']._serialized_end=1150
-  _globals['_HEARTBEATRESPONSE']._serialized_start=1153
-  _globals['_HEARTBEATRESPONSE']._serialized_end=1447
-  _globals['_LISTSERVICESREQUEST']._serialized_start=1449
-  _globals['_LISTSERVICESREQUEST']._serialized_end=1470
-  _globals['_LISTSERVICESRESPONSE']._serialized_start=1473
-  _globals['_LISTSERVICESRESPONSE']._serialized_end=1765
-  _globals['_LISTSERVICESRESPONSE_CONSUMERSENTRY']._serialized_start=1717
-  _globals['_LISTSERVICESRESPONSE_CONSUMERSENTRY']._serialized_end=1765
-  _globals['_HOLDLEASEREQUEST']._serialized_start=1767
-  _globals['_HOLDLEASEREQUEST']._serialized_end=1834
-  _globals['_HOLDLEASERESPONSE']._serialized_start=1836
-  _globals['_HOLDLEASERESPONSE']._serialized_end=1958
-  _globals['_REPORTACCESSEVENTSREQUEST']._serialized_start=1960
-  _globals['_REPORTACCESSEVENTSREQUEST']._serialized_end=2033
-  _globals['_REPORTACCESSEVENTSRESPONSE']._serialized_start=2035
-  _globals['_REPORTACCESSEVENTSRESPONSE']._serialized_end=2112
-  _globals['_VERIFYSIGNATUREREQUEST']._serialized_start=2114
-  _globals['_VERIFYSIGNATUREREQUEST']._serialized_end=2187
-  _globals['_VERIFYSIGNATURERESPONSE']._serialized_start=2189
-  _globals['_VERIFYSIGNATURERESPONSE']._serialized_end=2279
-  _globals['_TOKENHASH']._serialized_start=2281
-  _globals['_TOKENHASH']._serialized_end=2336
-  _globals['_SERVICESTATUS']._serialized_start=2339
-  _globals['_SERVICESTATUS']._serialized_end=2821
-  _globals['_SERVICESTATUS_ENDPOINTSENTRY']._serialized_start=2715
-  _globals['_SERVICESTATUS_ENDPOINTSENTRY']._serialized_end=2763
-  _globals['_SERVICESTATUS_OVERRIDESENTRY']._serialized_start=2765
-  _globals['_SERVICESTATUS_OVERRIDESENTRY']._serialized_end=2813
-  _globals['_FINDING']._serialized_start=2823
-  _globals['_FINDING']._serialized_end=2894
-  _globals['_ACCESSEVENT']._serialized_start=2897
-  _globals['_ACCESSEVENT']._serialized_end=3197
-  _globals['_EVENTSERVICE']._serialized_start=3200
-  _globals['_EVENTSERVICE']._serialized_end=3598
-  _globals['_RUNTIMESERVICE']._serialized_start=3601
-  _globals['_RUNTIMESERVICE']._serialized_end=4177
+  _globals['_SUBSCRIBEACCESSEVENTSREQUEST']._serialized_end=793
+  _globals['_SUBSCRIBEACCESSEVENTSREQUEST_AFTERENTRY']._serialized_start=749
+  _globals['_SUBSCRIBEACCESSEVENTSREQUEST_AFTERENTRY']._serialized_end=793
+  _globals['_SUBSCRIBEACCESSEVENTSRESPONSE']._serialized_start=796
+  _globals['_SUBSCRIBEACCESSEVENTSRESPONSE']._serialized_end=996
+  _globals['_PACKEDACCESSEVENTS']._serialized_start=998
+  _globals['_PACKEDACCESSEVENTS']._serialized_end=1087
+  _globals['_HEARTBEATREQUEST']._serialized_start=1090
+  _globals['_HEARTBEATREQUEST']._serialized_end=1247
+  _globals['_REVOKEDCERTIFICATES']._serialized_start=1249
+  _globals['_REVOKEDCERTIFICATES']._serialized_end=1310
+  _globals['_HEARTBEATRESPONSE']._serialized_start=1313
+  _globals['_HEARTBEATRESPONSE']._serialized_end=1607
+  _globals['_LISTSERVICESREQUEST']._serialized_start=1609
+  _globals['_LISTSERVICESREQUEST']._serialized_end=1630
+  _globals['_LISTSERVICESRESPONSE']._serialized_start=1633
+  _globals['_LISTSERVICESRESPONSE']._serialized_end=1925
+  _globals['_LISTSERVICESRESPONSE_CONSUMERSENTRY']._serialized_start=1877
+  _globals['_LISTSERVICESRESPONSE_CONSUMERSENTRY']._serialized_end=1925
+  _globals['_HOLDLEASEREQUEST']._serialized_start=1927
+  _globals['_HOLDLEASEREQUEST']._serialized_end=1994
+  _globals['_HOLDLEASERESPONSE']._serialized_start=1996
+  _globals['_HOLDLEASERESPONSE']._serialized_end=2118
+  _globals['_REPORTACCESSEVENTSREQUEST']._serialized_start=2120
+  _globals['_REPORTACCESSEVENTSREQUEST']._serialized_end=2193
+  _globals['_REPORTACCESSEVENTSRESPONSE']._serialized_start=2195
+  _globals['_REPORTACCESSEVENTSRESPONSE']._serialized_end=2272
+  _globals['_VERIFYSIGNATUREREQUEST']._serialized_start=2274
+  _globals['_VERIFYSIGNATUREREQUEST']._serialized_end=2347
+  _globals['_VERIFYSIGNATURERESPONSE']._serialized_start=2349
+  _globals['_VERIFYSIGNATURERESPONSE']._serialized_end=2439
+  _globals['_TOKENHASH']._serialized_start=2441
+  _globals['_TOKENHASH']._serialized_end=2496
+  _globals['_SERVICESTATUS']._serialized_start=2499
+  _globals['_SERVICESTATUS']._serialized_end=2981
+  _globals['_SERVICESTATUS_ENDPOINTSENTRY']._serialized_start=2875
+  _globals['_SERVICESTATUS_ENDPOINTSENTRY']._serialized_end=2923
+  _globals['_SERVICESTATUS_OVERRIDESENTRY']._serialized_start=2925
+  _globals['_SERVICESTATUS_OVERRIDESENTRY']._serialized_end=2973
+  _globals['_FINDING']._serialized_start=2983
+  _globals['_FINDING']._serialized_end=3054
+  _globals['_ACCESSEVENT']._serialized_start=3057
+  _globals['_ACCESSEVENT']._serialized_end=3357
+  _globals['_EVENTSERVICE']._serialized_start=3360
+  _globals['_EVENTSERVICE']._serialized_end=3758
+  _globals['_RUNTIMESERVICE']._serialized_start=3761
+  _globals['_RUNTIMESERVICE']._serialized_end=4337
 # @@protoc_insertion_point(module_scope)

@@ -55,7 +55,7 @@ class ReplayEventsResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., page: _Optional[_Union[SubscribeEventsResponse, _Mapping]] = ...) -> None: ...
 
 class SubscribeAccessEventsRequest(_message.Message):
-    __slots__ = ("after",)
+    __slots__ = ("after", "packed")
     class AfterEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -64,18 +64,34 @@ class SubscribeAccessEventsRequest(_message.Message):
         value: int
         def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
     AFTER_FIELD_NUMBER: _ClassVar[int]
+    PACKED_FIELD_NUMBER: _ClassVar[int]
     after: _containers.ScalarMap[str, int]
-    def __init__(self, after: _Optional[_Mapping[str, int]] = ...) -> None: ...
+    packed: bool
+    def __init__(self, after: _Optional[_Mapping[str, int]] = ..., packed: _Optional[bool] = ...) -> None: ...
 
 class SubscribeAccessEventsResponse(_message.Message):
-    __slots__ = ("header", "events", "last_number")
+    __slots__ = ("header", "events", "last_number", "packed")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     LAST_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    PACKED_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     events: _containers.RepeatedCompositeFieldContainer[AccessEvent]
     last_number: int
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., events: _Optional[_Iterable[_Union[AccessEvent, _Mapping]]] = ..., last_number: _Optional[int] = ...) -> None: ...
+    packed: PackedAccessEvents
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., events: _Optional[_Iterable[_Union[AccessEvent, _Mapping]]] = ..., last_number: _Optional[int] = ..., packed: _Optional[_Union[PackedAccessEvents, _Mapping]] = ...) -> None: ...
+
+class PackedAccessEvents(_message.Message):
+    __slots__ = ("log_id", "first_number", "origins", "rows")
+    LOG_ID_FIELD_NUMBER: _ClassVar[int]
+    FIRST_NUMBER_FIELD_NUMBER: _ClassVar[int]
+    ORIGINS_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    log_id: str
+    first_number: int
+    origins: _containers.RepeatedScalarFieldContainer[bytes]
+    rows: bytes
+    def __init__(self, log_id: _Optional[str] = ..., first_number: _Optional[int] = ..., origins: _Optional[_Iterable[bytes]] = ..., rows: _Optional[bytes] = ...) -> None: ...
 
 class HeartbeatRequest(_message.Message):
     __slots__ = ("instance", "services", "tokens_version", "revocations_version", "covering")

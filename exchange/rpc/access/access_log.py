@@ -8,13 +8,18 @@ from __future__ import annotations
 import secrets
 import struct
 import time
+from array import array
 from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
 from typing import NamedTuple
 
-from exchange.api.v1.runtime_service_pb2 import AccessEvent, SubscribeAccessEventsResponse
+from exchange.api.v1.runtime_service_pb2 import (
+    AccessEvent,
+    PackedAccessEvents,
+    SubscribeAccessEventsResponse,
+)
 from exchange.model.batches.batch import Outcome
 from exchange.rpc.access.permissions import role_of
 from exchange.rpc.access.principal import Principal
@@ -61,8 +66,10 @@ ORIGIN: ContextVar[Origin | None] = ContextVar("origin", default=None)
 _Row = tuple[Origin, int, int, int, int, int]
 """With the entry's index and time, the time of arrival, the first command and the count."""
 
-_PACKED, _SESSION_WORD = struct.Struct("<QQQI4xII"), 6
-"""`Origin` in exchange/native/loop_src/orders/machine.hpp."""
+ROW = struct.Struct("<QqqI4xII")
+"""`Origin` in exchange/native/loop_src/orders/machine.hpp, and a row of PackedAccessEvents."""
+
+_ORIGIN_WORDS = slice(6, None, ROW.size // 4)
 
 
 class _Commands(NamedTuple):
@@ -89,15 +96,82 @@ class _PackedCommands(NamedTuple):
     origins: dict[int, Origin]
 
     def rows(self, start: int, end: int) -> Iterator[_Row]:
-        part = self.packed[start * _PACKED.size : end * _PACKED.size]
-        for index, ts_ns, arrival_ns, session_id, first, count in _PACKED.iter_unpack(part):
+        part = self.packed[start * ROW.size : end * ROW.size]
+        for index, ts_ns, arrival_ns, session_id, first, count in ROW.iter_unpack(part):
             yield self.origins[session_id], index, ts_ns, arrival_ns, first, count
+
+
+_Item = AccessEvent | _Commands | _PackedCommands
+
+
+class _Packer:
+    """Collects the origins and rows of a PackedAccessEvents."""
+
+    def __init__(self) -> None:
+        self.origins: list[bytes] = []
+        self.rows = bytearray()
+        self._places: dict[int, int] = {}
+
+    def add(self, item: _Item, start: int, end: int) -> None:
+        if isinstance(item, _PackedCommands):
+            words = array("I", item.packed[start * ROW.size : end * ROW.size])
+            sessions = words[_ORIGIN_WORDS].tolist()
+            places = {one: self._place(item.origins[one]) for one in set(sessions)}
+            words[_ORIGIN_WORDS] = array("I", [places[one] for one in sessions])
+            self.rows += words
+        elif isinstance(item, _Commands):
+            for origin, index, ts_ns, arrival_ns, first, count in item.rows(start, end):
+                self.rows += ROW.pack(index, ts_ns, arrival_ns, self._place(origin), first, count)
+        else:
+            head = item.log_index, item.ts_ns, item.arrival_ts_ns, len(self.origins)
+            self.rows += ROW.pack(*head, item.first_command_no, item.command_count)
+            (rest := AccessEvent()).CopyFrom(item)
+            rest.log_index = rest.ts_ns = rest.arrival_ts_ns = 0
+            rest.log_id, rest.number, rest.first_command_no, rest.command_count = "", 0, 0, 0
+            self.origins.append(rest.SerializeToString())
+
+    def page(self, log_id: str, first_number: int) -> PackedAccessEvents:
+        return PackedAccessEvents(
+            log_id=log_id, first_number=first_number, origins=self.origins, rows=bytes(self.rows)
+        )
+
+    def _place(self, origin: Origin) -> int:
+        if (place := self._places.get(id(origin))) is None:
+            place = self._places[id(origin)] = len(self.origins)
+            event = origin.event("command")
+            event.ts_ns = 0
+            self.origins.append(event.SerializeToString())
+        return place
+
+
+def packed_events(events: Sequence[AccessEvent]) -> PackedAccessEvents:
+    """The packed form of one or more consecutive events of a log."""
+    packer = _Packer()
+    for event in events:
+        packer.add(event, 0, 1)
+    return packer.page(events[0].log_id, events[0].number)
+
+
+def numbers_in(page: PackedAccessEvents) -> range:
+    """The numbers of a page's events."""
+    return range(page.first_number, page.first_number + len(page.rows) // ROW.size)
+
+
+def unpacked(page: PackedAccessEvents) -> Iterator[AccessEvent]:
+    """The events of a page."""
+    log_id, origins = page.log_id, list(page.origins)
+    for number, row in enumerate(ROW.iter_unpack(page.rows), page.first_number):
+        event = AccessEvent.FromString(origins[row[3]])
+        event.log_id, event.number = log_id, number
+        event.log_index, event.ts_ns, event.arrival_ts_ns = row[:3]
+        event.first_command_no, event.command_count = row[4:]
+        yield event
 
 
 def record_rows(packed: bytes, origin_of: Callable[[int], Origin]) -> None:
     """Log where the commands of the native loop's sessions came from."""
     if packed:
-        session_ids = memoryview(packed).cast("I")[_SESSION_WORD :: _PACKED.size // 4]
+        session_ids = memoryview(packed).cast("I")[_ORIGIN_WORDS]
         origins = {one: origin_of(one) for one in set(session_ids)}
         origins[session_ids[0]].log.add(_PackedCommands(packed, origins), len(session_ids))
 
@@ -130,10 +204,10 @@ class AccessLog:
         self.gateway = gateway
         self.log_id = secrets.token_hex(8)
         self.count = 0
-        self._items: deque[AccessEvent | _Commands | _PackedCommands] = deque(maxlen=EVENTS_MAX)
+        self._items: deque[_Item] = deque(maxlen=EVENTS_MAX)
         self._before: deque[int] = deque(maxlen=EVENTS_MAX)  # the number before each item
 
-    def add(self, item: AccessEvent | _Commands | _PackedCommands, events: int = 1) -> None:
+    def add(self, item: _Item, events: int = 1) -> None:
         """Append an event. Commands become events when read, since they are on the order path."""
         self._items.append(item)
         self._before.append(self.count)
@@ -172,6 +246,18 @@ class AccessLog:
                 event.ts_ns, event.log_index, event.arrival_ts_ns = ts_ns, log_index, arrival_ns
                 event.first_command_no, event.command_count, event.number = first, count, after
             place += 1
+
+    def read_packed(self, after: int, limit: int) -> PackedAccessEvents:
+        """As `read`, at a fraction of the cost."""
+        packer, place = _Packer(), max(bisect_right(self._before, after) - 1, 0)
+        if self._items:
+            after = max(after, self._before[0])
+        last = min(after + limit, self.count)
+        while (reached := after + len(packer.rows) // ROW.size) < last:
+            before = self._before[place]
+            packer.add(self._items[place], reached - before, last - before)
+            place += 1
+        return packer.page(self.log_id, after + 1)
 
 
 def _clip(text: str) -> str:

@@ -25,6 +25,7 @@ from exchange.model.wire.codec import BATCH_HEAD_SIZE, RECORD_HEAD_SIZE, event_a
 from exchange.model.wire.records import EVENT_KIND, EVENTS
 from exchange.native.topics import FOLD
 from exchange.schedule.moments import show_moment
+from exchange.services.audit.access_records import Access, Outline, records_of
 from exchange.services.audit.heads import NotAuthentic
 from exchange.services.audit.merkle import leaf_hash
 from exchange.services.runtime.lookups import account_names
@@ -52,9 +53,7 @@ class Block(msgspec.Struct, array_like=True, dict=True):
     raw_access: list[bytes]
 
     @classmethod
-    def of(
-        cls, batches: list[EventBatch], access: list[AccessEvent], directory: Directory
-    ) -> Block:
+    def of(cls, batches: list[EventBatch], access: Sequence[Access], directory: Directory) -> Block:
         """A new block."""
 
         @cache
@@ -69,9 +68,9 @@ class Block(msgspec.Struct, array_like=True, dict=True):
             secrets.token_bytes(32),
             [batch.raw for batch in batches],
             list(starmap(label, trades)),
-            list(map(AccessEvent.SerializeToString, access)),
+            records_of(access),
         )
-        block.batches, block.access = batches, access
+        block.batches, block.outline = batches, Outline(access)
         return block
 
     @classmethod
@@ -97,6 +96,11 @@ class Block(msgspec.Struct, array_like=True, dict=True):
     def access(self) -> list[AccessEvent]:
         """Logins, refusals, clock readings and the origins of commands."""
         return list(map(AccessEvent.FromString, self.raw_access))
+
+    @cached_property
+    def outline(self) -> Outline:
+        """Of `access`."""
+        return Outline(self.access)
 
     def leaf_hashes(self) -> bytes:
         """The hashes of `leaves`, in one string."""
@@ -157,10 +161,13 @@ def trade_in(leaf: bytes) -> dict[str, str]:
 def mentions(batches: Sequence[EventBatch], field: str) -> Iterator[tuple[Any, Any]]:
     """Columns of seq and value for each place, nested or not, where events have such a field."""
     present = kinds_in(batches)
+    scans: dict[tuple[type, ...], list[str]] = {}
     for name, classes in _places(field).items():
         if any(present >> EVENT_KIND[one] & 1 for one in classes):
-            found = columns(batches, classes, "seq", name)
-            yield found["seq"], found[name]
+            scans.setdefault(classes, []).append(name)
+    for classes, names in scans.items():
+        found = columns(batches, classes, "seq", *names)
+        yield from ((found["seq"], found[name]) for name in names)
 
 
 @cache

@@ -18,7 +18,9 @@ from exchange.client import SeqNotAvailableError
 from exchange.errors import OperatorFault
 from exchange.model.batches.batch import EventBatch
 from exchange.model.versions.stored_format import decode_stored
+from exchange.rpc.access.access_log import numbers_in
 from exchange.services.audit import merkle, proofs
+from exchange.services.audit.access_records import Access
 from exchange.services.audit.blocks import Block
 from exchange.services.audit.forks import fork_event
 from exchange.services.audit.heads import Head, NotAuthentic
@@ -59,7 +61,7 @@ class Recorder:
     def __init__(self, ctx: Context[Any], store: Store, writer: TrailWriter, folder: Path) -> None:
         self._ctx, self.store, self.writer, self._folder = ctx, store, writer, folder
         self._batches: list[EventBatch] = []
-        self._access: list[AccessEvent] = []
+        self._access: list[Access] = []
         self._position, self._waiting = store.position, 0
         self._cursors, self._advanced = dict(writer.tip.cursors), asyncio.Event()
         self._flushing, self._sealing, self._dirty = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
@@ -167,13 +169,13 @@ class Recorder:
 
     async def _follow_access(self) -> None:
         cursors = self._cursors
-        async for events in self._ctx.access_events(cursors):
-            log_id = events[0].log_id
-            if lost := events[0].number - cursors.get(log_id, 0) - 1:
+        async for page in self._ctx.packed_access_events(cursors):
+            log_id, numbers = page.log_id, numbers_in(page)
+            if lost := numbers[0] - cursors.get(log_id, 0) - 1:
                 self._gap(f"{lost} access events overflowed the buffer of node run {log_id}")
-            cursors[log_id] = events[-1].number
-            self._access += events
-            await self._added(len(events))
+            cursors[log_id] = numbers[-1]
+            self._access.append(page)
+            await self._added(len(numbers))
 
     def _gap(self, text: str) -> None:
         self._ctx.alarm("gap", text)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from operator import attrgetter
 
 import msgspec
 import sqlalchemy as sa
@@ -52,13 +51,12 @@ def _index_of(block: Block) -> tuple[int, int, set[int]]:
     keys = set()
     for field, bits in _BUCKET_BITS.items():
         if field == "log_index":
-            columns: list[Iterable[int]] = [set(map(attrgetter(field), block.access))]
+            columns: list[Iterable[int]] = [block.outline.log_indexes]
         else:
             columns = [values for _, values in mentions(block.batches, field)]
         buckets = {n >> bits for values in columns for n in values if n}
         keys |= {index_key(field, bucket << bits) for bucket in buckets}
-    times = {batch.head.ts_ns for batch in block.batches}
-    times.update(map(attrgetter("ts_ns"), block.access))
+    times = {batch.head.ts_ns for batch in block.batches} | block.outline.times
     return min(times, default=0), max(times, default=0), keys
 
 
@@ -108,10 +106,10 @@ class TrailWriter:
             for position, node in enumerate(merkle.split(hashes), start)
         ]
         insert(db, NODES, nodes)
-        newest = dict(zip(map(attrgetter("log_id"), block.access), block.access, strict=True))
+        newest = block.outline.cursors
         if "" in newest:  # the trail's own records
             tip.forks = [*tip.forks, *forks_in(block, first)]
-        moved = {log_id: event.number for log_id, event in newest.items() if log_id}
+        moved = {log_id: number for log_id, number in newest.items() if log_id}
         idle = [cursor for cursor in tip.cursors.items() if cursor[0] not in moved]
         tip.cursors = dict(idle[-CURSORS_MAX:]) | moved
         self._save(db)

@@ -6,6 +6,7 @@ first and are the only checkpoint: after a crash the other tables are derived fr
 
 from __future__ import annotations
 
+import os
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from itertools import accumulate, pairwise
@@ -54,6 +55,9 @@ class HistoryWriter:
     """
 
     def __init__(self, store: Store) -> None:
+        if "ARROW_DEFAULT_MEMORY_POOL" not in os.environ:
+            # Arrow's own allocator takes fresh pages from the kernel for every segment.
+            pa.set_memory_pool(pa.system_memory_pool())
         self._store = store
         self._applied: tables.Amendments
         archive = Archive(store)

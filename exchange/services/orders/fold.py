@@ -30,6 +30,7 @@ from exchange.services.orders.paging import Entry
 from exchange.services.orders.records import Record
 from exchange.services.orders.schema import ALIASES, NAMES, PAGES, REFERENCE, RUNS, insert
 from exchange.services.runtime.link.venue_directory import venue_id
+from exchange.services.runtime.state.bulk import expect_many_rows
 
 _CHANGES = frozenset({e.Canceled, e.Expired, e.Replaced, e.Restated, e.Triggered, e.TermsChanged})
 _REVISIONS = frozenset({TradeBusted, TradeCorrected})
@@ -45,6 +46,7 @@ def write_page(
     db: sa.Connection, shard: int, catalog: Catalog, batches: Sequence[EventBatch]
 ) -> None:
     """Store the batches that follow the shard's stored position."""
+    expect_many_rows(db)
     for is_rare, run in runs_of(batches, _RARE):
         if is_rare or FOLD is None or not _write_natively(db, shard, run):
             _write_plain(db, shard, catalog, run)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar
 
 from prometheus_client import CollectorRegistry
 
-from exchange.api.v1.runtime_service_pb2 import AccessEvent
+from exchange.api.v1.runtime_service_pb2 import AccessEvent, PackedAccessEvents
 from exchange.client.feeds.events import Position
 from exchange.config.address import join_address
 from exchange.engine.port import Engine
@@ -27,7 +27,11 @@ from exchange.rpc.access.principal import NOBODY, Principal
 from exchange.rpc.access.tls_context import server_context
 from exchange.rpc.call import Policy
 from exchange.services.runtime.access import listeners
-from exchange.services.runtime.access.access_events import read_access_events, unread_access_logs
+from exchange.services.runtime.access.access_events import (
+    read_access_events,
+    read_packed_access_events,
+    unread_access_logs,
+)
 from exchange.services.runtime.access.authentication import Authentication, Verifier
 from exchange.services.runtime.edition_defaults import config_under
 from exchange.services.runtime.link.cluster_link import ClusterLink
@@ -325,6 +329,12 @@ class Context(Clients, Generic[C]):
     def access_events(self, after: Mapping[str, int]) -> AsyncGenerator[list[AccessEvent], None]:
         """Pages of all nodes' access logs. `after` maps `log_id` to the last `number` stored."""
         return read_access_events(self._link, after)
+
+    def packed_access_events(
+        self, after: Mapping[str, int]
+    ) -> AsyncGenerator[PackedAccessEvents, None]:
+        """As `access_events`, without an object per event."""
+        return read_packed_access_events(self._link, after)
 
     async def unread_access_logs(self, after: Mapping[str, int]) -> dict[str, int]:
         """The numbers that `access_events` must reach to have read everything logged so far."""

@@ -69,6 +69,7 @@ async def run(ctx: Context[Config]) -> None:
         try:
             saved = await store.read(partial(checkpoint, shard=number))
             monitors[number] = await asyncio.to_thread(Monitor, config.thresholds, saved, model)
+            del saved  # it is large, and this function runs as long as the service
         except Unreadable as error:  # a replay raises the same alert ids, which are skipped
             ctx.alarm("rebuilt", f"{error}. Rebuilding from the events")
             monitors[number] = Monitor(config.thresholds, model=model)

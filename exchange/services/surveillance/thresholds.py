@@ -22,6 +22,7 @@ Pattern = Literal[
 ]
 PATTERNS: tuple[str, ...] = get_args(Pattern)
 HORIZON_S = 600
+ITEMS_MAX = 500_000
 Seconds = Annotated[float, msgspec.Meta(gt=0, le=HORIZON_S)]
 Share = Annotated[float, msgspec.Meta(gt=0, le=1)]
 Factor = Annotated[float, msgspec.Meta(ge=0, le=1e6)]
@@ -68,6 +69,8 @@ class Thresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         premium_bp: minimum part of a funding interval's average premium that one owner causes.
         premium_ratio: the position that receives the funding exceeds this multiple of its orders.
         liquidation_gain_bp: minimum gain against the mark in a related account's liquidation.
+        memory_items: orders, fills and baseline minutes that the detectors remember per shard.
+            Beyond it the longest idle owners are dropped.
     """
 
     disabled: tuple[Pattern, ...] = ()
@@ -105,3 +108,4 @@ class Thresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     premium_bp: Factor = 2
     premium_ratio: Factor = 2
     liquidation_gain_bp: Factor = 10
+    memory_items: Annotated[int, msgspec.Meta(ge=1)] = ITEMS_MAX

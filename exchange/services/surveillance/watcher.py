@@ -10,7 +10,6 @@ import asyncio
 import time
 from contextlib import suppress
 from functools import partial
-from hashlib import sha256
 from typing import Any
 
 import msgspec
@@ -38,6 +37,7 @@ from exchange.services.surveillance.detection.state import Alert
 from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.notifier import Notifier
 from exchange.services.surveillance.schema import ALERTS, INQUIRIES, save_checkpoint
+from exchange.services.surveillance.thresholds import HORIZON_S
 
 LINGER_MS = LONG_PAGE_MS
 CHECKPOINT_S = 30.0
@@ -55,6 +55,7 @@ class Watcher:
     ) -> None:
         self._ctx, self.store, self.monitors, self._notifier = ctx, store, monitors, notifier
         self.busy, self._lists_changed = asyncio.Lock(), asyncio.Event()
+        self._incomplete_until: dict[int, float] = {}
         watch_lists.watch(ctx.directory)
 
     async def run(self) -> None:
@@ -81,12 +82,14 @@ class Watcher:
 
     async def _follow(self, shard: Shard) -> None:
         monitor, stored = self.monitors[shard.number], self.store.positions
-        due, evicted = time.monotonic() + CHECKPOINT_S, monitor.state.evicted
+        due = time.monotonic() + CHECKPOINT_S
         async for batches, position in shard.events(stored[shard.number], linger_ms=LINGER_MS):
+            evicted = monitor.state.evicted
             async with self.busy:
                 if self._ctx.is_sharded and batches:
                     self._share(shard, batches)
                 alerts = await asyncio.to_thread(monitor.feed, batches)
+            self._report_loss(shard, monitor.state.evicted - evicted)
             await self._publish(shard, alerts)
             notable = having(batches, _NOTABLE)
             if any(name in _LISTS for (name,) in rows(notable, RecordChanged, "record.namespace")):
@@ -96,10 +99,20 @@ class Watcher:
                 time.monotonic() >= due and position.seq > stored[shard.number].seq
             ):
                 await self._checkpoint(shard, position)
-                lost = monitor.state.evicted - evicted
-                text = f"dropped {lost} active owners' state" if lost else ""
-                self._ctx.alarm(f"memory{shard.name}", text)
-                due, evicted = time.monotonic() + CHECKPOINT_S, evicted + lost
+                due = time.monotonic() + CHECKPOINT_S
+
+    def _report_loss(self, shard: Shard, lost: int) -> None:
+        """Raise the alarm for as long as the detectors would have used the dropped state."""
+        name = f"memory{shard.name}"
+        if lost:
+            self._incomplete_until[shard.number] = time.monotonic() + HORIZON_S
+            self._ctx.alarm(
+                name,
+                f"dropped {lost} active owners' state, so abuse may be missed; raise "
+                f"thresholds.memory_items (now {self.monitors[shard.number].limits.memory_items})",
+            )
+        elif time.monotonic() >= self._incomplete_until.get(shard.number, 0):
+            self._ctx.alarm(name, "")
 
     def _share(self, shard: Shard, batches: list[EventBatch]) -> None:
         """Give a monitor home's related accounts, and the baselines of symbols that come to it."""
@@ -152,7 +165,7 @@ class Watcher:
         for inquiry in list(
             watch_lists.inquiries(ctx.directory, ctx.config.thresholds, range(now_ns))
         ):
-            if (digest := sha256(msgspec.json.encode(inquiry)).hexdigest()) in done:
+            if (digest := inquiry.digest()) in done:
                 continue
             try:
                 for shard in ctx.shards:

@@ -11,7 +11,7 @@ from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.readers.event_feed import EventReader
 from exchange.model.batches.batch import EventBatch
-from exchange.rpc.access.access_log import AccessLog
+from exchange.rpc.access.access_log import AccessLog, numbers_in
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
@@ -113,16 +113,21 @@ class EventServicer:
         after = request.after.get(log.log_id, 0)
         while log.count > after or not call.shutdown.begun:
             page = pb.SubscribeAccessEventsResponse(header=response_header(self._core))
-            events = page.events
+            count = 0
             if log.count > after:
                 async with self._core.feeds.turns.slice():
-                    log.read_into(page, after, ACCESS_PAGE)
-                after = events[-1].number
-            if events or time.monotonic() >= due:
+                    if request.packed:
+                        page.packed.CopyFrom(log.read_packed(after, ACCESS_PAGE))
+                        numbers = numbers_in(page.packed)
+                        count, after = len(numbers), numbers[-1]
+                    else:
+                        log.read_into(page, after, ACCESS_PAGE)
+                        count, after = len(page.events), page.events[-1].number
+            if count or time.monotonic() >= due:
                 page.last_number = log.count
                 yield page
                 due = time.monotonic() + self._heartbeat_s
-            if len(events) < ACCESS_PAGE:
+            if count < ACCESS_PAGE:
                 await asyncio.sleep(ACCESS_PERIOD_S)
         raise call.end_of_stream()
 

@@ -4,6 +4,7 @@
 // caller's Python code then does the work, or says what is wrong.
 #include "topics.hpp"
 
+#include "access_records.hpp"
 #include "audit_leaves.hpp"
 #include "byte_planes.hpp"
 #include "order_fold.hpp"
@@ -41,19 +42,20 @@ Ref planes(Views batches) {
     fine = found.sort(batches);
   }
   if (!fine) return none();
-  Ref rows = py::list();
-  std::vector<std::vector<char*>> buffers;
-  for (const history::Group& group : found.groups) {
-    buffers.emplace_back();
-    for (size_t column = 0; column < group.size; ++column) {
-      Ref plane = py::blank_bytes(group.rows.size());
-      buffers.back().push_back(PyBytes_AsString(plane));
-      py::append(rows, py::tuple(buffers.size() - 1, plane));
+  size_t size = 0;
+  for (const history::Group& group : found.groups) size += group.size * group.rows.size();
+  Ref data = py::blank_bytes(size);
+  {
+    char* at = PyBytes_AsString(data);
+    py::Unlocked unlocked(is_long(batches));
+    for (const history::Group& group : found.groups) {
+      std::vector<char*> starts;
+      for (; starts.size() < group.size; at += group.rows.size()) starts.push_back(at);
+      group.transpose(starts.data());
     }
   }
-  py::Unlocked unlocked(is_long(batches));
-  for (size_t at = 0; at < buffers.size(); ++at) found.groups[at].transpose(buffers[at].data());
-  return rows;
+  auto shape = [](const history::Group& group) { return py::tuple(group.size, group.rows.size()); };
+  return py::tuple(py::list(found.groups, shape), data);
 }
 
 Ref watch(Views batches, PyObject* parts) {
@@ -90,9 +92,10 @@ Ref order_rows(Views batches, Views stored_orders, Views stored_trades, int64_t 
 }
 
 PyMethodDef functions[] = {
+    py::def<audit::access_records>("access_records", "Packed access events, each serialized."),
     py::def<leaf_hashes>("leaf_hashes", "The leaf hashes of an audit block."),
     py::def<parent_hashes>("parent_hashes", "The next level of a Merkle tree."),
-    py::def<planes>("planes", "Batches as byte planes, for the history."),
+    py::def<planes>("planes", "The count and length of each group's byte planes, and all of them joined."),
     py::def<watch>("watch", "Feed orders, trades and quotes to surveillance."),
     py::def<tape_rows>("tape_rows", "The prints and newest quotes."),
     py::def<order_blocks>("order_blocks", "The blocks that `order_rows` needs."),

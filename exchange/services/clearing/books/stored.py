@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, TypeVar
 
 import msgspec
@@ -13,10 +14,38 @@ from exchange.services.clearing.books.tables import STATE, replace_state
 K = TypeVar("K")
 V = TypeVar("V")
 
+PAGE_ROWS = 2000
+_SEPARATOR = "\x1e"  # JSON cannot contain it
+
 
 def json_text(value: object) -> str:
     """Compact JSON."""
     return msgspec.json.encode(value).decode()
+
+
+def _rows(db: sa.Connection, kind: str) -> Iterator[tuple[str, str]]:
+    """Key and body of each record of a kind.
+
+    SQLite joins each page into one row. Its driver releases the GIL for every row, and then waits
+    for it while other services of the process are busy.
+    """
+    rows = sa.select(STATE.c.key, STATE.c.body).where(STATE.c.kind == kind)
+    if db.dialect.name != "sqlite":
+        yield from ((key, body) for key, body in db.execute(rows))
+        return
+    rest, count = rows, PAGE_ROWS
+    while count == PAGE_ROWS:
+        page = rest.order_by(STATE.c.key).limit(PAGE_ROWS).subquery().c
+        joined = sa.func.group_concat(page.key.concat(_SEPARATOR).concat(page.body), _SEPARATOR)
+        count, last, text = db.execute(
+            sa.select(sa.func.count(), sa.func.max(page.key), joined)
+        ).one()
+        cells = text.split(_SEPARATOR) if text else []
+        if len(cells) != 2 * count:
+            raise msgspec.DecodeError("a key or body is not JSON")
+        yield from zip(cells[::2], cells[1::2], strict=True)
+        if count:
+            rest = rows.where(STATE.c.key > last)
 
 
 class Stored(dict[K, V]):
@@ -24,9 +53,8 @@ class Stored(dict[K, V]):
 
     def __init__(self, db: sa.Connection, kind: str, key: type[K], value: type[V]) -> None:
         keys, values = msgspec.json.Decoder(key), msgspec.json.Decoder(value)
-        rows = db.execute(STATE.select().where(STATE.c.kind == kind))
         try:
-            super().__init__((keys.decode(row.key), values.decode(row.body)) for row in rows)
+            super().__init__((keys.decode(k), values.decode(v)) for k, v in _rows(db, kind))
         except msgspec.DecodeError as error:
             raise Unreadable(
                 f"a {kind!r} row of {STATE.name} is damaged ({error}); restore it from a backup"

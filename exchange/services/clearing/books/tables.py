@@ -109,7 +109,6 @@ def _v4(op: Operations) -> None:
 
 
 MIGRATIONS = [_v1, _v2, _v3, _v4]
-_CACHE = "PRAGMA cache_size = -65536"  # KiB: an index page for every account
 
 
 def insert(db: sa.Connection, table: sa.TableClause, rows: Sequence[tuple[Any, ...]]) -> None:
@@ -119,7 +118,7 @@ def insert(db: sa.Connection, table: sa.TableClause, rows: Sequence[tuple[Any, .
     names = table.c.keys()[: len(rows[0])]
     target = f"{table.name} ({', '.join(names)})"
     if db.dialect.name == "sqlite":
-        db.exec_driver_sql(_CACHE)
+        bulk.expect_many_rows(db)
         bulk.insert_rows(db.exec_driver_sql, f"{bulk.INSERT} {target}", rows)
     else:
         _copy(db, target, rows)
@@ -133,7 +132,7 @@ def insert_columns(
 ) -> None:
     """As `insert`, for rows that are given by column. `same` has the values that all share."""
     if db.dialect.name == "sqlite":
-        db.exec_driver_sql(_CACHE)
+        bulk.expect_many_rows(db)
         bulk.insert_columns(db.exec_driver_sql, table.name, columns, same)
     else:
         rows = [(*same.values(), *row) for row in zip(*columns.values(), strict=True)]

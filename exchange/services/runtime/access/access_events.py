@@ -9,7 +9,7 @@ from contextlib import aclosing
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import ClientError
-from exchange.rpc.access.access_log import AccessLog
+from exchange.rpc.access.access_log import AccessLog, numbers_in, packed_events, unpacked
 from exchange.services.runtime.link.cluster_link import ClusterLink, NodeLink, log
 
 REPORT_EVENTS = 500
@@ -55,19 +55,32 @@ async def read_access_events(
     link: ClusterLink, after: Mapping[str, int]
 ) -> AsyncGenerator[list[pb.AccessEvent], None]:
     """Pages from every node's log, each log in order."""
+    async with aclosing(read_packed_access_events(link, after)) as pages:
+        async for page in pages:
+            yield list(unpacked(page))
+
+
+async def read_packed_access_events(
+    link: ClusterLink, after: Mapping[str, int]
+) -> AsyncGenerator[pb.PackedAccessEvents, None]:
+    """As `read_access_events`, without an object per event."""
     cursors = dict(after)
-    pages: asyncio.Queue[list[pb.AccessEvent] | ClientError] = asyncio.Queue(len(link.nodes))
+    pages: asyncio.Queue[pb.PackedAccessEvents | ClientError] = asyncio.Queue(len(link.nodes))
 
     async def follow(node: NodeLink) -> None:
         while True:
             if node.role:
-                request = pb.SubscribeAccessEventsRequest(after=cursors)
+                request = pb.SubscribeAccessEventsRequest(after=cursors, packed=True)
                 try:
                     async with aclosing(node.stream("SubscribeAccessEvents", request)) as stream:
                         async for message in stream:
-                            if events := list(message.events):
-                                cursors[events[-1].log_id] = events[-1].number
-                                await pages.put(events)
+                            # Nodes up to 0.3.0 send `events`.
+                            page = (
+                                packed_events(message.events) if message.events else message.packed
+                            )
+                            if numbers := numbers_in(page):
+                                cursors[page.log_id] = numbers[-1]
+                                await pages.put(page)
                 except ClientError as error:
                     await pages.put(error)
             await asyncio.sleep(RESUBSCRIBE_S)

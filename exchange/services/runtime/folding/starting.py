@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import aclosing
 from typing import Any
@@ -30,11 +31,15 @@ async def follow(
     state: Callable[[], object],
     **options: Any,
 ) -> AsyncIterator[Page]:
-    """The pages after a market's position, with a checkpoint whenever one is due."""
+    """The pages after a market's position, with a checkpoint when one is due and at a stop."""
     try:
         async for page in ctx.events(Position(market.seq, market.ts_ns), **options):
             yield page
             cache.checkpoint(market.seq, state)
     except ClientError:  # the next start must meet the same obstacle at once
         cache.checkpoint(market.seq, state, at_once=True)
+        raise
+    except asyncio.CancelledError:  # it arrives here only between two pages
+        if ctx.failure.cancelled():  # after a failure, the state may be unsound
+            cache.checkpoint(market.seq, state, at_once=True)
         raise

@@ -7,7 +7,7 @@ so it is mostly constant or drawn from few values. No knowledge of the fields is
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import groupby, islice
+from itertools import accumulate, groupby, islice, pairwise
 
 from exchange.model.batches.batch import EventBatch, raws_of
 from exchange.model.layout import CodecError
@@ -22,12 +22,20 @@ _NUMBER_BYTES = 3
 
 def to_planes(batches: Sequence[EventBatch]) -> list[tuple[int, bytes]]:
     """Group number and bytes of each plane."""
+    groups, offsets, data = joined_planes(batches)
+    return list(zip(groups, (data[at:end] for at, end in pairwise(offsets)), strict=True))
+
+
+def joined_planes(batches: Sequence[EventBatch]) -> tuple[list[int], list[int], bytes]:
+    """The planes' group numbers, and their offsets and bytes as Arrow lays them out."""
     if FOLD is None:
-        return list(to_planes_plain(batches))
-    planes: list[tuple[int, bytes]] | None = FOLD.planes(raws_of(batches))
-    if planes is None:
+        groups, planes = zip(*to_planes_plain(batches), strict=True)
+        return list(groups), [0, *accumulate(map(len, planes))], b"".join(planes)
+    if (made := FOLD.planes(raws_of(batches))) is None:
         raise CodecError("an event batch is damaged")
-    return planes
+    shapes, data = made
+    numbers = [number for number, (count, _) in enumerate(shapes) for _ in range(count)]
+    return numbers, [0, *accumulate(shapes[number][1] for number in numbers)], data
 
 
 def to_planes_plain(batches: Sequence[EventBatch]) -> Iterator[tuple[int, bytes]]:

@@ -28,9 +28,10 @@ from exchange.model.money.risk_event import TradeBusted, TradeCorrected, TradeFe
 from exchange.model.reject import RejectReason
 from exchange.model.units import CASH_DECIMALS
 from exchange.model.versions.stored_format import check_format
-from exchange.services.runtime.history.event_planes import to_planes
+from exchange.services.runtime.history.event_planes import joined_planes
 
 Batches = Sequence[EventBatch]
+Columns = Mapping[str, Any]
 Amendments = Mapping[int, tuple[int, int] | None]
 """By trade id: the corrected price and quantity, or None for a bust."""
 
@@ -38,6 +39,7 @@ TIME = pa.timestamp("ns")
 _TYPES = {"B": pa.uint8(), "H": pa.uint16(), "I": pa.uint32(), "Q": pa.uint64(), "q": pa.int64()}
 FORMAT_KEY = b"lockstep.format"
 _REVISIONS = kinds_of(TradeBusted, TradeCorrected)
+_FEES, _FUNDINGS = kinds_of(TradeFees), kinds_of(FundingFixed)
 _RISING = ("seq", "ts", "order_id", "first_order_id", "trade_id", "first_trade_id")
 _SCALES = ("price_decimals", "price_offset", "qty_decimals")
 _ORDER_EVENTS = (e.Accepted, e.Rejected, e.Canceled, e.Replaced, e.Expired, e.Restated, e.Triggered)
@@ -55,6 +57,10 @@ _NO_FEE = pa.scalar(Decimal(0), _CASH)
 _ORDER_FIELDS = (
     *("instrument_id", "order_id", "cl_ord_id", "member_id", "account_id", *_ORDER_WORDS),
     *("flags", "price", "order_qty", "cum_qty", "leaves_qty", "first_order_id"),
+)
+_TRADE_FIELDS = (
+    *("seq", "ts_ns", "kind", "instrument_id", "trade_id", "price", "qty", "aggressor"),
+    *(f"{side}.{name}" for side in ("buy", "sell") for name in _ORDER_FIELDS),
 )
 
 
@@ -103,8 +109,11 @@ def from_parquet(data: bytes, what: str = "a history file") -> pa.Table:
 
 
 def _scan(batches: Batches, events: Any, *names: str) -> dict[str, pa.Array]:
-    found = columns(batches, events, "seq", "ts_ns", *names)
-    arrays = {name.rpartition(".")[2]: arrow(column) for name, column in found.items()}
+    return _pick(columns(batches, events, "seq", "ts_ns", *names), *names)
+
+
+def _pick(found: Columns, *names: str) -> dict[str, pa.Array]:
+    arrays = {name.rpartition(".")[2]: arrow(found[name]) for name in ("seq", "ts_ns", *names)}
     return {"ts": arrays.pop("ts_ns").view(TIME), **arrays}
 
 
@@ -143,25 +152,28 @@ def _listed(arrays: dict[str, pa.Array], directory: Directory) -> pa.Table:
 
 def events_table(batches: Batches) -> pa.Table:
     """Every batch, without loss, as byte planes."""
-    groups, planes = zip(*to_planes(batches), strict=True)
-    offsets = array("q", accumulate(map(len, planes), initial=0))
-    buffers = [None, pa.py_buffer(offsets), pa.py_buffer(b"".join(planes))]
-    data = pa.Array.from_buffers(pa.large_binary(), len(planes), buffers)
+    groups, offsets, planes = joined_planes(batches)
+    buffers = [None, pa.py_buffer(array("q", offsets)), pa.py_buffer(planes)]
+    data = pa.Array.from_buffers(pa.large_binary(), len(groups), buffers)
     return pa.table({"group": pa.array(groups, pa.int64()), "data": data})
 
 
-def orders_table(batches: Batches, directory: Directory) -> pa.Table:
+def orders_table(batches: Batches, directory: Directory, traded: Columns | None = None) -> pa.Table:
     """An order's state after each of its events; a trade gives a row for each side.
 
     So does a bust or correction, if it changes the orders (rules version 10).
+    `traded` has the trades' columns, if they have been read already.
     """
+    traded = traded or columns(batches, e.Trade, *_TRADE_FIELDS)
+    # A trade repeats its fees, but where the native scanner cannot find them.
+    fees = _scan(having(batches, _FEES), TradeFees, "trade_id", "buy_fee", "sell_fee", "currency")
     fields = (f"order.{name}" for name in _ORDER_FIELDS)
     parts = [pa.table(_scan(batches, _ORDER_EVENTS, "kind", *fields, "reason"))]
     revised = having(batches, _REVISIONS)
     for side in (Side.BUY, Side.SELL):
         own = side.name.lower()
         names = "kind", *(f"{own}.{name}" for name in _ORDER_FIELDS), "trade_id"
-        parts.append(_fills(batches, side, names))
+        parts.append(_fills(_pick(traded, *names, "aggressor"), fees, side))
         fee = f"{own}_fee", "currency"
         changes = _scan(revised, (TradeBusted, TradeCorrected), *names, "revised", *fee)
         is_kept = changes.pop("revised").cast("bool")
@@ -190,12 +202,9 @@ def _whole(column: pa.ChunkedArray) -> pa.Array:
     return column.chunk(0) if column.num_chunks == 1 else column.combine_chunks()
 
 
-def _fills(batches: Batches, side: Side, names: Sequence[str]) -> pa.Table:
-    fills = _scan(batches, e.Trade, *names, "aggressor")
+def _fills(fills: dict[str, pa.Array], fees: Columns, side: Side) -> pa.Table:
     aggressor, fee = fills.pop("aggressor"), f"{side.name.lower()}_fee"
     words = pa.array([None, *("taker" if one == side else "maker" for one in Side)], pa.string())
-    # A trade repeats its fees, but where the native scanner cannot find them.
-    fees = _scan(batches, TradeFees, "trade_id", fee, "currency")
     places = pc.index_in(fills["trade_id"], fees["trade_id"])
     fills["fee"] = pc.if_else(places.is_valid(), _cash(fees[fee]).take(places), _NO_FEE)
     fills |= {"fee_currency": fees["currency"].take(places), "liquidity": words.take(aggressor)}
@@ -215,10 +224,10 @@ def quotes_table(batches: Batches, directory: Directory) -> pa.Table:
     return _listed(_scan(batches, e.BboChanged, *names), directory)
 
 
-def trades_table(batches: Batches, directory: Directory) -> pa.Table:
+def trades_table(batches: Batches, directory: Directory, traded: Columns | None = None) -> pa.Table:
     """Trades as they were made; see `amended`."""
     names = "instrument_id", "trade_id", "price", "qty", "aggressor", "buy.flags"
-    arrays = _scan(batches, e.Trade, *names)
+    arrays = _pick(traded, *names) if traded else _scan(batches, e.Trade, *names)
     arrays["aggressor"] = _words(arrays["aggressor"], Side)
     arrays["dark"] = pc.bit_wise_and(arrays.pop("flags"), OrderFlag.DARK_BOOK.value).cast("bool")
     return _listed(arrays, directory)
@@ -304,12 +313,13 @@ def products(
     batches: Batches, adjustments: Sequence[Adjustment], directory: Directory
 ) -> dict[str, pa.Table]:
     """The tables that are derived from some events, by name."""
-    trades = amended(trades_table(batches, directory), amendments_in(batches))
+    traded = columns(batches, e.Trade, *_TRADE_FIELDS)
+    trades = amended(trades_table(batches, directory, traded), amendments_in(batches))
     return {
-        "orders": orders_table(batches, directory),
+        "orders": orders_table(batches, directory, traded),
         "quotes": quotes_table(batches, directory),
         "trades": trades,
         "candles": candles_table(trades),
         "adjustments": adjustments_table(adjustments, directory),
-        "funding": funding_table(batches, directory),
+        "funding": funding_table(having(batches, _FUNDINGS), directory),
     }

@@ -22,6 +22,20 @@ INSERT = "INSERT OR FAIL INTO"
 _SIZES = (256, 64, 16, 4, 1)
 """Rows per statement. There are few sizes, so the prepared statements are reused."""
 
+CACHE_KIB = 65_536
+"""Holds an index page for every busy account, and a long transaction until its commit."""
+
+WAL_PAGES = 8192
+"""A checkpoint copies a page once, however many transactions have changed it since the last."""
+
+
+def expect_many_rows(db: sa.Connection) -> None:
+    """Give SQLite room for transactions of megabytes. Every commit is still synced."""
+    if db.dialect.name == "sqlite" and not db.info.get("has_room"):
+        db.exec_driver_sql(f"PRAGMA cache_size = -{CACHE_KIB}")
+        db.exec_driver_sql(f"PRAGMA wal_autocheckpoint = {WAL_PAGES}").close()
+        db.info["has_room"] = True
+
 
 def insert(
     db: sa.Connection, table: sa.TableClause, rows: Sequence[tuple[Any, ...]], tail: str = ""

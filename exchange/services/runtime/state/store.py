@@ -336,7 +336,10 @@ def _engine(name: str, address: str | sa.URL, timeout_s: float) -> sa.Engine:
         if url.drivername in {"postgres", "postgresql"}:
             url = url.set(drivername="postgresql+psycopg")
         is_sqlite = url.get_backend_name() == "sqlite"
-        engine = sa.create_engine(url, hide_parameters=True, pool_pre_ping=not is_sqlite)
+        # SQLite drops a connection's cache when another has written, so the last one is used again.
+        is_file = is_sqlite and url.database not in {None, "", ":memory:"}
+        pool = {"poolclass": sa.QueuePool, "pool_use_lifo": True} if is_file else {}
+        engine = sa.create_engine(url, hide_parameters=True, pool_pre_ping=not is_sqlite, **pool)
     except (sa.exc.ArgumentError, ValueError):
         raise OperatorFault(
             f"{name}.database must be postgresql://USER@HOST/NAME or sqlite:///PATH"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
+from hashlib import sha256
 from math import ceil
 
 import msgspec
@@ -53,6 +54,12 @@ class Inquiry(msgspec.Struct, frozen=True):
     headline: str
     insiders: dict[int, list[tuple[int, int]]]
     limits: Thresholds
+
+    def digest(self) -> str:
+        """What marks it as examined in the store. The memory limit has no effect on an inquiry."""
+        fields = msgspec.to_builtins(self)
+        del fields["limits"]["memory_items"]
+        return sha256(msgspec.json.encode(fields)).hexdigest()
 
     @property
     def start_ns(self) -> int:

@@ -9,9 +9,7 @@ import msgspec
 from exchange.services.surveillance.detection import perpetuals
 from exchange.services.surveillance.detection.relatives import Relatives
 from exchange.services.surveillance.detection.state import HORIZON_NS, Market, since
-
-ITEMS_MAX = 500_000
-"""Orders, fills and baseline minutes in memory. Beyond it the longest idle owners are dropped."""
+from exchange.services.surveillance.thresholds import ITEMS_MAX
 
 SWEEP_EVENTS = 100_000
 TAPE_MAX = 2048
@@ -41,12 +39,12 @@ class State(msgspec.Struct):
     families: dict[str, list[str]] = {}
 
 
-def sweep(state: State, relatives: Relatives, seq: int, ts_ns: int) -> None:
-    """Drop what is older than the detectors look, and the longest idle owners beyond ITEMS_MAX."""
+def sweep(state: State, relatives: Relatives, seq: int, ts_ns: int, limit: int = ITEMS_MAX) -> None:
+    """Drop what is older than the detectors look, and the longest idle owners beyond `limit`."""
     start_ns = ts_ns - HORIZON_NS
     state.sweep_seq = seq + SWEEP_EVENTS
     markets, items = state.markets.values(), 0
-    tape_max = min(TAPE_MAX, ITEMS_MAX // 4 // (1 + sum(bool(one.tape) for one in markets)))
+    tape_max = min(TAPE_MAX, limit // 4 // (1 + sum(bool(one.tape) for one in markets)))
     for market in markets:
         del market.tape[: -tape_max - 1]
         recent = ((member, since(own, start_ns)) for member, own in market.principal.items())
@@ -59,8 +57,8 @@ def sweep(state: State, relatives: Relatives, seq: int, ts_ns: int) -> None:
         items += (
             5 + len(trader.orders) + len(trader.fills) + len(trader.baseline) + len(trader.burst)
         )
-        if items > ITEMS_MAX:
+        if items > limit:
             del market.traders[trader.owner]
             state.evicted += active_ns >= start_ns
-    for market in markets if items > ITEMS_MAX else ():
+    for market in markets if items > limit else ():
         relatives.prune(market)

@@ -146,7 +146,7 @@ class Monitor(Tracker):
             if row[1] >= state.minute_end_ns:
                 self._close_minute(row[0], row[1])
             if row[0] >= state.sweep_seq:
-                sweep(state, self._relatives, row[0], row[1])
+                sweep(state, self._relatives, row[0], row[1], self.limits.memory_items)
             handlers.get(row[2], on_order)(row)
 
     def _perpetual(self, row: Any) -> None:

@@ -85,7 +85,7 @@ class Tracker:
             groups=self._owners.groups(),
             related_fill=self._related_fill,
             close_minute=close_minute,
-            sweep=partial(sweep, self.state, self._relatives),
+            sweep=partial(sweep, self.state, self._relatives, limit=self.limits.memory_items),
             report=self._raise,
             add_trader=self._trader,
             **{one.__name__: one for one in (Act, Order, Run, Trader, Market)},

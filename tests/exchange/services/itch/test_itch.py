@@ -68,6 +68,7 @@ async def test_a_snapshot_then_a_repaired_gap(tmp_path, repair):
     async with venue(tmp_path, "itch", config={"itch": {"fec": repair == "recovered"}}) as v:
         alice = v.client("alice")
         await alice.submit_order("ABC", "buy", 1, "99")
+        await v.crash("itch")
         await v.restart("itch")
         receiver = Deaf([Line.of(v.endpoints)])
         async with aclosing(receiver.messages()) as stream:

@@ -52,6 +52,7 @@ async def test_statistics_follow_busts_corrections_and_a_restart(v):
         assert (await first(quotes, lambda one: one.last_price == 102 * USD)).last_qty == 10
     assert ohlcv(amended.day) == ohlcv(amended.rolling) == (100, 102, 100, 102, 20)
     assert amended.day.vwap == 101 * USD
+    await v.crash("marketdata")
     await v.restart("marketdata")
     assert (await v.alice.statistics("ABC"))[0].day == amended.day
     assert sum(int(one.volume) for one in await v.alice.candles("ABC", "1s")) == 20

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from exchange.services.surveillance.detection.insider import Inquiry
 from exchange.services.surveillance.monitoring import memory, monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.sim import Market
@@ -26,12 +27,16 @@ def test_a_ring_is_found_in_either_direction(market, sides):
 
 
 def test_state_stays_bounded_however_many_owners_come(market, monkeypatch):
-    monkeypatch.setattr(memory, "ITEMS_MAX", 60)
     monkeypatch.setattr(memory, "SWEEP_EVENTS", 1)
     for number in range(100):
         market.advance("1s")
         market.submit(f"m{number}", "ABC", "buy", 10, "100")
-    watching = monitor.Monitor(Thresholds())
+    watching = monitor.Monitor(Thresholds(memory_items=60))
     watching.feed(market.drain().batches)
     assert list(watching.state.markets[1].traders) == list(range(91, 101))
     assert watching.state.evicted == 90
+
+
+def test_an_inquiry_keeps_its_released_digest_under_any_memory_limit():
+    inquiry = Inquiry("ABC", 5, 1, "news", {7: [(1, 9)]}, Thresholds(memory_items=60))
+    assert inquiry.digest().startswith("6e882df04e8a6b0b")

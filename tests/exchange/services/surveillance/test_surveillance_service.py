@@ -12,6 +12,7 @@ from exchange.api.v1 import surveillance_service_pb2 as pb
 from exchange.api.v1.surveillance_service_pb2_grpc import SurveillanceServiceStub
 from exchange.services.runtime.history.archive import Archive
 from exchange.services.runtime.history.files import LocalFiles
+from exchange.services.surveillance.monitoring import memory
 from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.exchange.services.audit.rig import exctl
@@ -105,6 +106,16 @@ async def test_an_account_is_scored_against_its_own_baseline(tmp_path):
         (alert,) = await alerts(v)
         assert (alert.pattern, alert.accounts) == ("anomaly", ["suspect/suspect"])
         assert "suspect/suspect,ABC,10.2," in await exctl(v, "surveillance", "scores", "-o", "csv")
+
+
+async def test_dropping_active_owners_raises_an_alarm_that_names_the_setting(tmp_path, monkeypatch):
+    monkeypatch.setattr(memory, "SWEEP_EVENTS", 1)
+    async with stage(tmp_path, config={"surveillance": {"thresholds": {"memory_items": 10}}}) as v:
+        episode = Episode(v, "ABC", 0)
+        for member in ("suspect", "maker", "maker", "maker"):
+            await episode.order(member, 1, 10, -50)
+            await alerts(v)
+        assert "thresholds.memory_items (now 10)" in v.context("surveillance").alarms["memory"]
 
 
 async def test_roles_and_imports(tmp_path):
