@@ -7,7 +7,8 @@ import msgspec
 from exchange.model.command import UNKNOWN_ID
 from exchange.model.layout import Layout
 from exchange.model.orders.retirement import IdWindow
-from exchange.model.store.record_store import RECORD_BYTES_MAX, RECORDS_MAX
+from exchange.model.store.record_store import record_limits
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.model.wire.records import ID_WINDOW
 
 
@@ -62,16 +63,17 @@ class Usage(msgspec.Struct, frozen=True, gc=False):
     day_start_ns: int
 
 
-def table_limits(usage: Usage) -> list[tuple[str, int, int]]:
+def table_limits(usage: Usage, rules_version: int = NEWEST_RULES) -> list[tuple[str, int, int]]:
     """Name, use and limit of each table that can fill before memory does."""
+    records_max, bytes_max = record_limits(rules_version)
     return [
         (
             "one member's ids within the retry horizon",
             usage.busiest_ids,
             usage.window.ids_per_member,
         ),
-        ("records", usage.records, RECORDS_MAX),
-        ("record bytes", usage.record_bytes, RECORD_BYTES_MAX),
+        ("records", usage.records, records_max),
+        ("record bytes", usage.record_bytes, bytes_max),
         ("session ids", usage.sessions, UNKNOWN_ID - 1),
     ]
 

@@ -31,6 +31,7 @@ inline constexpr uint32_t kRules11 = 11;
 inline constexpr uint32_t kNewestRules = 11;
 inline constexpr uint32_t kRecordsMax = 1000000;
 inline constexpr uint32_t kRecordBytesMax = 268435456;
+inline constexpr uint32_t kRecordsFactor = 8;
 inline constexpr uint32_t kLegsMax = 500;
 inline constexpr uint32_t kIdBits = 48;
 inline constexpr uint32_t kShardsMax = 32;

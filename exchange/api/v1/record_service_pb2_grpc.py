@@ -26,7 +26,8 @@ if _version_not_supported:
 
 
 class RecordServiceStub:
-    """For operators. A market holds at most 1,000,000 records and 256 MiB of keys and values.
+    """For operators. A market holds at most 8,000,000 records and 2 GiB of keys and values;
+    before rules version 11, an eighth of each.
     """
 
     def __init__(self, channel):
@@ -58,7 +59,8 @@ class RecordServiceStub:
 
 
 class RecordServiceServicer:
-    """For operators. A market holds at most 1,000,000 records and 256 MiB of keys and values.
+    """For operators. A market holds at most 8,000,000 records and 2 GiB of keys and values;
+    before rules version 11, an eighth of each.
     """
 
     def PutRecord(self, request, context):
@@ -121,7 +123,8 @@ def add_RecordServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class RecordService:
-    """For operators. A market holds at most 1,000,000 records and 256 MiB of keys and values.
+    """For operators. A market holds at most 8,000,000 records and 2 GiB of keys and values;
+    before rules version 11, an eighth of each.
     """
 
     @staticmethod

@@ -30,7 +30,9 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class RecordServiceStub:
-    """For operators. A market holds at most 1,000,000 records and 256 MiB of keys and values."""
+    """For operators. A market holds at most 8,000,000 records and 2 GiB of keys and values;
+    before rules version 11, an eighth of each.
+    """
 
     @_typing.overload
     def __new__(cls, channel: _grpc.Channel) -> _Self: ...
@@ -47,7 +49,9 @@ class RecordServiceStub:
 
 @_typing.type_check_only
 class RecordServiceAsyncStub(RecordServiceStub):
-    """For operators. A market holds at most 1,000,000 records and 256 MiB of keys and values."""
+    """For operators. A market holds at most 8,000,000 records and 2 GiB of keys and values;
+    before rules version 11, an eighth of each.
+    """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     PutRecord: _aio.UnaryUnaryMultiCallable[_record_service_pb2.PutRecordRequest, _record_service_pb2.PutRecordResponse]  # type: ignore[assignment]
@@ -60,7 +64,9 @@ class RecordServiceAsyncStub(RecordServiceStub):
     """Lists the records of a namespace by key."""
 
 class RecordServiceServicer(metaclass=_abc_1.ABCMeta):
-    """For operators. A market holds at most 1,000,000 records and 256 MiB of keys and values."""
+    """For operators. A market holds at most 8,000,000 records and 2 GiB of keys and values;
+    before rules version 11, an eighth of each.
+    """
 
     @_abc_1.abstractmethod
     def PutRecord(

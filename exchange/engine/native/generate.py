@@ -38,7 +38,12 @@ from exchange.model.store.namespaces import (
     POLICIES,
     SUB_ACCOUNTS,
 )
-from exchange.model.store.record_store import RECORD_BYTES_MAX, RECORDS_MAX, VALUE_BYTES_MAX
+from exchange.model.store.record_store import (
+    RECORD_BYTES_MAX,
+    RECORDS_FACTOR,
+    RECORDS_MAX,
+    VALUE_BYTES_MAX,
+)
 from exchange.model.venue.editions import DIVIDING_EDITIONS, PROTECTING_EDITIONS
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import (
@@ -113,6 +118,7 @@ _CONSTANTS = {
     "kNewestRules": NEWEST_RULES,
     "kRecordsMax": RECORDS_MAX,
     "kRecordBytesMax": RECORD_BYTES_MAX,
+    "kRecordsFactor": RECORDS_FACTOR,
     "kLegsMax": LEGS_MAX,
     "kIdBits": shard_transfer.ID_BITS,
     "kShardsMax": shard_transfer.SHARDS_MAX,

@@ -65,8 +65,9 @@ class CapacityWatch:
     async def check(self) -> None:
         """Measure once, and set the alarms and the gate."""
         core = self._core
-        usage = await core.query(lambda engine: engine.usage())
-        crowded = [name for name, used, limit in table_limits(usage) if used >= ALARM * limit]
+        usage, rules = await core.query(lambda engine: (engine.usage(), engine.rules_version))
+        tables = table_limits(usage, rules)
+        crowded = [name for name, used, limit in tables if used >= ALARM * limit]
         text = f"over {ALARM:.0%} of the limit on {', '.join(crowded)}: see `exctl capacity show`"
         core.alarms.set("tables", text if crowded else "")
         try:

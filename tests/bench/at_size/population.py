@@ -33,7 +33,7 @@ class Size(NamedTuple):
 
     @property
     def users(self):
-        """One for every second account: a venue holds at most a million records of all kinds."""
+        """One for every second account."""
         return self.accounts // 2
 
     @property

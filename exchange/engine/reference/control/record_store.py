@@ -22,12 +22,11 @@ from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import MAP, POLICIES, SUB_ACCOUNTS
 from exchange.model.store.record_store import (
     ANY_VERSION,
-    RECORD_BYTES_MAX,
-    RECORDS_MAX,
     DeleteRecord,
     PutRecord,
     RecordChanged,
     StoredRecord,
+    record_limits,
 )
 from exchange.model.venue.venue_settings import EDITION
 
@@ -121,10 +120,11 @@ def judge_put(state: State, command: PutRecord) -> Verdict:
     if (held := held_listing(state, command.namespace, command.key)) and not held.is_active:
         return refuse(held.why_gone(), held.instrument.symbol)
     record = state.records.get((command.namespace, command.key))
-    if record is None and len(state.records) >= RECORDS_MAX:
-        return refuse(R.LIMIT_REACHED, f"{RECORDS_MAX} records")
-    if state.record_bytes + _size(command) - _size(record) > RECORD_BYTES_MAX:
-        return refuse(R.LIMIT_REACHED, f"{RECORD_BYTES_MAX} bytes of records")
+    records_max, bytes_max = record_limits(state.rules_version)
+    if record is None and len(state.records) >= records_max:
+        return refuse(R.LIMIT_REACHED, f"{records_max} records")
+    if state.record_bytes + _size(command) - _size(record) > bytes_max:
+        return refuse(R.LIMIT_REACHED, f"{bytes_max} bytes of records")
     return _judge_version(record, command.expected_version)
 
 

@@ -52,10 +52,11 @@ class MaintenanceServicer(ClusterControlServicer):
         """The id window, memory and tables."""
         operator_of(call.principal)
         core = self._market
-        usage, node = await core.query(lambda engine: engine.usage()), core.status()[0]
+        usage, rules = await core.query(lambda engine: (engine.usage(), engine.rules_version))
+        node = core.status()[0]
         rows = [
             ("memory bytes, with reserve", node.memory_needed_bytes, node.memory_limit_bytes),
-            *table_limits(usage),
+            *table_limits(usage, rules),
             ("open and recent orders", usage.orders, 0),
             ("ids kept in full", usage.full_ids, 0),
             ("retired ids", usage.retired_ids, 0),

@@ -10,7 +10,7 @@ from exchange.ledger.accounts import Kind
 from exchange.ledger.claims import insurance_accounts
 from exchange.ledger.ledger import Ledger
 from exchange.model.store.namespaces import OWN_ACCOUNTS
-from exchange.model.store.record_store import RECORDS_MAX
+from exchange.model.store.record_store import record_limits
 from exchange.services.clearing.accounting import closing, own_accounts
 from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.general_ledger import OPENING
@@ -32,7 +32,7 @@ def open_ledger(books: Books, engines: Mapping[int, Engine]) -> None:
             if account < 0 and not unit.startswith("#")
         }
     )
-    for record in engines[0].records(OWN_ACCOUNTS, "", RECORDS_MAX):
+    for record in engines[0].records(OWN_ACCOUNTS, "", record_limits(engines[0].rules_version)[0]):
         own_accounts.follow_record(books, record.key, is_own=True)
     for shard, engine in engines.items():
         for key, account in insurance_accounts(engine).items():

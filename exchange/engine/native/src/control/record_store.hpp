@@ -26,11 +26,12 @@ inline Verdict judge_write(State& s, const PutRecord& c) {
   if (!is_name(c.namespace_)) return refuse(R::INVALID_NAME_, "namespace");
   if (c.key.empty()) return refuse(R::INVALID_FIELD_, "key");
   if (Listing* l = held_listing(s, c.namespace_, c.key); l && l->is_retired()) return refuse(l->why_gone(), l->symbol);
-  if (!record && s.records.size() >= kRecordsMax)
-    return refuse(R::LIMIT_REACHED_, std::to_string(kRecordsMax) + " records");
+  size_t factor = s.rules_version >= kRules11 ? kRecordsFactor : 1;
+  if (!record && s.records.size() >= factor * kRecordsMax)
+    return refuse(R::LIMIT_REACHED_, std::to_string(factor * kRecordsMax) + " records");
   size_t freed = record ? c.key.size() + record->value.size() : 0;
-  if (s.records.bytes() + c.key.size() + c.value.size() - freed > kRecordBytesMax)
-    return refuse(R::LIMIT_REACHED_, std::to_string(kRecordBytesMax) + " bytes of records");
+  if (s.records.bytes() + c.key.size() + c.value.size() - freed > factor * kRecordBytesMax)
+    return refuse(R::LIMIT_REACHED_, std::to_string(factor * kRecordBytesMax) + " bytes of records");
   return judge_version(record ? record->version : 0, c.expected_version);
 }
 
