@@ -2,8 +2,9 @@
 
 A size is a number of instruments. Each comes with 100 funded accounts, 50 users and 1,000 past
 orders, all of one trading day. A size is filled once and kept in --directory. Every run measures a
-copy of it, so runs start from the same state. Size 10000 needs about 20 GB of memory and 40 GB of
-disk. Under `nice` on a busy machine, the consumers get too little CPU to keep their leases.
+copy of it, so runs start from the same state. With under 40 GB of memory, measure size 10000 in two
+runs: --setup single, and --setup bare-cluster for the failover.
+Under `nice` on a busy machine, the consumers get too little CPU to keep their leases.
 
     python -m tests.bench.at_size
     python -m tests.bench.at_size pages sign-in --sizes 10 100
@@ -25,6 +26,7 @@ from tests.bench.at_size.kept_venue import started
 from tests.bench.at_size.population import Size
 from tests.bench.at_size.rows import ROWS, timed
 from tests.bench.machine import machine
+from tests.bench.whole.venue import SETUPS
 
 
 def parse(arguments):
@@ -34,6 +36,7 @@ def parse(arguments):
     add = parser.add_argument
     add("rows", nargs="*", metavar="ROW", help=f"{', '.join(ROWS)}; default: all")
     add("--sizes", type=int, nargs="+", default=[1000, 10_000], metavar="INSTRUMENTS")
+    add("--setup", choices=SETUPS, default="cluster", help="bare = without services")
     add("--fill-only", action="store_true", help="measure nothing")
     add("--directory", type=Path, default=Path("var/bench/at-size"), help="for data and figures")
     options = parser.parse_args(arguments)
@@ -44,16 +47,16 @@ def parse(arguments):
     return options
 
 
-def measure(filled, size, rows):
+def measure(filled, size, setup, rows):
     """Yields the name and value of each figure. Restart and memory are always measured."""
     with tempfile.TemporaryDirectory(dir=filled.parent) as folder:
         data = Path(folder, "data")
         subprocess.check_call(["cp", "-a", "--reflink=auto", filled, data])
         os.sync()
         yield "disk, MB", sum(file.stat().st_blocks for file in data.rglob("*")) * 512 / 1e6
-        with started(data) as venue:
+        with started(data, setup) as venue:
             wall_s = venue.start_s + timed(venue, venue.settle)[0]
-            yield from _times("restart, with services", wall_s, venue.total_cpu_s())
+            yield from _times("restart", wall_s, venue.total_cpu_s())
             memory = venue.memory_mb()
             for name, value in {**memory, "all": sum(memory.values())}.items():
                 yield f"memory of {name}, MB", value
@@ -70,11 +73,12 @@ def main(arguments=None):
     options, figures = parse(arguments), {}
     directory = options.directory.resolve()
     directory.mkdir(parents=True, exist_ok=True)
+    setup, rows = SETUPS[options.setup], options.rows or ROWS
     for count in options.sizes:
-        data, size = directory / str(count), Size(count)
+        data, size = directory / f"{options.setup}-{count}", Size(count)
         print(f"{count:,} instruments, {size.accounts:,} accounts, {size.orders:,} orders")
-        fill(data, size)
-        for name, value in () if options.fill_only else measure(data, size, options.rows or ROWS):
+        fill(data, size, setup)
+        for name, value in () if options.fill_only else measure(data, size, setup, rows):
             values = figures.setdefault(name, {})
             first = next(iter(values.values()), 0)
             print(f"  {name}: {value:,.1f}" + (f" = {value / first:.1f} x" if first else ""))

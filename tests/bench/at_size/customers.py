@@ -32,9 +32,10 @@ TOTP_SECRET = bytes(20)
 DEPOSIT = 1
 
 
-def add_customers(data, size):
+def add_customers(data, size, setup):
     with ExitStack() as stack:
-        folders = (data / "nodes" / name / "data" for name in ("n1", "n2", "dr"))
+        nodes = (data / "nodes" / name / "data" for name in ("n1", "n2", "dr"))
+        folders = [data] if setup.single else nodes
         logs = [stack.enter_context(DataDirectory.open(x, create=False)).journal for x in folders]
         longest, engine = max(logs, key=lambda log: log.last_index), build_engine(AUTO)
         entries = list(longest.scan(1))

@@ -18,30 +18,31 @@ STEPS = 100
 """The reader trades once in each, so one page of its orders spans the whole history."""
 
 
-def fill(data, size):
+def fill(data, size, setup):
+    bare, readers = setup._replace(services=False), READERS if setup.services else ()
     progress = data.with_suffix(".steps")
     if not progress.exists():
         if data.exists():
             raise FileExistsError(f"{data} has no complete set of customers; delete it")
-        _create(data, size)
+        _create(data, size, bare)
         progress.write_text("0")
-    if (done := int(progress.read_text())) == STEPS + len(READERS):
+    if (done := int(progress.read_text())) == STEPS + len(readers):
         return
-    with started(data, services=False) as venue:
+    with started(data, bare) as venue:
         messages = size.orders // MESSAGE
         with trading(venue, size) as trade:
             for step in range(done, STEPS):
                 trade(range(messages * step // STEPS, messages * (step + 1) // STEPS))
                 progress.write_text(str(step + 1))
-        for step, name in enumerate(READERS, STEPS):  # one at a time, which needs less memory
+        for step, name in enumerate(readers, STEPS):  # one at a time, which needs less memory
             if step >= done:
                 print(f"  {name} has caught up in {venue.run_alone(name):,.0f} CPU s")
                 progress.write_text(str(step + 1))
 
 
-def _create(data, size):
+def _create(data, size, setup):
     terms = {"currency": "USD", "mic": "XLCK", "tick_size": "0.01", "reference_price": str(PRICE)}
-    with started(data, services=False) as venue:
+    with started(data, setup) as venue:
         for name in BROKERS:
             venue.client.create_member(name)
         listed = (instrument(f"I{n}", "equity", **terms) for n in range(size.instruments))
@@ -50,10 +51,10 @@ def _create(data, size):
                 raise RuntimeError(refused[0])
         venue.client.open_session("")
         venue.run_alone("identity")  # creates its tables
-    for node in read_nodes(data):
+    for node in () if setup.single else read_nodes(data):
         with edited(node.config) as document:
             document["limits"] = {"member_rate": 0}
-    add_customers(data, size)
+    add_customers(data, size, setup)
 
 
 @contextmanager

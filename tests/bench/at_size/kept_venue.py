@@ -16,7 +16,6 @@ from tests.bench.whole.venue import Venue
 from tests.released_build import ROOT
 
 READERS = (
-    "orders",
     "identity",
     "itch",
     "marketdata",
@@ -24,6 +23,7 @@ READERS = (
     "audit",
     "history",
     "surveillance",
+    "orders",
 )
 """The default services that read the log's events."""
 
@@ -33,9 +33,9 @@ EXCHANGE = ("env", f"PYTHONPATH={ROOT}", sys.executable, "-P", "-m", "cli.exchan
 
 
 class KeptVenue(Venue):
-    def __init__(self, data, client, start_s, cleanup):
+    def __init__(self, data, client, start_s, setup, cleanup):
         super().__init__(data, client, start_s)
-        self._cleanup, self._clients = cleanup, {}
+        self.setup, self._cleanup, self._clients = setup, cleanup, {}
 
     def client_of(self, member):
         if member not in self._clients:
@@ -55,9 +55,10 @@ class KeptVenue(Venue):
     def _late(self, goal):
         applied = max(node.applied_seq for node in goal.nodes)
         nodes = [x for x in self.client.status().nodes if x.name != "arbiter"]
-        services = self.client.services()
+        services = self.client.services() if self.setup.services else ()
+        expected = {*READERS, "fix", "web"} if self.setup.services else set()
         return [
-            *{*READERS, "fix", "web"} - {x.name for x in services},
+            *expected - {x.name for x in services},
             *(x.name for x in nodes if x.applied_seq < applied),
             *(x.name for x in services if not _has(x, goal.last_seq)),
         ]
@@ -101,15 +102,15 @@ def _has(service, seq):
 
 
 @contextmanager
-def started(data, *, services=True):
-    """The default cluster and services, with authentication."""
+def started(data, setup):
+    """`exchange up` with authentication."""
     flags = ["--detach", "--port=0", "--auth", "--edition=0.4", "--no-demo-setup"]
-    flags += [] if services else ["--no-services"]
+    flags += ["--single"] * setup.single + ["--no-services"] * (not setup.services)
     began = time.monotonic()
     try:
         subprocess.check_output([*EXCHANGE, "up", "--data", data, *flags])
         start_s = time.monotonic() - began
         with _client(data, local_token(data)) as client, ExitStack() as cleanup:
-            yield KeptVenue(data, client, start_s, cleanup)
+            yield KeptVenue(data, client, start_s, setup, cleanup)
     finally:
         subprocess.check_output([*EXCHANGE, "down", "--data", data])

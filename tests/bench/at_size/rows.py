@@ -32,11 +32,10 @@ def idle(venue, _size):
 
 def pages(venue, _size):
     broker = venue.client_of(BROKERS[0])
-    for name, read in {
-        "page of orders of the day": broker.list_orders,
-        "page of past orders": broker.order_history,
-        "page of fills": broker.fills,
-    }.items():
+    reads = {"page of orders of the day": broker.list_orders}
+    if venue.setup.services:
+        reads |= {"page of past orders": broker.order_history, "page of fills": broker.fills}
+    for name, read in reads.items():
 
         def page(read=read, name=name):
             if len(rows := read(account=READER, limit=STEPS)) != STEPS:
@@ -52,10 +51,12 @@ def order(venue, size):
     with trading(venue, size) as trade:
         spent = timed(venue, lambda: (trade(numbers), venue.settle()))
     thousands = len(numbers) * MESSAGE / 1000
-    yield "1,000 batched orders, with services", *(one / thousands for one in spent)
+    yield "1,000 batched orders, until all have them", *(one / thousands for one in spent)
 
 
 def sign_in(venue, size):
+    if not venue.setup.services:
+        return
     users = random.sample(range(size.users), 15)
 
     def once():
@@ -70,6 +71,8 @@ def snapshot(venue, _size):
 
 
 def failover(venue, size):
+    if venue.setup.single:
+        return
     broker = venue.client_of(BROKERS[0])
     _order(broker, size)
     primary = psutil.Process(_primary(venue).pid)

@@ -21,15 +21,8 @@ from statistics import median
 from tests.bench.machine import machine
 from tests.bench.whole.programs import program
 from tests.bench.whole.rows import PROTOCOLS, RELEASE, ROWS, THIS
-from tests.bench.whole.venue import Setup
+from tests.bench.whole.venue import SETUPS
 from tests.released_build import optimised_tree
-
-SETUPS = {
-    "cluster": Setup(),
-    "single": Setup(single=True),
-    "bare-cluster": Setup(services=False),
-    "bare-single": Setup(single=True, services=False),
-}
 
 
 def parse(arguments):

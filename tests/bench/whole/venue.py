@@ -53,6 +53,14 @@ class Setup(NamedTuple):
         return f"{nodes}, {'default' if self.services else 'no'} services"
 
 
+SETUPS = {
+    "cluster": Setup(),
+    "single": Setup(single=True),
+    "bare-cluster": Setup(services=False),
+    "bare-single": Setup(single=True, services=False),
+}
+
+
 class Venue:
     def __init__(self, data, client, start_s):
         self.client, self.start_s = client, start_s
