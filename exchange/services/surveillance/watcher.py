@@ -108,7 +108,7 @@ class Watcher:
             self._incomplete_until[shard.number] = time.monotonic() + HORIZON_S
             self._ctx.alarm(
                 name,
-                f"dropped {lost} active owners' state, so abuse may be missed; raise "
+                "dropped active owners' state, so abuse may be missed; raise "
                 f"thresholds.memory_items (now {self.monitors[shard.number].limits.memory_items})",
             )
         elif time.monotonic() >= self._incomplete_until.get(shard.number, 0):
