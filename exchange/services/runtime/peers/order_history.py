@@ -100,7 +100,7 @@ class OrderHistory:
 
         An order from a node has no `display`.
         """
-        held = await self._held(request)
+        held = await self.held(request)
         if held and OrdStatus(held.ord_status).is_live:
             return pb.OrderRecord(order=held)
         if held and held.order_id:  # the node has decided which order a client order id means
@@ -124,7 +124,8 @@ class OrderHistory:
             Fault("NOT_FOUND", "UNKNOWN_ORDER", f"there is no order {name!r} today")
         )
 
-    async def _held(self, request: pb.GetOrderRecordRequest) -> Order | None:
+    async def held(self, request: pb.GetOrderRecordRequest) -> Order | None:
+        """An order from its node; None if that does not have it."""
         if shard_number(request.order_id) not in {shard.number for shard in self._ctx.shards}:
             return None
         try:

@@ -32,10 +32,10 @@ from exchange.services.web.binance.selection import OneSymbol, Window
 from exchange.services.web.decoding import ClientId, Id, Params, convert
 from exchange.services.web.market.account_views import client_order_id
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading import retries
 from exchange.services.web.trading.list_entry import place_list
 from exchange.services.web.trading.lists import (
     OPEN,
-    Canceled,
     Found,
     Linked,
     Outcome,
@@ -128,17 +128,15 @@ async def _find(call: Caller, symbol: str, number: int | None, name: str) -> Ord
     raise Problem(404, "UNKNOWN_ORDER", f"there is no order list {name!r}")
 
 
-def _response(pair: Pair, one: Outcome) -> Json:
+async def _response(call: Caller, pair: Pair, one: Outcome) -> Json:
     if isinstance(one, Sent):
-        return orders.sent_fields(pair, *one)
-    if isinstance(one, Canceled) and one.report:
+        return orders.sent_fields(pair, one.command, await retries.with_fills(call, one.reports))
+    if isinstance(one, Found):
+        return await orders.found_fields(call, pair, one.record)
+    if one.report:
         return canceled_fields(pair, one.report, one.request_id, one.record.order)
     fields = orders.as_response(pair, one.record)
-    return (
-        fields
-        if isinstance(one, Found)
-        else fields | {"origClientOrderId": fields["clientOrderId"]}
-    )
+    return fields | {"origClientOrderId": fields["clientOrderId"]}
 
 
 async def _place(
@@ -154,9 +152,9 @@ async def _place(
     try:
         placed = await place_list(call, pair, legs, kind, name=request.name, reuses_ids=True)
     except PartlyFailed as error:
-        data = {"orderReports": [_response(pair, one) for one in error.outcomes]}
+        data = {"orderReports": [await _response(call, pair, one) for one in error.outcomes]}
         raise Refusal(PARTLY_FAILED, error.code, error.detail, status=409, data=data) from None
-    reports = [_response(pair, one) for one in placed]
+    reports = [await _response(call, pair, one) for one in placed]
     is_open = any(row_of(one).ord_status in OPEN for one in placed)
     return {
         "orderListId": reports[0]["orderListId"],
@@ -177,7 +175,7 @@ async def _cancel_list(call: Caller, pair: Pair, number: int, request_id: str) -
     for records in await _open_lists(call, pair.symbol):
         if list_id(records[0].order) == number:
             canceled = await cancel_each(call, pair, records, request_id)
-            reports = [_response(pair, one) for one in canceled]
+            reports = [await _response(call, pair, one) for one in canceled]
             return list_fields(pair, [record.order for record in records]) | {
                 **dict.fromkeys(("listStatusType", "listOrderStatus"), "ALL_DONE"),
                 "transactionTime": max(one["transactTime"] for one in reports),

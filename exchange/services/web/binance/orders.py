@@ -21,6 +21,8 @@ from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import OneSymbol
 from exchange.services.web.decoding import ClientId, Id
 from exchange.services.web.market.order_entry import Reports
+from exchange.services.web.market.units import transact_ns
+from exchange.services.web.trading import retries
 from exchange.services.web.trading.orders import is_recent, send_order, withdraw
 
 SAME_TERMS = ("side", "ord_type", "order_qty", "price")
@@ -55,9 +57,22 @@ def record_fields(pair: Pair, record: OrderRecord) -> Json:
 
 
 def as_response(pair: Pair, record: OrderRecord) -> Json:
-    """An order that a retry has found, as the response to its placement."""
+    """An order that was looked up, as the response to the request that last changed it."""
     fields = record_fields(pair, record)
     return fields | {"transactTime": fields["updateTime"], "fills": []}
+
+
+async def found_fields(call: Caller, pair: Pair, record: OrderRecord) -> Json:
+    """An order that a retry has found, as the response to its placement."""
+    fields = record_fields(pair, record)
+    fills = [fill_fields(pair.at(x), x) for x in await retries.fills_of(call, record.order)]
+    return fields | {"transactTime": fields["time"], "fills": fills}
+
+
+def entry_times(pair: Pair, reports: Reports, *names: str) -> Json:
+    """These fields with the time of the first attempt, if the reports answer a retry."""
+    first = reports[0]
+    return dict.fromkeys(names, pair.style.time(transact_ns(first))) if first.poss_dup else {}
 
 
 async def submit(call: Caller, pair: Pair, command: AnyOrder, *, is_named: bool) -> Reports:
@@ -70,15 +85,20 @@ async def submit(call: Caller, pair: Pair, command: AnyOrder, *, is_named: bool)
 
 def sent_fields(pair: Pair, command: AnyOrder, reports: Reports) -> Json:
     """The spot API's response to a new order."""
-    return order_fields(pair, reports[-1]) | {
+    fields = order_fields(pair, reports[-1])
+    if reports[0].poss_dup:
+        working = ["workingTime"] if fields["workingTime"] > 0 else []
+        fields |= entry_times(pair, reports, "transactTime", *working)
+    return fields | {
         "selfTradePreventionMode": STP_NAMES[command.stp_mode or pair.instrument.stp_default],
-        "fills": [fill_fields(pair, report) for report in reports if report.trade_id],
+        "fills": [fill_fields(pair.at(report), report) for report in reports if report.trade_id],
     }
 
 
 async def send(call: Caller, pair: Pair, command: AnyOrder, *, is_named: bool) -> Json:
     """`submit`, with the answer of the spot API."""
-    return sent_fields(pair, command, await submit(call, pair, command, is_named=is_named))
+    reports = await submit(call, pair, command, is_named=is_named)
+    return sent_fields(pair, command, await retries.with_fills(call, reports))
 
 
 async def cancel(call: Caller, pair: Pair, record: OrderRecord, request_id: str = "") -> Json:

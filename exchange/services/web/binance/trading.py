@@ -37,6 +37,7 @@ from exchange.services.web.market.order_entry import check_accepted
 from exchange.services.web.market.order_requests import Amendment
 from exchange.services.web.market.venue_reports import with_order_terms
 from exchange.services.web.problems import Problem, problem_of
+from exchange.services.web.trading import retries
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.checks import check_filters, check_trigger
 from exchange.services.web.trading.orders import OPEN_ORDERS_MAX, find, last_use, list_open
@@ -78,7 +79,7 @@ async def _check_stop(call: Caller, pair: Pair, command: AnyOrder, name: str) ->
     except Problem:
         earlier = await last_use(call, pair.symbol, name) if name else None
         if earlier and orders.is_retry_of(command, earlier.order):
-            return orders.as_response(pair, earlier)
+            return await orders.found_fields(call, pair, earlier)
         raise
     return None
 
@@ -190,7 +191,7 @@ async def amend(call: Caller, params: Reduction) -> Json:
         raise Problem(422, "IN_A_LIST", "an order of a list is not amended; place a new list")
     name = params.new_client_order_id or new_id()
     change = Amendment(order.order_id, quantity=params.new_qty, client_order_id=name)
-    reports = await call.gateway.orders.send(call.principal, change.command(pair, order))
+    reports = await retries.send(call, change.command(pair, order))
     reports[-1] = with_order_terms(reports[-1], order.terms)
     fields = order_fields(pair, reports[-1])
     return {

@@ -29,6 +29,7 @@ from exchange.services.web.market.order_requests import Amendment
 from exchange.services.web.market.routed_orders import parent_request
 from exchange.services.web.market.triggered_stops import is_triggered
 from exchange.services.web.problems import Problem, problem_of, retried_with
+from exchange.services.web.trading import retries
 
 
 class NewOrder(order_requests.NewOrder, frozen=True):
@@ -100,7 +101,7 @@ async def place_order(call: Call, params: NewOrder) -> Order | web.StreamRespons
             answer = await call.client.call(request)
         return json_response(MessageToDict(answer, always_print_fields_with_no_presence=True), 202)
     command = params.compact_command(market, call.account(params.account))
-    return outcome_view(market, await call.gateway.orders.send(call.principal, command))
+    return outcome_view(market, await retries.with_fills(call, await retries.send(call, command)))
 
 
 @route("GET", "/orders", Permission.ACCOUNT_READ)
@@ -202,13 +203,14 @@ async def amend_order(call: Call, params: Amendment) -> Order:
     command = params.command(market, order)
     command.order_id = order.order_id
     try:
-        reports = await call.gateway.orders.send(call.principal, command)
+        reports = await retries.send(call, command)
     except Problem as problem:
         if problem.code == "NOTHING_TO_REPLACE":
             return await get_order(call, OrderRef(params.order_id))
         if problem.code in {"UNKNOWN_ORDER", "TOO_LATE"}:  # the engine forgets a finished order
             raise await too_late(call.markets, await _find(call, params.order_id)) from None
         raise
+    reports = await retries.with_fills(call, reports)
     return outcome_view(market, reports, was_triggered=is_triggered(order))
 
 
@@ -218,9 +220,7 @@ async def cancel_one_order(call: Call, params: CancelRef) -> Order:
     if params.symbol or params.account or params.orig_client_order_id:
         await _check_stated(call, params)
     try:
-        reports = await call.gateway.orders.send(
-            call.principal, PlainCancel(new_id(), order_id=params.order_id)
-        )
+        reports = await retries.send(call, PlainCancel(new_id(), order_id=params.order_id))
     except (Problem, ClientError) as error:
         if problem_of(error).code not in {"TOO_LATE", "UNKNOWN_ORDER", "SYMBOL_MOVED"}:
             raise

@@ -13,7 +13,7 @@ from exchange.services.web.gateway import Call
 from exchange.services.web.market.order_entry import Rejection
 from exchange.services.web.market.units import Market
 from exchange.services.web.problems import Problem
-from exchange.services.web.trading import orders
+from exchange.services.web.trading import orders, retries
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.checks import check_trigger
 from exchange.services.web.trading.lists import (
@@ -103,6 +103,6 @@ async def _send_whole(call: Call, market: Market, commands: list[pb.NewOrder]) -
         orders.name_shard(call, market, rejection)
         raise
     return [
-        Sent(command, orders.with_terms(command, reports))
+        Sent(command, orders.with_terms(command, await retries.restored(call, reports)))
         for command, reports in zip(commands, answers, strict=True)
     ]

@@ -26,6 +26,7 @@ from exchange.services.web.market.order_entry import Rejection, Reports
 from exchange.services.web.market.units import Market
 from exchange.services.web.market.venue_reports import with_order_terms
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading import retries
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.tags import list_id, read_tags
 
@@ -167,7 +168,7 @@ async def send_order(
     except Rejection as rejection:
         name_shard(call, market, rejection)
         raise
-    return with_terms(command, reports)
+    return with_terms(command, await retries.restored(call, reports))
 
 
 def name_shard(call: Call, market: Market, rejection: Rejection) -> None:
@@ -194,12 +195,12 @@ async def withdraw(call: Call, record: OrderRecord, request_id: str = "") -> Any
     """Cancel one order."""
     command = PlainCancel(request_id or new_id(), order_id=record.order.order_id)
     try:
-        report = (await call.gateway.orders.send(call.principal, command))[-1]
+        report = (await retries.send(call, command))[-1]
     except Problem as problem:
         if problem.code == "UNKNOWN_ORDER":  # it ended so long ago that the engine forgot it
             raise await too_late(call.markets, record) from None
         if problem.code != "DUPLICATE_CL_ORD_ID" or not request_id:
             raise
         command = PlainCancel(new_id(), order_id=record.order.order_id)  # Binance takes any id here
-        report = (await call.gateway.orders.send(call.principal, command))[-1]
+        report = (await retries.send(call, command))[-1]
     return report

@@ -70,6 +70,8 @@ async def test_a_stop_that_the_market_has_passed_is_refused_unless_it_is_a_retry
         placed["orderId"],
         "FILLED",
     ]
+    retry = await trader.post("order", **stop)
+    assert (retry["transactTime"], len(retry["fills"])) == (placed["transactTime"], 1)
     gone = (await trader.limit("SELL", 1, 3100))["orderId"]
     replaced = await trader.post("order/cancelReplace", **stop, cancelOrderId=gone)
     assert replaced["newOrderResponse"]["orderId"] == placed["orderId"]

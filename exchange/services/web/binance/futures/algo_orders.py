@@ -128,7 +128,8 @@ async def place(call: Caller, params: AlgoTicket) -> Json:
         raise
     reports = await orders.submit(call, pair, command, is_named=bool(name))
     is_triggered = any(x.cum_qty or x.exec_type == api.EXEC_TYPE_TRIGGERED for x in reports)
-    return algo_view(pair, reports[-1], is_triggered=is_triggered)
+    fields = algo_view(pair, reports[-1], is_triggered=is_triggered)
+    return fields | orders.entry_times(pair, reports, "createTime")
 
 
 @endpoint("GET /fapi/v1/algoOrder", "", Permission.ACCOUNT_READ)

@@ -34,6 +34,7 @@ from exchange.services.web.market.history_views import too_late
 from exchange.services.web.market.order_requests import Amendment
 from exchange.services.web.market.venue_reports import with_order_terms
 from exchange.services.web.problems import Problem
+from exchange.services.web.trading import retries
 from exchange.services.web.trading.checks import check_filters
 from exchange.services.web.trading.orders import find, list_open, withdraw
 
@@ -88,7 +89,7 @@ async def place(call: Caller, params: Json) -> Json:
     pair = await call.pairs.get(ticket.symbol)
     command = ticket.command(pair, call.account())
     reports = await orders.submit(call, pair, command, is_named=bool(ticket.new_client_order_id))
-    return order_view(pair, reports[-1])
+    return order_view(pair, reports[-1]) | orders.entry_times(pair, reports, "time")
 
 
 @endpoint("POST /fapi/v1/order/test", "", Permission.TRADE)
@@ -112,7 +113,7 @@ async def modify(call: Caller, params: Change) -> Json:
     if params.reduce_only not in {None, bool(order.flags & OrderFlag.REDUCE_ONLY)}:
         raise invalid("reduceOnly", "it cannot change; place a new order")
     change = Amendment(order.order_id, quantity=params.quantity, price=params.price)
-    reports = await call.gateway.orders.send(call.principal, change.command(pair, order))
+    reports = await retries.send(call, change.command(pair, order))
     echo = {"modifyId": params.modify_id} if params.modify_id else {}
     return _changed(pair, order, reports[-1]) | echo
 
