@@ -20,7 +20,13 @@ from typing import Annotated, Literal, TypeVar
 
 import msgspec
 
-from exchange.config.address import is_loopback, parse_address
+from exchange.config.address import (
+    is_loopback,
+    join_address,
+    listen_setting,
+    parse_address,
+    share_a_port,
+)
 from exchange.config.cluster_config import NODE_NAME, ClusterConfig, check_cluster
 from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
@@ -269,7 +275,7 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         order_path: "auto" (the native path where it is built), "python", or "native", with which
             a node that lacks it does not start.
         link_listen: HOST:PORT of the binary link for the venue's gateways; beyond loopback it needs
-            `[tls]`. "auto" = a free port on loopback; "" = none. Without it, gateways use gRPC.
+            `[tls]`. "auto" = a free port on loopback; "off" or "" = none, and gateways use gRPC.
         durability: with "sync", an acknowledged entry survives power loss. The obsolete value
             "metasync_off" is treated as "sync", with a warning.
         log_map_bytes: maximum size of the log file; by default only the disk limits it.
@@ -341,6 +347,12 @@ def load_config(path: Path) -> NodeConfig:
             each other; the message names the file and the key.
     """
     config = _from_beside(path.parent, load(path, NodeConfig))
+    config = msgspec.structs.replace(
+        config,
+        link_listen=listen_setting(config.link_listen),
+        metrics_listen=listen_setting(config.metrics_listen),
+        ouch=msgspec.structs.replace(config.ouch, listen=listen_setting(config.ouch.listen)),
+    )
     check_config(config)
     return config
 
@@ -413,13 +425,14 @@ def check_config(config: NodeConfig) -> None:
                 f"listen = {config.listen!r} is reachable from outside and has no TLS; set "
                 "tls.certificate_file and tls.key_file"
             )
-    _check_port("ouch.listen", config.ouch.listen, tls)
-    _check_port("link_listen", config.link_listen, tls)
+    _check_port("ouch.listen", config.ouch.listen, tls, 7201)
+    _check_port("link_listen", config.link_listen, tls, 7301)
     parse_cores(config.cpu.cores)
     _check_limits(config.limits)
     _check_retention(config.retention)
     if config.cluster is not None:
         check_cluster(config.cluster, config.node_name, config.cluster_id)
+    _check_distinct_ports(config)
     on_loopback = config.is_loopback() and (config.cluster is None or config.cluster.is_loopback)
     if config.chaos != ChaosConfig() and not on_loopback:
         raise OperatorFault(
@@ -427,14 +440,43 @@ def check_config(config: NodeConfig) -> None:
         )
 
 
-def _check_port(key: str, listen: str, tls: TlsConfig) -> None:
-    if listen in {"", "auto"} or is_loopback(parse_address(key, listen)[0]):
+def _check_port(key: str, listen: str, tls: TlsConfig, example: int) -> None:
+    if listen in {"", "auto"}:
         return
-    if not tls.certificate_file:
+    try:
+        host, _ = parse_address(key, listen)
+    except OperatorFault:
+        raise OperatorFault(
+            f'{key} = {listen!r} must be "auto", "off" or HOST:PORT, such as "127.0.0.1:{example}"'
+        ) from None
+    if not (is_loopback(host) or tls.certificate_file):
         raise OperatorFault(
             f"{key} = {listen!r} is reachable from outside and has no TLS; set "
             "tls.certificate_file and tls.key_file"
         )
+
+
+def _check_distinct_ports(config: NodeConfig) -> None:
+    cluster, name = config.cluster, config.node_name
+    taken = {"this node's peer address": cluster.listen_for_peers(name)} if cluster else {}
+    own = {"listen": config.listen, "metrics_listen": config.metrics_listen}
+    if cluster is None or cluster.node(name).kind != "arbiter":
+        own |= {"ouch.listen": config.ouch.listen, "link_listen": config.link_listen}
+    for key, value in own.items():
+        if value in {"", "auto"}:
+            continue
+        if key == "link_listen" and cluster and cluster.is_loopback:  # all share this machine
+            for node in cluster.nodes:
+                taken[f"cluster.nodes {node.name}.api"] = parse_address("api", node.api)
+                taken[f"cluster.nodes {node.name}.peer"] = parse_address("peer", node.peer)
+        address = parse_address(key, value)
+        for owner, other in taken.items():
+            if share_a_port(address, other):
+                raise OperatorFault(
+                    f"{key} = {value!r} has the same port as {owner} ({join_address(*other)}); "
+                    "choose another port"
+                )
+        taken[key] = address
 
 
 # Each pair: the first may not exceed the second.

@@ -118,3 +118,43 @@ def test_faults_on_purpose_are_for_the_loopback_only(tmp_path: Path) -> None:
     assert load(tmp_path, chaos).chaos.clock_offset_file == str(tmp_path / "offset")
     with pytest.raises(OperatorFault, match="chaos is for tests"):
         load(tmp_path, chaos.replace("127.0.0.1:7104", "10.0.0.4:7104"))
+
+
+@pytest.mark.parametrize(
+    ("value", "told"),
+    [
+        ("127.0.0.1:7001", "same port as"),
+        ("localhost:9101", "this node's peer address (127.0.0.1:9101); choose another port"),
+        ("127.0.0.1:7102", "same port as cluster.nodes n2.peer"),
+        ("0.0.0.0:9000", "same port as metrics_listen"),
+        ("127.0.0.1:7201", "same port as ouch.listen"),
+        ("7301", 'must be "auto", "off" or HOST:PORT, such as "127.0.0.1:7301"'),
+        ("udp://127.0.0.1:7301", "or HOST:PORT"),
+    ],
+)
+def test_a_link_needs_a_port_of_its_own(tmp_path: Path, value: str, told: str) -> None:
+    others = 'metrics_listen = "127.0.0.1:9000"\nouch.listen = "127.0.0.1:7201"\n'
+    others += 'tls = {certificate_file = "c", key_file = "k"}'
+    with pytest.raises(OperatorFault, match=f"link_listen = '{value}'") as refused:
+        load(tmp_path, f'link_listen = "{value}"\n{others}{FULL}')
+    assert told in str(refused.value)
+
+
+@pytest.mark.parametrize(
+    ("value", "meant"),
+    [
+        ("off", ""),
+        ("None", ""),
+        (" Auto", "auto"),
+        ("TCP://127.0.0.1:7301/", "127.0.0.1:7301"),
+        ("127.0.0.2:7001", "127.0.0.2:7001"),
+    ],
+)
+def test_spellings_of_a_listener(tmp_path: Path, value: str, meant: str) -> None:
+    assert load(tmp_path, f'link_listen = "{value}"{FULL}').link_listen == meant
+    assert load(tmp_path, f'ouch.listen = "{value}"{FULL}').ouch.listen == meant
+
+
+def test_a_url_is_not_taken_for_an_outside_host(tmp_path: Path) -> None:
+    with pytest.raises(OperatorFault, match="leave out 'tcp://'"):
+        load(tmp_path, f'listen = "tcp://127.0.0.1:7001"{FULL}')
