@@ -14,6 +14,7 @@ unanswered than the exchange allows.
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Self
@@ -32,6 +33,8 @@ from exchange.client.transport.caller import CLIENT_CLOSED, Caller, Metadata
 
 if TYPE_CHECKING:
     from exchange.api.v1.order_service_pb2_grpc import OrderServiceAsyncStub
+
+log = logging.getLogger("lockstep.client")
 
 LEFT = Fault("CANCELLED", "SESSION_LEFT", "the session was left before the answer")
 """Fault for commands still pending when an exception exits the session."""
@@ -174,8 +177,12 @@ class OrderSession:
             self._carrier = await self._session.log_on(fault)
         except ClientError as error:
             self._fail(error)
-        except RuntimeError:  # closed while there was no connection
-            self._fail(UnavailableError(CLIENT_CLOSED))
+        except Exception as error:  # outermost: nobody reads this task's result
+            fault = CLIENT_CLOSED
+            if self._session.caller.is_open or not isinstance(error, RuntimeError):
+                log.exception("the order session could not log on again")
+                fault = Fault("INTERNAL", "LOGON_FAILED", f"could not log on again: {error!r}")
+            self._fail(UnavailableError(fault))
         except BaseException:
             if self._failure is None and (self._is_open or self._machine.unanswered):
                 self._fail(UnavailableError(LEFT))  # never leave a caller waiting forever

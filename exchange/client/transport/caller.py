@@ -249,6 +249,11 @@ class Caller:
         return self._route.current
 
     @property
+    def is_open(self) -> bool:
+        """Whether `close` has not been called."""
+        return self._is_open
+
+    @property
     def has_choice(self) -> bool:
         """Whether there are several endpoints."""
         return self._route.has_choice

@@ -230,3 +230,24 @@ async def test_client_close_fails_all_pending_calls(proxy: LossyProxy) -> None:
     assert unknown == [OutcomeUnknownError, OutcomeUnknownError, UnavailableError, UnavailableError]
     with pytest.raises(UnavailableError):
         await session.send(orders(1))
+
+
+@pytest.mark.parametrize("kind", [KeyError, RuntimeError])
+async def test_an_unexpected_error_of_a_new_logon_is_named(proxy, monkeypatch, caplog, kind):
+    async def broken(*_):
+        raise kind("surprise")
+
+    async with (
+        AsyncClient(proxy.endpoint, member="alice", timeout=60) as client,
+        client.order_session() as session,
+    ):
+        monkeypatch.setattr("exchange.client.orders.carriers.Session.log_on", broken)
+        proxy.loses_answers = True
+        (pending,) = await session.post(orders(1))
+        proxy.cut()
+        with pytest.raises(OutcomeUnknownError, match="surprise"):
+            await pending
+        with pytest.raises(UnavailableError, match=kind.__name__) as ended:
+            await session.send(orders(1))
+    assert ended.value.reason == "LOGON_FAILED"
+    assert "surprise" in caplog.text
