@@ -82,10 +82,15 @@ class Link(asyncio.Protocol):
 
 
 class Dialer:
-    """Connects the links of one client. `roots` are as in `Tls`, and count only with `has_tls`."""
+    """Connects the links of one client. `roots` are as in `Tls`, and count only with `has_tls`.
+
+    Attributes:
+        problems: by a cluster's endpoints, why the link that it last offered did not connect.
+    """
 
     def __init__(self, roots: bytes | None, *, has_tls: bool) -> None:
         self._roots, self._has_tls = roots, has_tls
+        self.problems: dict[tuple[str, ...], str] = {}
 
     @cached_property
     def _context(self) -> ssl.SSLContext:
@@ -94,13 +99,19 @@ class Dialer:
         return context
 
     async def connect(
-        self, name: str, has_ended: Callable[[], bool], offer: pb.LinkOffer, on_frame: OnFrame
+        self,
+        cluster: tuple[str, ...],
+        name: str,
+        has_ended: Callable[[], bool],
+        offer: pb.LinkOffer,
+        on_frame: OnFrame,
     ) -> Link | None:
-        """None, and a warning, if it fails.
+        """None if the offer is empty, or if it fails. A new problem is logged.
 
         `name` is the host that the gRPC channel expects, and `has_ended` asks about its call.
         """
         if offer.version != frames.VERSION:
+            self.problems.pop(cluster, None)
             return None
         link, host = Link(offer.ticket, on_frame), offer.host or name
         loop = asyncio.get_running_loop()
@@ -112,13 +123,16 @@ class Dialer:
                 await _within(GREETING_S, self._greet(link, transport, name), has_ended)
                 on_failure.pop_all()
         except (OSError, ValueError) as error:
-            if not has_ended():
-                log.warning(
-                    "no gateway link to %s port %s (%s), so orders take the slower gRPC channel; "
-                    "open that port, or correct the node's link_listen",
-                    *(host, offer.port, error),
-                )
+            problem = (
+                f"no gateway link to {host} port {offer.port} ({error}), so orders take the slower "
+                "gRPC channel; open that port and restart this service, or correct the node's "
+                "link_listen"
+            )
+            if not has_ended() and problem != self.problems.get(cluster):
+                self.problems[cluster] = problem
+                log.warning("%s", problem)
             return None
+        self.problems.pop(cluster, None)
         return link
 
     async def _greet(self, link: Link, transport: asyncio.Transport, name: str) -> None:

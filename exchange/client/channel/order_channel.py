@@ -253,7 +253,7 @@ class OrderChannel:
         try:
             while (response := await self.call.read()) is not grpc.aio.EOF:
                 self._silent_ticks = 0
-                if self._dial and response.HasField("link"):
+                if self._dial and not self.is_open and response.HasField("limits"):
                     self._adopt(await self._dial(response.link, self._on_frame))
                     if self.call.done():
                         continue  # the next read says why

@@ -158,7 +158,7 @@ class Caller:
             self.endpoints, tls, self._health_service, keeps_inside=keeps_inside
         )
         self._has_tls = tls is not None
-        self._dialer = Dialer(tls.root_certificates if tls else None, has_tls=self._has_tls)
+        self.dialer = Dialer(tls.root_certificates if tls else None, has_tls=self._has_tls)
         self.uses_link = False  # set by the services of a venue
         self._is_open = True
         self._turns, self._cancel_turns = _turns(), _turns()
@@ -297,7 +297,7 @@ class Caller:
         self.watch_leader()
         on_silent = partial(self.failed, SILENT, line) if self.has_choice else None
         return line.open_order_channel(
-            key.shared, on_silent, self._dialer if self.uses_link else None
+            key.shared, on_silent, self.dialer if self.uses_link else None
         )
 
     def _call_lane(self, request: object) -> CallLane | None:

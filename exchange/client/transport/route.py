@@ -80,8 +80,15 @@ class Line:
         order_channels: the newest one for each set of credentials.
     """
 
-    def __init__(self, connect: Callable[..., Any], *, is_direct: bool, host: str = "") -> None:
-        self.open, self._host = connect, host
+    def __init__(
+        self,
+        connect: Callable[..., Any],
+        *,
+        is_direct: bool,
+        host: str = "",
+        cluster: Sequence[str] = (),
+    ) -> None:
+        self.open, self._host, self._cluster = connect, host, tuple(cluster)
         self.channel: grpc.aio.Channel = connect()
         self.is_direct = is_direct
         self.was_replaced = self.has_orders = False
@@ -106,7 +113,7 @@ class Line:
         )
         call = method(metadata=metadata)
         self.hold(call)
-        dial = partial(dialer.connect, self._host, call.done) if dialer else None
+        dial = partial(dialer.connect, self._cluster, self._host, call.done) if dialer else None
         opened = OrderChannel(call, on_silent, self._why_cancelled, dial)
         self.order_channels[metadata] = opened
         opened.is_retired = self._is_left
@@ -354,7 +361,8 @@ class Route:
             health_service=service,
             target="" if is_direct else self._target,
         )
-        line = Line(connect, is_direct=is_direct, host=endpoints[0].rpartition(":")[0].strip("[]"))
+        host = endpoints[0].rpartition(":")[0].strip("[]")
+        line = Line(connect, is_direct=is_direct, host=host, cluster=self._endpoints)
         self._lines.add(line)
         return line
 

@@ -95,13 +95,20 @@ class Runner:
             endpoints=ctx.endpoints,
             seq=seq,
             alarms=[text[:ALARM_CHARS_MAX] for text in ctx.alarms.values()],
-            notices=[text[:ALARM_CHARS_MAX] for text in ctx.notices.current()],
+            notices=[
+                text[:ALARM_CHARS_MAX] for text in (*self._link_notices(), *ctx.notices.current())
+            ],
             pid=os.getpid(),
             version=__version__,
             restarts=self._restarts,
             overrides=overrides_of(self._shared.plan, self.name),
             findings=[Finding(**one._asdict()) for one in findings],
         )
+
+    def _link_notices(self) -> list[str]:
+        """Unlike stored notices, these end with their cause. A process's services share links."""
+        logs = self._shared.logs.all()
+        return sorted({text for log in logs for text in log.link.link_problems.values()})
 
     @property
     def is_ready(self) -> bool:

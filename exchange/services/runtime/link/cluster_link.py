@@ -153,6 +153,7 @@ class ClusterLink:
         covering: the services that use this cluster, but report their health to the home shard.
         latest: the last answer of the primary, or of another node while there is none.
         ouch_endpoint: of the last primary that answered; no other node accepts logins.
+        link_problems: `Dialer.problems` of all its clients.
     """
 
     def __init__(self, settings: Settings, instance: str) -> None:
@@ -163,6 +164,7 @@ class ClusterLink:
         self.on_tokens: Callable[[pb.HeartbeatResponse], None] = lambda _: None
         self.statuses: Callable[[], list[pb.ServiceStatus]] = list
         self.covering: list[str] = []
+        self.link_problems: dict[tuple[str, ...], str] = {}
         access = settings.cluster
         self._endpoints = settings.endpoints
         self._leaderless_at: float | None = time.monotonic()
@@ -199,6 +201,7 @@ class ClusterLink:
             units="raw",
         )
         client.shard_directory, client.uses_link = self.shard_directory, True
+        client.dialer.problems = self.link_problems
         return client
 
     @property
