@@ -276,7 +276,7 @@ class GatewayServer:
             ) from error
         logging.getLogger(GRPC_LOGGER).addFilter(_is_of_concern)
         if self._links is not None:
-            await self._links.start()
+            await self._links.start(self._credentials.listeners.link)
         await self._server.start()
         if self._market is not None and self._config.ouch.listen:
             self._ouch = OuchListener(

@@ -16,7 +16,8 @@ from prometheus_client import CollectorRegistry, make_wsgi_app
 from exchange.config.address import is_loopback, parse_address
 from exchange.config.node_config import TlsConfig, check_metrics_listen
 from exchange.errors import OperatorFault
-from exchange.rpc.access.tls_context import certificate_owner, renewing_context
+from exchange.rpc.access.listener_tls import ListenerTls
+from exchange.rpc.access.tls_context import certificate_owner
 
 REQUEST_S = 5.0
 HEAD_BYTES_MAX = 16 << 10
@@ -50,11 +51,13 @@ async def serve_metrics(
     registry: CollectorRegistry,
     is_ready: Callable[[], bool],
     why_refused: Callable[[bytes], str],
+    *,
+    listeners: ListenerTls | None = None,
 ) -> asyncio.Server:
     """Start listening. Raises OperatorFault if the address is unprotected or taken."""
     check_metrics_listen(listen, tls)
     host, port = parse_address("metrics_listen", listen)
-    context = None if is_loopback(host) else renewing_context(tls)
+    context = None if is_loopback(host) else (listeners or ListenerTls(tls)).context
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError, EOFError, asyncio.LimitOverrunError):

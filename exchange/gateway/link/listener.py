@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import secrets
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
-
-from msgspec.structs import replace
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.config.address import is_loopback, parse_address
@@ -22,10 +19,9 @@ from exchange.gateway.ouch.wire_transport import WireAcceptor
 from exchange.gateway.session.lane import Link
 from exchange.link.frames import GREETING_BYTES, TICKET_BYTES, VERSION
 from exchange.link.keepalive import keep_alive
+from exchange.rpc.access.listener_tls import RenewingWires
 from exchange.rpc.ports import Borrower, Core
 from exchange.rpc.shutdown import Shutdown
-
-log = logging.getLogger("lockstep.gateway")
 
 UNGREETED_MAX = 256
 """Connections without a ticket, and as many in a handshake. A further one replaces the oldest."""
@@ -49,16 +45,10 @@ class LinkListener:
         self._ungreeted: deque[Connection] = deque()
         self._numbers = count(1)
 
-    async def start(self) -> None:
+    async def start(self, wires: RenewingWires) -> None:
         """Listen. Raises OperatorFault."""
         config, loop = self._config, asyncio.get_running_loop()
-        try:
-            accept = WireAcceptor(
-                replace(config.tls, client_ca_file=""), self._connect, UNGREETED_MAX
-            )
-        except OSError as error:  # the API goes on with the files that it has read before
-            log.warning("no gateway links until [tls] is repaired and the node restarts: %s", error)
-            return
+        accept = WireAcceptor(wires, self._connect, UNGREETED_MAX)
         try:
             server = await loop.create_server(accept, self._host, self._port, start_serving=False)
         except OSError as error:

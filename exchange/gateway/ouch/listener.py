@@ -17,7 +17,6 @@ from exchange.gateway.ouch.reports import NAMES
 from exchange.gateway.ouch.wire_transport import HANDSHAKE_S, WireAcceptor
 from exchange.model.batches.batch import EventBatch
 from exchange.rpc.access.credentials import Credentials
-from exchange.rpc.access.tls_context import renewing_context
 from exchange.rpc.ports import Core
 from exchange.rpc.shutdown import Shutdown
 
@@ -50,7 +49,7 @@ class OuchListener:
 
     async def start(self, api_port: int) -> None:
         """Listen. Raises OperatorFault."""
-        listen, tls = self.config.ouch.listen, renewing_context(self.config.tls)
+        listen, tls = self.config.ouch.listen, self.credentials.listeners.context
         if listen == "auto":
             host, ports = "127.0.0.1", [min(api_port + OUCH_OFFSET, PORT_MAX), 0]
         else:
@@ -59,10 +58,7 @@ class OuchListener:
         self.is_open = is_loopback(host) and self.credentials.authenticator.mode == "open"
         accept: Callable[[], asyncio.Protocol] = partial(Connection, self)
         if self.core.native is not None:
-            try:
-                accept, tls = WireAcceptor(self.config.tls, accept), None
-            except OSError as error:
-                raise OperatorFault(f"[tls]: OUCH cannot use these files: {error}") from error
+            accept, tls = WireAcceptor(self.credentials.listeners.ouch, accept), None
         while self._server is None:
             try:
                 self._server = await asyncio.get_running_loop().create_server(

@@ -9,12 +9,10 @@ import select
 import socket
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
 from typing import cast
 
-from exchange.config.node_config import TlsConfig
-from exchange.config.watched_files import WatchedFiles
-from exchange.native.loop import LOOP, Wires
+from exchange.native.loop import LOOP
+from exchange.rpc.access.listener_tls import RenewingWires
 
 log = logging.getLogger("lockstep.gateway")
 
@@ -151,18 +149,16 @@ class WireTransport(asyncio.Transport):
 
 
 class WireAcceptor(asyncio.Protocol):
-    """Moves each socket that asyncio accepts to a `WireTransport`. Raises OSError for bad files.
+    """Moves each socket that asyncio accepts to a `WireTransport`.
 
     A handshake fails once `handshakes_max` newer connections have come; 0 = only by its timeout.
     """
 
     def __init__(
-        self, tls: TlsConfig, make: Callable[[], asyncio.Protocol], handshakes_max: int = 0
+        self, wires: RenewingWires, make: Callable[[], asyncio.Protocol], handshakes_max: int = 0
     ) -> None:
         self._newest = deque[WireTransport](maxlen=handshakes_max)
-        self._files, self._make = (tls.certificate_file, tls.key_file, tls.client_ca_file), make
-        self._watched, self._is_stale = WatchedFiles(*self._files), False
-        self._wires = Wires(*self._files)
+        self._wires, self._make = wires, make
 
     def __call__(self) -> WireAcceptor:
         """The protocol of every accepted socket."""
@@ -170,13 +166,10 @@ class WireAcceptor(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Handshakes use the files as they are now, so renewal needs no restart."""
-        self._is_stale |= self._watched.changed()
-        if self._is_stale:
-            with suppress(OSError):  # the API's listener raises the alarm for unusable files
-                self._wires, self._is_stale = Wires(*self._files), False
+        wires = self._wires.current()
         try:
             with socket.socket(fileno=os.dup(transport.get_extra_info("socket").fileno())) as own:
-                wire = self._wires(own, server_side=True, queue_bytes=QUEUE_BYTES_MAX)
+                wire = wires(own, server_side=True, queue_bytes=QUEUE_BYTES_MAX)
             newest = self._newest
             if newest and len(newest) == newest.maxlen and not newest[0].is_established:
                 newest[0].abort()

@@ -164,5 +164,10 @@ async def serve_node_metrics(
     registry = CollectorRegistry(auto_describe=True)
     registry.register(_NodeCollector(collector, alarms))
     return await serve_metrics(
-        config.metrics_listen, config.tls, registry, is_ready, credentials.why_refused
+        config.metrics_listen,
+        config.tls,
+        registry,
+        is_ready,
+        credentials.why_refused,
+        listeners=credentials.listeners,
     )

@@ -19,6 +19,7 @@ from exchange.config.node_config import NodeConfig
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.access.auth import Authenticator, TokenAuthenticator, build_authenticator
 from exchange.rpc.access.key_auth import KeyAuthenticator
+from exchange.rpc.access.listener_tls import ListenerTls
 from exchange.rpc.access.sealed_secrets import SecretBox
 from exchange.rpc.access.served_certificates import ServedCertificates
 from exchange.rpc.access.token_watch import TokenWatch
@@ -41,6 +42,7 @@ class Credentials:
         self.on_change: Callable[[], None] = lambda: None
         tls, auth = config.tls, config.auth
         self._served = ServedCertificates(tls) if tls.certificate_file else None
+        self.listeners = ListenerTls(tls)
         self._alarms: dict[str, Callable[[float], str]] = {}
         if self._served is not None:
             self._alarms["api-certificate"] = self._served.alarm

@@ -32,11 +32,13 @@ def server_context(tls: TlsConfig) -> ssl.SSLContext | None:
 
 def renewing_context(tls: TlsConfig) -> ssl.SSLContext | None:
     """Handshakes use the files as they are now, so renewal needs no restart."""
-    context = server_context(tls)
+    context = last_good = server_context(tls)
 
     def renew(connection: ssl.SSLObject | ssl.SSLSocket, *_: object) -> None:
+        nonlocal last_good
         with suppress(OperatorFault):  # the API's listener raises the alarm for unusable files
-            connection.context = server_context(tls) or connection.context
+            last_good = server_context(tls)
+        connection.context = last_good or connection.context
 
     if context is not None:
         context.verify_mode = ssl.CERT_REQUIRED if tls.client_ca_file else ssl.CERT_NONE
