@@ -23,7 +23,7 @@ from exchange.services.itch.recovery import Retransmitter, SoupServer, Sources
 from exchange.services.itch.suspending_feed import SuspendingFeed
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.folding.local_cache import LocalCache, open_rewound_cache
-from exchange.services.runtime.folding.starting import follow, is_pruned
+from exchange.services.runtime.folding.starting import follow, is_pruned, saved_at_stop
 from exchange.services.runtime.state.rewinding import Rewind
 
 HEARTBEAT_S = 1.0
@@ -70,10 +70,11 @@ async def publish(ctx: Context[Config]) -> None:
 
     async for page in follow(ctx, market, cache, state, prefer=ctx.config.source):
         packets = messages.append(feed.apply_all(page.batches))
-        if is_live:
-            await line.send(packets)
-        elif is_live := market.seq >= live_from:  # the backlog is for recovery, not for multicast
-            await line.open()
+        with saved_at_stop(ctx, market, cache, state):
+            if is_live:
+                await line.send(packets)
+            elif is_live := market.seq >= live_from:  # the backlog is for recovery, not multicast
+                await line.open()
 
 
 async def _session(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 from contextlib import closing
 
@@ -10,6 +11,7 @@ import pytest
 from exchange.errors import OperatorFault
 from exchange.services.runtime.folding import local_cache
 from tests.service_rig import venue
+from tests.waiting import eventually
 
 
 @pytest.mark.parametrize("fails", [False, True])
@@ -31,3 +33,24 @@ async def test_a_stop_saves_the_state_and_a_failure_does_not(
 
         with closing(local_cache.LocalCache(v.context(name).data_dir / file, "")) as cache:
             assert (cache.load(dict)["image"]["seq"] < seq) == fails
+
+
+async def test_itch_saves_its_state_if_it_is_stopped_while_sending(tmp_path, monkeypatch):
+    sending = asyncio.Event()
+
+    async def send(_, packets):
+        if packets:
+            sending.set()
+            await asyncio.Event().wait()
+
+    monkeypatch.setattr(local_cache, "CHECKPOINT_S", math.inf)
+    async with venue(tmp_path, "itch") as v:
+        await v.caught_up()
+        monkeypatch.setattr("exchange.services.itch.publisher._Line.send", send)
+        placed = await v.client("alice").submit_order("ABC", "buy", 3, "100")
+        await eventually(sending.is_set)
+        await v.stop("itch")
+
+        path = v.context("itch").data_dir / "feed.sqlite"
+        with closing(local_cache.LocalCache(path, "")) as cache:
+            assert cache.load(dict)["image"]["seq"] >= placed.reports[0].exec_id

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
-from contextlib import aclosing
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import aclosing, contextmanager
 from typing import Any
 
 from exchange.client import ClientError, SeqNotAvailableError
@@ -33,13 +33,23 @@ async def follow(
 ) -> AsyncIterator[Page]:
     """The pages after a market's position, with a checkpoint when one is due and at a stop."""
     try:
-        async for page in ctx.events(Position(market.seq, market.ts_ns), **options):
-            yield page
-            cache.checkpoint(market.seq, state)
+        with saved_at_stop(ctx, market, cache, state):
+            async for page in ctx.events(Position(market.seq, market.ts_ns), **options):
+                yield page
+                cache.checkpoint(market.seq, state)
     except ClientError:  # the next start must meet the same obstacle at once
         cache.checkpoint(market.seq, state, at_once=True)
         raise
-    except asyncio.CancelledError:  # it arrives here only between two pages
+
+
+@contextmanager
+def saved_at_stop(
+    ctx: Context[Any], market: PublicMarket, cache: LocalCache, state: Callable[[], object]
+) -> Iterator[None]:
+    """Save a checkpoint if a clean stop cancels the block, which may wait only between pages."""
+    try:
+        yield
+    except asyncio.CancelledError:
         if ctx.failure.cancelled():  # after a failure, the state may be unsound
             cache.checkpoint(market.seq, state, at_once=True)
         raise
