@@ -51,11 +51,15 @@ class ArchiveReplays:
         remote = retention.archive_url, retention.archive_endpoint, retention.archive_region
         self._command = [sys.executable, "-P", "-m", __name__, str(data_dir), *remote]
         self._turns = asyncio.Semaphore(REPLAYS_MAX)
+        self._only_place = None if retention.archive_url else archive_path(data_dir)
 
     async def pages(
         self, request: pb.SubscribeEventsRequest
     ) -> AsyncGenerator[pb.SubscribeEventsResponse, None]:
         """The archived events after a position, at the reader's pace. Raises ClientFault."""
+        if self._only_place and not await asyncio.to_thread(archived, self._only_place):
+            # On a busy machine, a process takes seconds to start and find the same.
+            raise _failure(_Missing.status, "it is empty; put its segments back")
         async with self._turns:
             with tempfile.TemporaryFile() as errors:
                 child = await asyncio.to_thread(self._start, request, errors)

@@ -122,7 +122,9 @@ async def test_an_order_whose_arrival_was_lost_is_open_under_its_old_id(tmp_path
         assert (lost.restored.order.order_id, lost.restored.order.leaves_qty) == (1, 5)
 
 
-async def test_a_first_start_on_a_pruned_log_says_from_when_it_is_complete(tmp_path):
+async def test_a_first_start_on_a_pruned_log_says_from_when_it_is_complete(tmp_path, monkeypatch):
+    # A replay process for the missing archive would use up the wait of the first query.
+    monkeypatch.delattr("exchange.node.archive_replay.ArchiveReplays._start")
     async with venue(tmp_path, "marketdata") as v:
         alice = v.client("alice")
         await trade(v, 1)
@@ -131,7 +133,8 @@ async def test_a_first_start_on_a_pruned_log_says_from_when_it_is_complete(tmp_p
         shutil.rmtree(tmp_path / "node/archive")
         await v.client("bob").submit_order("ABC", "sell", 2, "99")
 
-        await v.start_services("orders", config={"data_dir": "later"})
+        patient = {"wait_ms": 60_000}  # it first gives a history service 2 s to register
+        await v.start_services("orders", config={"data_dir": "later", "orders": patient})
 
         assert (await alice.order_record("open")).order == await alice.get_order("open")
         assert [(x.report.symbol, x.report.last_qty) for x in await alice.fills()] == [("ABC", 2)]
