@@ -53,7 +53,11 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
     type=EDITION,
     help="Defaults of a venue that names no edition yet; 0.4 is recommended, and a new demo's.",
 )
-@click.option("--auth", is_flag=True, help="Require credentials from now on, and invite an admin.")
+@click.option(
+    "--auth",
+    is_flag=True,
+    help="Require credentials from now on, and invite an admin. Not with --shards or --demo.",
+)
 @click.option("--detach", is_flag=True, help="Run in the background; return when ready.")
 @click.option("--demo", is_flag=True, help="Run simulated traders.")
 @click.option("--seed", type=int, default=1, show_default=True, help="Seed of --demo.")
