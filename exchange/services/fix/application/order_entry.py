@@ -52,6 +52,7 @@ class OrderEntry(Desk):
         self._waiting = self.executions.waiting
         self._unanswered = peer.journal.unanswered
         self._recovered = [parse(raw) for raw in self._unanswered]
+        self._changing_terms = ""  # the newest replace that changes more than size and price
         self._lanes = {
             shard: Lane(peer, shard, self.executions, self.refuse, self._queue)
             for shard in peer.ctx.shards
@@ -117,6 +118,8 @@ class OrderEntry(Desk):
         command: AnyCommand | None
         if message[35] == "F":
             command = commands.cancel(message)
+        elif self._changing_terms in self._waiting:  # it may name this order by another id
+            return False
         else:
             self.peer.policy.check(message)
             if (command := self._plain_replace(message, order)) is None:
@@ -157,6 +160,8 @@ class OrderEntry(Desk):
             for side in sides:
                 self._queue((message, side), side.symbol)
             return
+        if self._needs_answer(message) and await self._change_after_answer(message):
+            return
         if (command := await self._command(message)) is not None:
             self.naming.complete(command, message)
             symbol = await self._symbol(message, command) if self.peer.ctx.is_sharded else ""
@@ -189,6 +194,29 @@ class OrderEntry(Desk):
             raise RefusalError(str(error), api.REJECT_REASON_UNKNOWN_ORDER) from None
         await self.peer.know([order.symbol])
         return order
+
+    def _needs_answer(self, message: Message) -> bool:
+        """Whether a cancel or replace must be compared with an order that is still in flight.
+
+        The earlier request cannot stand in for that order. If it is rejected, its id may name
+        another order, and the engine compares only that one's symbol and side.
+        """
+        if self.peer.ctx.is_sharded or message[35] not in {"F", "G"}:  # shards: `_after_answer`
+            return False
+        is_in_flight = message.get(41) in self._waiting
+        if message[35] == "G":
+            return is_in_flight or self._changing_terms in self._waiting
+        return is_in_flight and self.naming.form.has_identity and bool(stated_order_id(message))
+
+    async def _change_after_answer(self, message: Message) -> bool:
+        """As `_change`, once the named request is answered. If False, all earlier ones are."""
+        while message.get(41) in self._waiting:
+            await self._next_answer()
+        with suppress(RefusalError):  # `_command` refuses it, with the order's status by then
+            if self._change(message):
+                return True
+        await self.settle()
+        return False
 
     async def _command(self, message: Message) -> AnyCommand | None:
         """None if the request has been answered instead."""
@@ -359,8 +387,11 @@ class OrderEntry(Desk):
 
     async def _next_answer(self) -> None:
         self.executions.answered.clear()
+        if not self.peer.ctx.is_sharded:
+            await self.executions.answered.wait()
+            return
         with suppress(TimeoutError):  # a shard may go down meanwhile
-            async with asyncio.timeout(RETRY_S if self.peer.ctx.is_sharded else None):
+            async with asyncio.timeout(RETRY_S):
                 await self.executions.answered.wait()
 
     async def _can_convert(self, symbol: str) -> bool:
@@ -416,7 +447,9 @@ class OrderEntry(Desk):
             self.refuse(message, error, now)
             return None
         command.order_qty = self._api_quantity(command.order_qty, order)
-        return compact_replace(command)
+        if not isinstance(compact := compact_replace(command), PlainReplace):
+            self._changing_terms = command.cl_ord_id
+        return compact
 
 
 def _use(message: Message, instrument: Instrument) -> Instrument:
