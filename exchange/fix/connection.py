@@ -37,16 +37,16 @@ class Application(Protocol):
 
 
 class Flusher:
-    """Commits the journals of its connections together, once per turn of the loop, then writes."""
+    """Commits the journals of its connections together, then writes."""
 
     def __init__(self, commit: Commit = commit_each) -> None:
         self._commit = commit
         self._due: dict[Connection, None] = {}
 
     def add(self, connection: Connection) -> None:
-        """Flush a connection in the next turn."""
+        """Flush a connection in the next turn of the loop, or with others in the one after."""
         if not self._due:
-            connection.loop.call_soon(self._flush_due)
+            connection.loop.call_soon(self._gather, connection.loop)
         self._due[connection] = None
 
     def flush(self, connections: Sequence[Connection]) -> None:
@@ -55,6 +55,13 @@ class Flusher:
         stored = [each for each in connections if each.write(failed.get(each.session.journal))]
         for each in stored:  # last, because these calls may produce output that is not stored
             each.run_after_commit()
+
+    def _gather(self, loop: asyncio.AbstractEventLoop) -> None:
+        """If several sessions are busy, one more poll of the sockets about doubles the batch."""
+        if len(self._due) > 1:
+            loop.call_soon(self._flush_due)
+        else:
+            self._flush_due()
 
     def _flush_due(self) -> None:
         due, self._due = self._due, {}
