@@ -28,7 +28,7 @@ from exchange.services.orders.moves import link
 from exchange.services.orders.names import Name
 from exchange.services.orders.paging import Entry
 from exchange.services.orders.records import Record
-from exchange.services.orders.schema import ALIASES, NAMES, PAGES, REFERENCE, RUNS, insert
+from exchange.services.orders.schema import ALIASES, PAGES, REFERENCE, insert
 from exchange.services.runtime.link.venue_directory import venue_id
 from exchange.services.runtime.state.bulk import expect_many_rows
 
@@ -63,8 +63,8 @@ def _write_natively(db: sa.Connection, shard: int, batches: Sequence[EventBatch]
     order_rows, trade_rows, run_rows, name_rows, alias_rows, earlier = made
     records.BLOCKS.write(db, order_rows)
     trades.BLOCKS.write(db, trade_rows)
-    insert(db, RUNS, run_rows)
-    insert(db, NAMES, name_rows)
+    runs.INDEX.add(db, run_rows)
+    names.INDEX.add(db, name_rows)
     insert(db, ALIASES, alias_rows)
     if earlier or trade_rows:
         last = batches[-1].head
@@ -130,8 +130,8 @@ class _Fold:
         db = self._db
         records.save(db, self._orders)
         trades.save(db, self._executions)
-        insert(db, RUNS, runs.rows_of([*self._listed, *trades.listed(self._executions)]))
-        insert(db, NAMES, names.rows_of(self._ids))
+        runs.INDEX.add(db, runs.rows_of([*self._listed, *trades.listed(self._executions)]))
+        names.INDEX.add(db, names.rows_of(self._ids))
         insert(db, ALIASES, self._aliases)
         insert(db, REFERENCE, self._names)
         if self._undo or self._executions:

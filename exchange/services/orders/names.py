@@ -6,17 +6,22 @@ Most clients count their ids up, so those that differ only in their last two cha
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from struct import Struct
 from typing import Any, NamedTuple
 
 import sqlalchemy as sa
 
 from exchange.services.orders.schema import NAMES
+from exchange.services.orders.segments import Segmented
 
+INDEX = Segmented(NAMES, 1 << 32)
 BEGINNING = -(1 << 63)
 _ENTRY = Struct("<qqII2s")
 _ROW_ENTRIES = 32
+_OF_STEM = NAMES.select().where(
+    NAMES.c.member_id.in_(sa.bindparam("members")), NAMES.c.stem == sa.bindparam("stem")
+)
 
 
 class Name(NamedTuple):
@@ -47,8 +52,8 @@ def rows_of(names: Iterable[Name]) -> list[tuple[Any, ...]]:
 def find(db: sa.Connection, member_id: int, cl_ord_id: str) -> list[Name]:
     """Each time that a member has given an order this id."""
     suffix = cl_ord_id[-2:].encode().ljust(2, b"\0")
-    query = sa.select(NAMES.c.entries).filter_by(member_id=member_id, stem=cl_ord_id[:-2])
-    entries = (entry for row in db.scalars(query) for entry in _ENTRY.iter_unpack(row))
+    rows = _stored(db, INDEX.offsets(db), member_id, cl_ord_id[:-2])
+    entries = (entry for row in rows for entry in _ENTRY.iter_unpack(row.entries))
     return [Name(member_id, cl_ord_id, *entry[:-1]) for entry in entries if entry[-1] == suffix]
 
 
@@ -56,15 +61,21 @@ def remove(
     db: sa.Connection, names: Iterable[tuple[int, str, int]], after: int = BEGINNING
 ) -> None:
     """Delete entries by member, id and order key, if their places are after some place."""
-    stems = defaultdict(set)
+    stems, offsets = defaultdict(set), INDEX.offsets(db)
     for member_id, cl_ord_id, key in names:
         if "\0" not in cl_ord_id:
             stems[member_id, cl_ord_id[:-2]].add(key)
     for (member_id, stem), keys in stems.items():
-        own = sa.and_(NAMES.c.member_id == member_id, NAMES.c.stem == stem)
-        for row in db.execute(NAMES.select().where(own)).all():
+        for row in _stored(db, offsets, member_id, stem):
             entries = _ENTRY.iter_unpack(row.entries)
             kept = b"".join(_ENTRY.pack(*x) for x in entries if x[1] not in keys or x[0] <= after)
             if kept != row.entries:
                 change = NAMES.update().values(entries=kept) if kept else NAMES.delete()
-                db.execute(change.where(own, NAMES.c.place == row.place))
+                db.execute(change.filter_by(member_id=row.member_id, stem=stem, place=row.place))
+
+
+def _stored(
+    db: sa.Connection, offsets: list[int], member_id: int, stem: str
+) -> Sequence[sa.Row[Any]]:
+    members = [member_id + offset for offset in offsets]
+    return db.execute(_OF_STEM, {"members": members, "stem": stem}).all()

@@ -39,14 +39,22 @@ class Window(NamedTuple):
 
 
 def in_order(
-    db: sa.Connection, tie: sa.Column[int], part: Condition, window: Window
+    db: sa.Connection,
+    tie: sa.Column[int],
+    part: Condition,
+    window: Window,
+    *leading: sa.Column[int],
 ) -> Iterator[sa.Row[Any]]:
     """The rows of `tie`'s table in a window of any size, read as they are needed.
 
-    `part` fixes the first columns of an index that goes on with `ts_ns` and `tie`.
+    `part` fixes the first columns of an index that goes on with `ts_ns` and `tie`. Those in
+    `leading` may have several values, if they rise with the time.
     """
     columns, count = (tie.table.c.ts_ns, tie), _FIRST_ROWS
-    key, order = sa.tuple_(*columns), [x if window.oldest_first else x.desc() for x in columns]
+    key, order = (
+        sa.tuple_(*columns),
+        [x if window.oldest_first else x.desc() for x in (*leading, *columns)],
+    )
     while True:
         query = sa.select(tie.table).where(part, key >= window.low, key < window.high)
         yield from (rows := db.execute(query.order_by(*order).limit(count)).all())

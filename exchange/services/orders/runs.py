@@ -14,20 +14,35 @@ from typing import Any, NamedTuple
 import sqlalchemy as sa
 
 from exchange.services.orders.paging import Entry, Window, in_order
-from exchange.services.orders.schema import RUNS
+from exchange.services.orders.schema import RUNS, SEGMENTS
+from exchange.services.orders.segments import Segmented
 
+INDEX = Segmented(RUNS, 8)
 ENTRY = Struct("<qqq")
 RUN_ENTRIES = 38
 """SQLite keeps a row of this size inside its index page."""
 
 _RUNS_AT_ONCE = 64
+_NEXT_PARTS = sa.select(
+    sa.select(sa.func.min(RUNS.c.part))
+    .where(
+        RUNS.c.kind == INDEX.stride * SEGMENTS.c.number + sa.bindparam("kind"),
+        RUNS.c.owner == sa.bindparam("owner"),
+        RUNS.c.part > sa.bindparam("after"),
+    )
+    .scalar_subquery()
+).where(SEGMENTS.c.name == RUNS.name)
+"""For each segment, the next part of an owner's lists, or NULL."""
 
 NEIGHBOUR_BITS = 6
 """Orders whose ids differ only in these bits share one list of fills."""
 
 
 class Index(IntEnum):
-    """The kinds of list. An entry has the key of its order, or in TRADES the trade id."""
+    """The kinds of list, all below `INDEX.stride`.
+
+    An entry has the key of its order, or in TRADES the trade id.
+    """
 
     ORDERS_OF_MEMBER = 0
     ORDERS_OF_ACCOUNT = 1
@@ -46,13 +61,6 @@ class List(NamedTuple):
     owner: int
     part: int = 0
 
-    @property
-    def condition(self) -> sa.ColumnElement[bool]:
-        """Its rows."""
-        return sa.and_(
-            RUNS.c.kind == int(self.kind), RUNS.c.owner == self.owner, RUNS.c.part == self.part
-        )
-
 
 Listed = Iterable[tuple[List, Entry]]
 
@@ -68,10 +76,10 @@ def owned(first: Index, member_id: int, account_id: int, shard: int, listing: in
 
 def of_all_shards(db: sa.Connection, kind: int, owner: int) -> Iterator[List]:
     """A member's or account's lists."""
-    query = sa.select(sa.func.min(RUNS.c.part)).filter_by(kind=int(kind), owner=owner)
-    part: int | None = -1
-    while (part := db.scalar(query.where(RUNS.c.part > part))) is not None:
-        yield List(kind, owner, part)
+    asked = {"kind": int(kind), "owner": owner, "after": -1}
+    while parts := [part for part in db.scalars(_NEXT_PARTS, asked) if part is not None]:
+        asked["after"] = min(parts)
+        yield List(kind, owner, min(parts))
 
 
 def rows_of(listed: Listed) -> list[tuple[Any, ...]]:
@@ -86,7 +94,7 @@ def rows_of(listed: Listed) -> list[tuple[Any, ...]]:
 
 def read(db: sa.Connection, own: List, window: Window) -> Iterator[Entry]:
     """A list's entries in a window, in its direction."""
-    for row in _covering(db, own, window):
+    for row in _covering(db, INDEX.offsets(db), own, window):
         entries: list[Any] = list(ENTRY.iter_unpack(row.entries))
         for entry in entries if window.oldest_first else reversed(entries):
             if window.low <= entry[:2] < window.high:
@@ -96,12 +104,12 @@ def read(db: sa.Connection, own: List, window: Window) -> Iterator[Entry]:
 def remove(db: sa.Connection, listed: Listed) -> None:
     """Delete those of some entries that exist. A run keeps its key."""
     key = [RUNS.c[name] == sa.bindparam(f"_{name}") for name in RUNS.c.keys()[:-1]]
-    shortened, emptied = [], []
+    shortened, emptied, offsets = [], [], INDEX.offsets(db)
     for own, entries in _by_list(listed).items():
         gone, left = set(entries), sorted(entries, reverse=True)
         high = left[0][0], left[0][1] + 1
         while left:  # a chunk of runs at a time, so that long gaps between entries cost nothing
-            rows = _covering(db, own, Window(left[-1][:2], high, 0, oldest_first=True))
+            rows = _covering(db, offsets, own, Window(left[-1][:2], high, 0, oldest_first=True))
             left.pop()
             for _, row in zip(range(_RUNS_AT_ONCE), rows, strict=False):
                 run = list(ENTRY.iter_unpack(row.entries))
@@ -119,13 +127,17 @@ def remove(db: sa.Connection, listed: Listed) -> None:
         db.execute(RUNS.delete().where(*key), emptied)
 
 
-def _covering(db: sa.Connection, own: List, window: Window) -> Iterator[sa.Row[Any]]:
+def _covering(
+    db: sa.Connection, offsets: list[int], own: List, window: Window
+) -> Iterator[sa.Row[Any]]:
     """The runs that may have entries in a window. A run's key is at most its first entry's."""
     key = RUNS.c.ts_ns, RUNS.c.tie
-    before = sa.select(*key).where(own.condition, sa.tuple_(*key) <= window.low)
+    kinds = [own.kind + offset for offset in offsets]
+    rows = sa.and_(RUNS.c.kind.in_(kinds), RUNS.c.owner == own.owner, RUNS.c.part == own.part)
+    before = sa.select(*key).where(rows, sa.tuple_(*key) <= window.low).order_by(RUNS.c.kind.desc())
     if first := db.execute(before.order_by(*(one.desc() for one in key)).limit(1)).first():
         window = window._replace(low=(first[0], first[1]))
-    return in_order(db, RUNS.c.tie, own.condition, window)
+    return in_order(db, RUNS.c.tie, rows, window, RUNS.c.kind)
 
 
 def _by_list(listed: Listed) -> dict[List, list[Entry]]:

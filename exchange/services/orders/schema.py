@@ -113,6 +113,15 @@ RUNS = sa.Table(
 )
 """The indexes by time; see `runs`."""
 
+SEGMENTS = sa.Table(
+    "orders_segments",
+    TABLES,
+    sa.Column("name", sa.Text, primary_key=True),
+    sa.Column("number", sa.Integer, primary_key=True, autoincrement=False),
+    sa.Column("added", sa.Integer, nullable=False),
+)
+"""The segments of NAMES and RUNS, and how many rows each got as the newest; see `segments`."""
+
 REFERENCE = sa.Table(
     "orders_reference",
     TABLES,
@@ -277,4 +286,16 @@ def _v1(op: Operations) -> None:
         step(op)
 
 
-MIGRATIONS = [_v1]
+def _v2(op: Operations) -> None:
+    """The existing index rows are segment 0, and stay where they are."""
+    segments = op.create_table(
+        "orders_segments",
+        sa.Column("name", sa.Text, primary_key=True),
+        sa.Column("number", sa.Integer, primary_key=True, autoincrement=False),
+        sa.Column("added", sa.Integer, nullable=False),
+    )
+    names = "orders_names", "orders_runs"
+    op.bulk_insert(segments, [{"name": name, "number": 0, "added": 0} for name in names])
+
+
+MIGRATIONS = [_v1, _v2]

@@ -11,7 +11,7 @@ from exchange.model.store.shards import id_base
 from exchange.services.orders import names, records
 from exchange.services.orders.catalog import Catalog, name_row
 from exchange.services.orders.retention import EXECUTED, UNDO, UNFILLED, raise_horizon
-from exchange.services.orders.schema import KEYS_AT_ONCE, NAMES, REFERENCE, insert
+from exchange.services.orders.schema import KEYS_AT_ONCE, REFERENCE, insert
 
 
 def seed(db: sa.Connection, shard: int, catalog: Catalog, engine: Engine, since_ns: int) -> None:
@@ -36,7 +36,7 @@ def seed(db: sa.Connection, shard: int, catalog: Catalog, engine: Engine, since_
         }
         records.save(db, orders)
         ids = (records.first_name(key, record, -key) for key, record in orders.items())
-        insert(db, NAMES, names.rows_of(ids))
+        names.INDEX.add(db, names.rows_of(ids))
         after = views[-1].order.order_id
     for kind in (UNFILLED, EXECUTED):
         raise_horizon(db, shard, kind, since_ns)
