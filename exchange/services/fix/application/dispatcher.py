@@ -29,10 +29,6 @@ from exchange.services.runtime.peers.margin_feed import MarginFeed
 
 QUEUED_BYTES_MAX = 256 * 1024
 """With more requests queued, the gateway stops reading the socket."""
-READ_AHEAD_BYTES = 16 * 1024
-"""Reading pauses here if replaces queue: each may take a commit, which stores the whole queue."""
-PAUSE_S = 0.5
-"""That pause then ends, so that in an outage requests age and TestRequests are answered."""
 DRAIN_S = 2
 """After a disconnect, queued orders get this long to reach the exchange."""
 
@@ -56,7 +52,6 @@ class Dispatcher:
         self._forbidden: dict[str, str] = {}
         self._queue: deque[Message] = deque()
         self._queued_bytes = 0
-        self._pause: asyncio.TimerHandle | None = None  # at most one until the queue is empty
         self._arrived = asyncio.Event()
         for desk in (
             self._parents,
@@ -105,16 +100,9 @@ class Dispatcher:
             self._queued_bytes += len(message.raw)
             if self._queued_bytes > QUEUED_BYTES_MAX:
                 peer.connection.hold(held=True)
-            elif msg_type == "G" and self._queued_bytes > READ_AHEAD_BYTES and not self._pause:
-                peer.connection.hold(held=True)
-                self._pause = peer.connection.loop.call_later(PAUSE_S, self._end_pause)
         elif msg_type not in {"3", "j"}:  # rejects are logged and never answered
             text = f"MsgType {msg_type} is not supported; use one of {' '.join(self._routes)}"
             peer.session.business_reject(message, UNSUPPORTED_MESSAGE_TYPE, text)
-
-    def _end_pause(self) -> None:
-        if not self._peer.connection.closed.is_set():
-            self._peer.connection.hold(held=self._queued_bytes > QUEUED_BYTES_MAX)
 
     def _enter(self, message: Message) -> bool:
         """Deal with a request at once, which saves a turn of the loop. False if it must queue."""
@@ -192,9 +180,6 @@ class Dispatcher:
                         except Exception as error:  # outermost: answered and logged
                             self._refuse(desk, message, error)
                         break
-            if self._pause:
-                self._pause.cancel()
-                self._pause = None
             if connection.closed.is_set():
                 return
             connection.hold(held=False)
