@@ -143,6 +143,8 @@ class OrderEntry(Desk):
             await self._next_answer()
         if self.peer.ctx.is_sharded and msg_type in {"F", "G"}:
             await self._after_answer(message.get(41, ""))
+            if msg_type == "G":
+                await self._after_answer(self._changing_terms)
         if msg_type != "F":
             try:
                 check_age(message, self.peer.config)
