@@ -65,7 +65,8 @@ def as_response(pair: Pair, record: OrderRecord) -> Json:
 async def found_fields(call: Caller, pair: Pair, record: OrderRecord) -> Json:
     """An order that a retry has found, as the response to its placement."""
     fields = record_fields(pair, record)
-    fills = [fill_fields(pair.at(x), x) for x in await retries.fills_of(call, record.order)]
+    caused = await retries.taker_fills(call, record.order, record.order.entry_time.ToNanoseconds())
+    fills = [fill_fields(pair.at(x), x) for x in caused]
     return fields | {"transactTime": fields["time"], "fills": fills}
 
 

@@ -73,7 +73,7 @@ class Fill(View):
 
 
 class Order(ShownTerms):
-    """An order. `fills` lists the trades that the request caused; on a retry, also later ones."""
+    """An order. `fills` lists the trades that the answered request itself caused."""
 
     order_id: str
     client_order_id: str

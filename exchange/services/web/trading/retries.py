@@ -5,8 +5,9 @@ The engine answers one with the order's present state alone, stamped with the re
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from copy import copy
 
 from exchange.api.v1 import common_pb2 as api
@@ -18,11 +19,10 @@ from exchange.services.web.market.key_session import Command
 from exchange.services.web.market.order_entry import Reports
 from exchange.services.web.market.triggered_stops import is_triggered
 from exchange.services.web.market.units import transact_ns
-from exchange.services.web.problems import Problem
 
 PAGE = 1000
+WAIT_S = 2
 _CUT_SHORT = frozenset({api.ORD_STATUS_CANCELED, api.ORD_STATUS_EXPIRED})
-_NOT_KEPT = frozenset({"UNKNOWN_ORDER", "BEYOND_RETENTION"})
 
 
 async def send(call: Call, command: Command) -> Reports:
@@ -57,35 +57,36 @@ async def _record(call: Call, report: ExecutionReport) -> pb.OrderRecord | None:
     request = pb.GetOrderRecordRequest(order_id=report.order_id)
     needs_reason = report.ord_status in _CUT_SHORT and not report.cancel_reason
     record = None
-    with _reading(call, report):
+    async with _reading(call, report):
         held = None if needs_reason else await call.history.held(request)
         record = pb.OrderRecord(order=held) if held else await call.history.order(request)
-    return record  # noqa: RET504 - None if the venue no longer has the order
+    return record  # noqa: RET504 - None if the order cannot be read
 
 
 async def with_fills(call: Call, reports: Reports) -> Reports:
-    """Add to `restored` reports the order's fills so far; for an amendment, those under its id."""
+    """Add to `restored` reports the fills that the first attempt caused."""
     first, last = reports[0], reports[-1]
-    if not (last.poss_dup and isinstance(last, ExecutionReport)):
+    if first is last or not (last.poss_dup and isinstance(last, ExecutionReport)):
         return reports
-    fills = await fills_of(call, last)
-    if first.exec_type == api.EXEC_TYPE_REPLACED:
-        fills = [fill for fill in fills if fill.cl_ord_id == first.cl_ord_id]
-    return [first, *fills, last]
+    is_amendment = first.exec_type == api.EXEC_TYPE_REPLACED
+    fills = await taker_fills(call, last, transact_ns(last if is_amendment else first))
+    return [first, *(x for x in fills if x.cl_ord_id == first.cl_ord_id or not is_amendment), last]
 
 
-async def fills_of(call: Call, row: Order | ExecutionReport) -> Reports:
-    """The fills that make up an order's `cum_qty`; none on a venue that does not keep them."""
+async def taker_fills(call: Call, row: Order | ExecutionReport, until_ns: int) -> Reports:
+    """An order's fills as the aggressor, up to and including a time: all of them, or none."""
     fills: Reports = []
-    missing, history = row.cum_qty, call.history
     request = pb.ListFillsRequest(order_id=row.order_id, symbol=row.symbol, account=row.account)
     request.net, request.oldest_first, request.page_size = True, True, PAGE
-    with _reading(call, row):
-        if missing and await history.exists():
-            for fill in [fill async for page in history.pages(request) for fill in page.fills]:
-                if missing > 0:  # the order may have traded again since `row`
-                    missing -= fill.report.last_qty
-                    fills.append(_in_its_units(fill))
+    request.end_time.FromNanoseconds(until_ns + 1)
+    async with _reading(call, row):
+        if row.cum_qty and await call.history.exists():
+            fills = [
+                _in_its_units(fill)
+                async for page in call.history.pages(request)
+                for fill in page.fills
+                if fill.report.liquidity == api.LIQUIDITY_TAKER
+            ]
     return fills
 
 
@@ -95,18 +96,11 @@ def _in_its_units(fill: pb.FillRecord) -> ExecutionReport:
     return fill.report
 
 
-@contextmanager
-def _reading(call: Call, row: Order | ExecutionReport) -> Iterator[None]:
-    """A failed query must not look like a refusal, nor ask for retries that can never succeed."""
+@asynccontextmanager
+async def _reading(call: Call, row: Order | ExecutionReport) -> AsyncIterator[None]:
+    """A failed query must not hide a known outcome: the client might place the order again."""
     try:
-        yield
-    except ClientError as error:
-        if error.reason in _NOT_KEPT:
-            call.ctx.log.info("a retry of order %d lacks its history: %s", row.order_id, error)
-            return
-        detail = (
-            f"the request took effect, but order {row.order_id} cannot be read now: "
-            f"{error.message}; repeat it with client order id {row.cl_ord_id!r}"
-        )
-        ids = {"clientOrderId": row.cl_ord_id, "orderId": str(row.order_id)}
-        raise Problem(503, "OUTCOME_UNKNOWN", detail, **ids) from error
+        async with asyncio.timeout(WAIT_S):
+            yield
+    except (ClientError, TimeoutError) as error:
+        call.ctx.log.warning("a retry of order %d lacks its history: %r", row.order_id, error)

@@ -71,7 +71,7 @@ async def test_a_stop_that_the_market_has_passed_is_refused_unless_it_is_a_retry
         "FILLED",
     ]
     retry = await trader.post("order", **stop)
-    assert (retry["transactTime"], len(retry["fills"])) == (placed["transactTime"], 1)
+    assert (retry["transactTime"], retry["fills"]) == (placed["transactTime"], [])
     gone = (await trader.limit("SELL", 1, 3100))["orderId"]
     replaced = await trader.post("order/cancelReplace", **stop, cancelOrderId=gone)
     assert replaced["newOrderResponse"]["orderId"] == placed["orderId"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 
 import aiohttp
@@ -12,6 +13,7 @@ from exchange.client.errors import Fault
 from exchange.client.messages import MemberLimits
 from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.market.order_entry import OrderEntry
+from exchange.services.web.trading import retries
 from tests.binance_rig import ETH, crypto_venue, futures_venue
 from tests.exchange.services.web.test_binance_lists import OTO
 from tests.shard_rig import sharded
@@ -40,7 +42,7 @@ async def test_rest(alice, bob):
 
     sold = await bob.order("SELL", 1, 99)
     later = await alice.order("BUY", 5, 99, clientOrderId="rests")
-    assert [later["updatedAt"]] == [x["time"] for x in later["fills"]] == [sold["updatedAt"]]
+    assert pick(later, "updatedAt filledQuantity fills") == [sold["updatedAt"], "1", []]
     change = f"/orders/{first['orderId']}", {"price": 102, "clientOrderId": "higher"}
     amended = await alice.patch(*change)
     assert [fill["price"] for fill in amended["fills"]] == ["102"]
@@ -62,13 +64,15 @@ async def test_the_gateways_own_resend(alice, bob, monkeypatch):
     assert pick(await alice.delete(path), names) == pick(await alice.get(path), names)
 
 
-async def test_only_the_retry_of_a_traded_order_needs_the_store(alice, bob, monkeypatch):
-    monkeypatch.setattr(OrderHistory, "call", unavailable)
+@pytest.mark.parametrize("failing", [unavailable, lambda *_: asyncio.sleep(3600)])
+async def test_a_failing_store_hides_no_outcome(alice, bob, monkeypatch, failing):
+    monkeypatch.setattr(OrderHistory, "call", failing)
+    monkeypatch.setattr(retries, "WAIT_S", 0.1)
     for _ in range(2):
         await bob.order("SELL", 1, 100, clientOrderId="b")
     first = await alice.order("BUY", 1, 100, clientOrderId="a")
-    problem = await alice.order("BUY", 1, 100, clientOrderId="a", status=503)
-    assert pick(problem, "code clientOrderId orderId") == ["OUTCOME_UNKNOWN", "a", first["orderId"]]
+    retry = await alice.order("BUY", 1, 100, clientOrderId="a")
+    assert pick(retry, "orderId status fills") == [first["orderId"], "FILLED", []]
 
 
 async def test_a_venue_without_the_store_still_answers(tmp_path):
@@ -99,10 +103,10 @@ async def test_binance_spot(tmp_path, edition, monkeypatch):
         await rig.dealer.limit("SELL", 1, 2980)
         later = await trader.limit("BUY", 1, 2980, newClientOrderId="b")
         assert pick(later, "transactTime workingTime") == [rests["transactTime"]] * 2
-        assert [fill["isMaker"] for fill in later["fills"]] == [True]
+        assert pick(later, "status fills") == ["FILLED", []]
 
         monkeypatch.setattr(OrderHistory, "call", unavailable)
-        assert ((await trader.post("order", **BUY))["code"], trader.status) == (-1007, 503)
+        assert await trader.post("order", **BUY) == first | {"fills": []}
 
 
 async def test_binance_futures(tmp_path, monkeypatch):
