@@ -58,9 +58,11 @@ async def _record(call: Call, report: ExecutionReport) -> pb.OrderRecord | None:
     needs_reason = report.ord_status in _CUT_SHORT and not report.cancel_reason
     record = None
     async with _reading(call, report):
-        held = None if needs_reason else await call.history.held(request)
-        record = pb.OrderRecord(order=held) if held else await call.history.order(request)
-    return record  # noqa: RET504 - None if the order cannot be read
+        if held := await call.history.held(request):
+            record = pb.OrderRecord(order=held)
+        if needs_reason or not held:
+            record = await call.history.order(request)
+    return record
 
 
 async def with_fills(call: Call, reports: Reports) -> Reports:
