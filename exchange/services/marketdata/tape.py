@@ -33,6 +33,9 @@ CREATE TABLE IF NOT EXISTS adjustments (instrument, last_trade_id, price, qty);
 _PUBLISH = """
 INSERT INTO prints SELECT instrument, seq, ts_ns, trade_id, exec_type, price, qty, aggressor, dark
 FROM trades WHERE instrument = ? AND trade_id >= ?"""
+_BARS_BY_KEY = """
+SELECT bars.* FROM json_each(?) CROSS JOIN bars WHERE instrument = json_extract(value, '$[0]')
+AND width = json_extract(value, '$[1]') AND start_ns = json_extract(value, '$[2]')"""
 UNWRITTEN_MAX = 1024
 """So many trades hold the event loop for a few milliseconds when they are written."""
 
@@ -112,21 +115,27 @@ class Tape:
         for number, _, ts_ns, trade_id, _, price, qty, side, dark, spread in trades:
             if not dark:
                 seconds[number, ts_ns // SECOND].append((trade_id, price, qty, side, spread))
-        for (number, second), ticks in seconds.items():
-            self._extend(number, bar_of(second * SECOND, ticks), *_FINER)
+        bars = [(number, bar_of(at * SECOND, ticks)) for (number, at), ticks in seconds.items()]
+        self._extend(bars, *_FINER)
 
     def add_marks(self, number: int, ts_ns: int, mark: int, index: int) -> None:
         """Record a mark and an index price; 0 is none."""
         for basis, price in enumerate((mark, index), 1):
             if price:
                 bar = Bar(ts_ns, price, price, price, price, trade_count=1)
-                self._extend(series(number, basis), bar, MINUTE, HOUR)
+                self._extend([(series(number, basis), bar)], MINUTE, HOUR)
 
-    def _extend(self, number: int, new: Bar, *widths: int) -> None:
-        for width in widths:
-            start = new.start_ns - new.start_ns % width
-            known = self.bars(number, width, start, start + 1)
-            self._put(number, width, merged(start, [*known, new]))
+    def _extend(self, new: list[tuple[int, Bar]], *widths: int) -> None:
+        """Add to the bars of some series, in time order, with a few statements for all."""
+        parts: defaultdict[tuple[int, int, int], list[Bar]] = defaultdict(list)
+        for number, bar in new:
+            for width in widths:
+                parts[number, width, bar.start_ns - bar.start_ns % width].append(bar)
+        for row in self._db.execute(_BARS_BY_KEY, [msgspec.json.encode(list(parts)).decode()]):
+            parts[row[:3]].insert(0, _decode(row[3]))
+        rows = [(*key, msgspec.json.encode(merged(key[2], own))) for key, own in parts.items()]
+        changed = "ON CONFLICT (instrument, width, start_ns) DO UPDATE SET bar = excluded.bar"
+        insert_rows(self._db.execute, f"{INSERT} bars", rows, changed)
 
     def _amend(self, change: Print) -> Print | None:
         number = change.instrument_id
