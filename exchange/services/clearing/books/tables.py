@@ -153,7 +153,8 @@ def replace_state(db: sa.Connection, kind: str, bodies: dict[str, str | None]) -
         db.execute(
             STATE.delete().where(STATE.c.kind == kind, STATE.c.key.in_(keys[start : start + step]))
         )
-    rows = [(kind, key, body) for key, body in bodies.items() if body is not None]
+    # In key order, a large transaction visits each page of the index once.
+    rows = [(kind, key, body) for key in sorted(bodies) if (body := bodies[key]) is not None]
     if is_sqlite:
         bulk.insert_rows(db.exec_driver_sql, f"REPLACE INTO {STATE.name} (kind, key, body)", rows)
     else:
