@@ -108,6 +108,7 @@ class Venue:
 
     def fork_point(self):
         """The present, for `fork` to go back to."""
+        self.node.core.catch_up()  # the native path answers before Python has seen the entry
         return Path(self.node.config.data_dir), self.node.core.applied_index
 
     async def fork(self, point, *, halted=False):

@@ -57,7 +57,7 @@ class ShardedVenue(Venue):
 
     def points(self):
         """Where each shard's log ends, for `take_back`."""
-        return {name: shard.node.core.applied_index for name, shard in self.shards.items()}
+        return {name: shard.fork_point()[1] for name, shard in self.shards.items()}
 
     async def take_back(self, name, index, *, halted=False, cluster_id=""):
         """Restore one shard to an earlier entry, as a lossy promotion would leave it."""

@@ -61,8 +61,7 @@ async def test_a_session_keeps_its_orders_and_sends_nothing_lost_again(tmp_path,
     async with venue(tmp_path, "fix") as v:
         key = await v.api_key("alice")
         kept, late = [await Trader(v.endpoints["fix"], key, n).logon() for n in ("KEPT", "LATE")]
-        ack = await kept.ask("35=D|11=kept|55=@|54=1|38=5|40=2|44=99|59=1", "150=0")
-        await eventually(lambda: v.node.core.last_seq >= int(ack[17]))  # it lags the native path
+        await kept.ask("35=D|11=kept|55=@|54=1|38=5|40=2|44=99|59=1", "150=0")
         point = v.fork_point()
         await late.ask("35=D|11=lost|55=@|54=1|38=6|40=2|44=98|59=1", "150=0")
         await late.logout()
