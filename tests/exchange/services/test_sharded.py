@@ -15,10 +15,11 @@ from exchange.api.v1 import identity_service_pb2 as identity
 from exchange.api.v1 import surveillance_service_pb2 as surveillance
 from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
 from exchange.client import ClientError, kill_target
+from exchange.config.node_config import ChaosConfig
 from exchange.errors import OperatorFault
 from exchange.services.runtime.link import cluster_link
 from tests.exchange.services.algos.rig import Algos
-from tests.exchange.services.clearing.rig import Desk, lines
+from tests.exchange.services.clearing.rig import Desk, january, lines, set_clock
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.surveillance.agents import alerts, play, stage
 from tests.service_rig import refusal
@@ -40,6 +41,12 @@ async def both(path, *services, each=(), **options):
         if each:
             await v.shards["s2"].start_services(*each, config={"data_dir": "services-s2"})
         yield v
+
+
+def far_from_midnight(path):
+    """Node settings under which all trades have one trade date, so that clearing nets them."""
+    set_clock(path, january(9))
+    return {"chaos": ChaosConfig(clock_offset_file=str(path / "clock"))}
 
 
 async def take_down(v, name, service):
@@ -193,7 +200,8 @@ async def test_one_web_endpoint_covers_both_shards(tmp_path):
 async def test_the_services_follow_a_symbol_there_and_back(tmp_path):
     config = {"web": {"listen": "127.0.0.1:0", "read_rate": 10_000}}
     services = "fix", "web", "clearing", "identity"
-    async with both(tmp_path, *services, each=["marketdata"], config=config) as v:
+    node = far_from_midnight(tmp_path)
+    async with both(tmp_path, *services, each=["marketdata"], config=config, node=node) as v:
         v.url, desk, bob = v.endpoints["http"], Desk(tmp_path, v.admin, v.client), v.client("bob")
         fix, http = await trader(v), await _http(v, "alice")
         reports, book = await http.socket(), await http.socket()
