@@ -15,7 +15,10 @@ async def settle_edition(
     from exchange.client import AsyncClient, ClientError
     from exchange.model.venue.editions import edition_notice
 
-    async with AsyncClient(endpoints, operator="local", token=token, timeout=SETUP_S) as client:
+    # A starting shard asks only itself: the home shard may be down, or restored to another port.
+    async with AsyncClient(
+        endpoints, operator="local", token=token, timeout=SETUP_S, routed=bool(wanted)
+    ) as client:
         try:
             present = await client.get_edition()
             if wanted and is_starting and not present.is_named:

@@ -340,6 +340,7 @@ def test_a_local_venue_restored_to_an_earlier_time_keeps_what_the_log_does_not_h
 
         offline("venue", "restore", backup, "--data", new, "--port", 0, "--to-time", early)
         exctl = up(new)
+        assert "edition is not known" not in (new / "shards/s2/exchange.log").read_text()
         assert exctl(*patient, "phase", "show").stdout.lower().count("halted") >= 3
         exctl(*patient, "shard", "settle")
         assert cash_on(exctl, "s1") == "70"
