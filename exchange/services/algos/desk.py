@@ -268,7 +268,7 @@ class Desk:
             try:
                 async for page in shard.events(after, kinds=kinds, linger_ms=100):
                     for batch in page.batches:
-                        for record in batch.events:
+                        for record in batch.of_kinds(kinds):
                             self._on_event(shard, batch.head.last_seq, record.event)
                     if page.position.seq >= present:
                         self._caught_up[shard].set()

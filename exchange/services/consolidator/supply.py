@@ -118,7 +118,9 @@ class Supplier:
                 while seq < present:
                     page = await anext(pages)
                     seq = page.position.seq
-                    for at, _, event in (x for batch in page.batches for x in batch.events):
+                    for at, _, event in (
+                        x for batch in page.batches for x in batch.of_kinds(_SPLITS)
+                    ):
                         if isinstance(event, InstrumentSplit) and at <= present:
                             found[event.instrument_id] = event
         except SeqNotAvailableError:
