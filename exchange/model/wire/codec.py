@@ -246,6 +246,19 @@ def join_batches(batches: Sequence[bytes]) -> bytes:
     return _BATCH_HEAD.pack(*head) + body
 
 
+def split_batch(batch: bytes, size: int, kinds: bytes) -> Iterator[bytes]:
+    """Parts of `size` bytes or more. Each but the first starts with a kind flagged in `kinds`."""
+    head, at = decode_batch_head(batch), BATCH_HEAD_SIZE
+    seq, start, records = head.first_seq, at, list[bytes]()
+    for _ in range(head.event_count):
+        length, kind, _, _ = _RECORD_HEAD.unpack_from(batch, at)
+        if at - start >= size and kinds[kind]:
+            yield encode_batch(head.log_index, head.ts_ns, seq, records)
+            seq, start, records = seq + len(records), at, []
+        records.append(batch[at : (at := at + length)])
+    yield encode_batch(head.log_index, head.ts_ns, seq, records)
+
+
 def decode_batch_head(batch: bytes) -> BatchHead:
     """The head of an event batch whose format and length hold, else CodecError."""
     if len(batch) < BATCH_HEAD_SIZE:

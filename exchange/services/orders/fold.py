@@ -5,7 +5,7 @@ The native extension folds ordinary trading into the same rows as `_Fold`.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import sqlalchemy as sa
@@ -20,7 +20,7 @@ from exchange.model.reject import RejectReason
 from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shards import id_base
-from exchange.model.wire.codec import BatchHead, EventRecord
+from exchange.model.wire.codec import BatchHead, EventRecord, split_batch
 from exchange.native.topics import FOLD
 from exchange.services.orders import names, records, runs, trades, undo
 from exchange.services.orders.catalog import Catalog, name_row
@@ -32,12 +32,15 @@ from exchange.services.orders.schema import ALIASES, PAGES, REFERENCE, insert
 from exchange.services.runtime.link.venue_directory import venue_id
 from exchange.services.runtime.state.bulk import expect_many_rows
 
+PART_BYTES = 1 << 19
+
 _CHANGES = frozenset({e.Canceled, e.Expired, e.Replaced, e.Restated, e.Triggered, e.TermsChanged})
 _REVISIONS = frozenset({TradeBusted, TradeCorrected})
 _RARE_EVENTS = (*_REVISIONS, e.InstrumentChanged, e.MemberChanged, e.AccountChanged, RecordChanged)
 KINDS = kinds_of(*_CHANGES, e.Accepted, e.Rejected, e.Trade, TradeFees, *_RARE_EVENTS)
 _RARE = kinds_of(*_RARE_EVENTS)
 _RECORDS = kinds_of(RecordChanged)
+_ENDS = kinds_of(e.Canceled, e.Expired)
 _MOVED = CancelReason.MOVED.value
 _BY_REQUEST = (CancelReason.REQUESTED.value, CancelReason.REPLACED_TO_CUM_QTY.value)
 
@@ -47,9 +50,23 @@ def write_page(
 ) -> None:
     """Store the batches that follow the shard's stored position."""
     expect_many_rows(db)
-    for is_rare, run in runs_of(batches, _RARE):
-        if is_rare or FOLD is None or not _write_natively(db, shard, run):
-            _write_plain(db, shard, catalog, run)
+    for part in _parts(batches):
+        for is_rare, run in runs_of(part, _RARE):
+            if is_rare or FOLD is None or not _write_natively(db, shard, run):
+                _write_plain(db, shard, catalog, run)
+
+
+def _parts(batches: Sequence[EventBatch]) -> Iterator[Sequence[EventBatch]]:
+    """A day end or mass cancel can change every block of the day, which must not all be loaded."""
+    start = 0
+    for at, batch in enumerate(batches):
+        if len(batch.raw) > PART_BYTES and not _parcels_of(batch):
+            yield batches[start:at]
+            yield from (
+                [EventBatch(raw)] for raw in split_batch(batch.raw, PART_BYTES, _ENDS.flags)
+            )
+            start = at + 1
+    yield batches[start:]
 
 
 def _write_natively(db: sa.Connection, shard: int, batches: Sequence[EventBatch]) -> bool:

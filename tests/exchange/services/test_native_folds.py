@@ -22,7 +22,7 @@ from exchange.model.command import CancelOrder, CreateInstrument, CreateMember, 
 from exchange.model.enums import OrderFlag, Side, StpMode
 from exchange.model.store.namespaces import OUCH_SESSIONS
 from exchange.model.store.record_store import PutRecord, RecordChanged
-from exchange.model.wire.codec import encode_command, encode_entry
+from exchange.model.wire.codec import encode_command, encode_entry, join_batches
 from exchange.native.topics import FOLD
 from exchange.services.audit import merkle
 from exchange.services.audit.blocks import Block
@@ -155,8 +155,20 @@ def test_the_order_store_has_the_same_rows(seed, monkeypatch):
     assert native == [stored_orders(*case) for case in cases]
 
 
+def test_the_order_store_takes_a_large_batch_in_parts(monkeypatch):
+    first, *others = busy_market(1)
+    batches = [first, EventBatch(join_batches([batch.raw for batch in others]))]
+    whole = stored_orders(batches, 1)
+    monkeypatch.setattr(order_fold, "PART_BYTES", len(batches[1].raw) // 10)
+    parts = stored_orders(batches, 1)
+
+    assert len(parts["orders_pages"]) > 5 > len(whole["orders_pages"])
+    assert all(parts[one.name] == whole[one.name] for one in (ORDERS, TRADES, ALIASES))
+
+
 @pytest.mark.parametrize("seed", SEEDS)
-def test_rewinding_the_order_store_leaves_what_the_kept_events_give(seed):
+@pytest.mark.parametrize("part_bytes", [1, 1 << 30])
+def test_rewinding_the_order_store_leaves_what_the_kept_events_give(seed, part_bytes, monkeypatch):
     batches = every_command(seed)
 
     def contents(db):
@@ -169,7 +181,8 @@ def test_rewinding_the_order_store_leaves_what_the_kept_events_give(seed):
         )
 
     found, kept = [], batches[-100].head
-    for written in (batches, batches[:-99]):
+    for written, size in ((batches, part_bytes), (batches[:-99], 1 << 30)):
+        monkeypatch.setattr(order_fold, "PART_BYTES", size)
         with sa.create_engine("sqlite://").begin() as db:
             TABLES.create_all(db)
             catalog = Catalog()
