@@ -5,6 +5,7 @@ The native extension folds ordinary trading into the same rows as `_Fold`.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -13,6 +14,7 @@ from msgspec.structs import replace
 
 from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch, raws_of, runs_of
+from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import CancelReason
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected, TradeFees
@@ -33,6 +35,7 @@ from exchange.services.runtime.link.venue_directory import venue_id
 from exchange.services.runtime.state.bulk import expect_many_rows
 
 PART_BYTES = 1 << 19
+BLOCK_WRITES_MAX = 4
 
 _CHANGES = frozenset({e.Canceled, e.Expired, e.Replaced, e.Restated, e.Triggered, e.TermsChanged})
 _REVISIONS = frozenset({TradeBusted, TradeCorrected})
@@ -40,7 +43,7 @@ _RARE_EVENTS = (*_REVISIONS, e.InstrumentChanged, e.MemberChanged, e.AccountChan
 KINDS = kinds_of(*_CHANGES, e.Accepted, e.Rejected, e.Trade, TradeFees, *_RARE_EVENTS)
 _RARE = kinds_of(*_RARE_EVENTS)
 _RECORDS = kinds_of(RecordChanged)
-_ENDS = kinds_of(e.Canceled, e.Expired)
+_ENDS = e.Canceled, e.Expired
 _MOVED = CancelReason.MOVED.value
 _BY_REQUEST = (CancelReason.REQUESTED.value, CancelReason.REPLACED_TO_CUM_QTY.value)
 
@@ -62,11 +65,19 @@ def _parts(batches: Sequence[EventBatch]) -> Iterator[Sequence[EventBatch]]:
     for at, batch in enumerate(batches):
         if len(batch.raw) > PART_BYTES and not _parcels_of(batch):
             yield batches[start:at]
-            yield from (
-                [EventBatch(raw)] for raw in split_batch(batch.raw, PART_BYTES, _ENDS.flags)
-            )
+            yield from ([part] for part in _split(batch))
             start = at + 1
     yield batches[start:]
+
+
+def _split(batch: EventBatch) -> list[EventBatch]:
+    """It stays whole if many parts would write each block. Then it changes few for its size."""
+    parts = list(map(EventBatch, split_batch(batch.raw, PART_BYTES, kinds_of(*_ENDS).flags)))
+    writes = Counter[int]()
+    for part in parts:
+        ended = rows([part], _ENDS, "order.order_id")
+        writes.update({key >> records.BLOCKS.bits for (key,) in ended})
+    return parts if writes.total() <= BLOCK_WRITES_MAX * len(writes) else [batch]
 
 
 def _write_natively(db: sa.Connection, shard: int, batches: Sequence[EventBatch]) -> bool:

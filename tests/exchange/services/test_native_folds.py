@@ -158,12 +158,15 @@ def test_the_order_store_has_the_same_rows(seed, monkeypatch):
 def test_the_order_store_takes_a_large_batch_in_parts(monkeypatch):
     first, *others = busy_market(1)
     batches = [first, EventBatch(join_batches([batch.raw for batch in others]))]
+    monkeypatch.setattr(order_fold, "PART_BYTES", 1 << 30)
     whole = stored_orders(batches, 1)
     monkeypatch.setattr(order_fold, "PART_BYTES", len(batches[1].raw) // 10)
     parts = stored_orders(batches, 1)
 
     assert len(parts["orders_pages"]) > 5 > len(whole["orders_pages"])
     assert all(parts[one.name] == whole[one.name] for one in (ORDERS, TRADES, ALIASES))
+    monkeypatch.setattr(order_fold, "PART_BYTES", 1)
+    assert stored_orders(batches, 1) == whole, "such parts would write each block many times"
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -183,6 +186,7 @@ def test_rewinding_the_order_store_leaves_what_the_kept_events_give(seed, part_b
     found, kept = [], batches[-100].head
     for written, size in ((batches, part_bytes), (batches[:-99], 1 << 30)):
         monkeypatch.setattr(order_fold, "PART_BYTES", size)
+        monkeypatch.setattr(order_fold, "BLOCK_WRITES_MAX", 1000)
         with sa.create_engine("sqlite://").begin() as db:
             TABLES.create_all(db)
             catalog = Catalog()
