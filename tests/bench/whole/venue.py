@@ -61,6 +61,17 @@ SETUPS = {
 }
 
 
+class WatchWithDr(LagWatch):
+    """The DR node must keep up as the services do."""
+
+    def __init__(self):
+        super().__init__()
+        self.dr_lags_s = []
+
+    def lags_s(self):
+        return super().lags_s() | ({"DR node": min(self.dr_lags_s[-2:])} if self.dr_lags_s else {})
+
+
 class Venue:
     def __init__(self, data, client, start_s):
         self.client, self.start_s = client, start_s
@@ -105,11 +116,13 @@ class Venue:
     def run(self, *loads):
         """Run loads side by side. Returns their results, and the services' lag meanwhile."""
         targets = [(one, self._port(one.protocol), self._logins(one)) for one in loads]
-        watch = LagWatch()
+        watch = WatchWithDr()
         with ExitStack() as stack:
             clients = [stack.enter_context(started(*target)) for target in targets]
             while clients[0].poll() is None:
-                watch.add(time.monotonic(), self.client.status().last_seq, self.client.services())
+                status = self.client.status()
+                watch.add(time.monotonic(), status.last_seq, self.client.services())
+                watch.dr_lags_s += [x.lag_ms / 1000 for x in status.nodes if x.role == "dr"]
                 with suppress(subprocess.TimeoutExpired):
                     clients[0].wait(SAMPLE_S)
             return *map(result_of, clients), watch
