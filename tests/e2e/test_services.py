@@ -7,7 +7,9 @@ import json
 import os
 import shlex
 import signal
+from collections import Counter
 
+import aiohttp
 import pytest
 
 from cli.local.cluster_files import read_nodes
@@ -18,6 +20,7 @@ from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
 from tests.cli.conftest import Exctl, Up, exchange
 from tests.waiting import TIMEOUT_S, eventually
+from tests.web_rig import Http
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 
@@ -25,7 +28,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 @pytest.fixture(scope="module")
 def up(tmp_path_factory):
     data = tmp_path_factory.mktemp("services")
-    (data / "services.toml").write_text('[web]\nlisten = "127.0.0.1:0"\n')
+    (data / "services.toml").write_text('[web]\nlisten = "127.0.0.1:0"\nprimary_topics = 3\n')
     done = exchange("up", "--detach", "--port", "0", "--data", str(data), timeout=200)
     try:
         for protocol in ("http", "ouch"):
@@ -75,6 +78,31 @@ async def test_the_stream_and_keys_survive_kills_of_the_nodes_and_the_services(u
         await eventually(lambda: service_pid(other_than=killed))
     finally:
         await asyncio.gather(host.stop(), admin.close(), alice.close())
+
+
+async def test_the_first_public_topics_read_the_primary(up):
+    async def subscribers():
+        found = Counter()
+        for node in (await admin.status()).nodes:
+            async with AsyncClient(node.endpoint, serving_only=False) as client:
+                found[node.role == "primary"] += (await client.status()).nodes[0].subscribers
+        return found
+
+    async def added(*topics):
+        before = await subscribers()
+        for symbol, depth in topics:
+            await socket.subscribe("book", symbol=symbol, depth=depth)
+        return await subscribers() - before
+
+    url = json.loads((up.data / "services.json").read_text())["http"]
+    async with AsyncClient(up.endpoint) as admin, aiohttp.ClientSession(url) as session:
+        socket = await Http(session, "").socket()
+        assert await added(("ABC", 10), ("ABC", 50), ("ABC", 200)) == {True: 3}
+        assert (await added(*(("XYZ", depth) for depth in (10, 50, 200, 1000))))[False]
+
+        for depth in (10, 50, 200):
+            await socket.ask("unsubscribe", topic=f"book:ABC:{depth}")
+        assert not (await added(("ABC", 10), ("ABC", 50), ("ABC", 200)))[False]
 
 
 def test_an_operator_manages_access_and_reviews(up, tmp_path, monkeypatch):

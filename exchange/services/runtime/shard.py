@@ -129,6 +129,11 @@ class Shard(Clients):
         return bool(self.name) and self._link.is_down
 
     @property
+    def has_primary(self) -> bool:
+        """Whether one of the nodes that this process knows was the primary at its last answer."""
+        return any(node.role == PRIMARY for node in self._link.nodes)
+
+    @property
     def heard_seq(self) -> int:
         """Its newest event at the last heartbeat; 0 if it has never answered."""
         return self._link.latest.last_seq

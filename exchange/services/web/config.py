@@ -27,6 +27,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         read_rate: reads and WebSocket requests a second, per credential or anonymous address.
         subscriptions: maximum subscriptions per WebSocket.
         topics: distinct subscriptions of all WebSockets; each is one stream from the cluster.
+        primary_topics: this many public topics read the primary, which has updates first. Further
+            ones are spread over all nodes.
         send_buffer_bytes: unsent data at which a slow WebSocket is closed.
     """
 
@@ -42,6 +44,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     subscriptions: Positive = 200
     topics: Positive = 2000
     send_buffer_bytes: Positive = 1 << 20
+    primary_topics: Annotated[int, msgspec.Meta(ge=0)] = 50
 
     def __post_init__(self) -> None:
         for network in self.trusted_proxies:

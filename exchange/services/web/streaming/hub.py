@@ -37,6 +37,7 @@ class Hub:
         self._topics: dict[tuple[str, Hashable], Topic] = {}
         self._tasks: dict[Topic, asyncio.Task[None]] = {}
         self._clients: dict[bool, list[AsyncClient]] = {True: [], False: []}
+        self._on_primary: set[Topic] = set()
         self._has_peers = asyncio.Event()
         ctx.spawn(self._beat())
         ctx.cleanup.callback(self._forget_all)
@@ -155,10 +156,19 @@ class Hub:
             self._counts.release("topics")
             detail = f"a caller has at most {OWNED_TOPICS_MAX} private or resumed subscriptions"
             raise Problem(429, "TOO_MANY_TOPICS", detail)
-        topic = Topic(source, self._client(followers=source.scope is None), self.keeps_up)
+        is_public = source.scope is None
+        on_primary = is_public and self._acquire_primary()
+        topic = Topic(source, self._client(followers=is_public and not on_primary), self.keeps_up)
+        if on_primary:
+            self._on_primary.add(topic)
         self._topics[source.name, source.scope] = topic
         self._tasks[topic] = self._ctx.spawn(self._run(topic))
         return topic
+
+    def _acquire_primary(self) -> bool:
+        """Followers apply the log on a tick, so their updates come tens of milliseconds later."""
+        is_led = all(shard.has_primary for shard in self._ctx.shards)
+        return is_led and self._counts.acquire("primary topics", self._ctx.config.primary_topics)
 
     def _client(self, *, followers: bool) -> AsyncClient:
         load = Counter(topic.client for topic in self._topics.values())
@@ -187,6 +197,9 @@ class Hub:
         if self._topics.get(key) is topic:
             del self._topics[key]
             self._counts.release("topics")
+            if topic in self._on_primary:
+                self._on_primary.remove(topic)
+                self._counts.release("primary topics")
             if topic.source.owner:
                 self._counts.release(f"topics of {topic.source.owner}")
 
