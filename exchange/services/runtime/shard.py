@@ -131,7 +131,7 @@ class Shard(Clients):
     @property
     def has_primary(self) -> bool:
         """Whether one of the nodes that this process knows was the primary at its last answer."""
-        return any(node.role == PRIMARY for node in self._link.nodes)
+        return self._link.has_primary
 
     @property
     def heard_seq(self) -> int:

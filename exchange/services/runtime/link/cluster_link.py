@@ -210,6 +210,11 @@ class ClusterLink:
         return any(node.role for node in self.nodes)
 
     @property
+    def has_primary(self) -> bool:
+        """Whether a node answers as the primary."""
+        return any(node.role == PRIMARY for node in self.nodes)
+
+    @property
     def is_down(self) -> bool:
         """Whether there has been no primary for DOWN_S."""
         return self._leaderless_at is not None and time.monotonic() > self._leaderless_at + DOWN_S
@@ -327,8 +332,7 @@ class ClusterLink:
         answer = await node.heartbeat(request)
         if answer is not None and answer.role == PRIMARY:
             self.ouch_endpoint = answer.ouch_endpoint
-        has_primary = any(each.role == PRIMARY for each in self.nodes)
-        self._leaderless_at = None if has_primary else self._leaderless_at or time.monotonic()
+        self._leaderless_at = None if self.has_primary else self._leaderless_at or time.monotonic()
         if answer is not None and known is self.latest and node is self.ranked(PRIMARY)[0]:
             self.latest = answer
             if (answer.auth_mode, answer.tokens_version) != (known.auth_mode, known.tokens_version):

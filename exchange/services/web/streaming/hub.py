@@ -37,7 +37,6 @@ class Hub:
         self._topics: dict[tuple[str, Hashable], Topic] = {}
         self._tasks: dict[Topic, asyncio.Task[None]] = {}
         self._clients: dict[bool, list[AsyncClient]] = {True: [], False: []}
-        self._on_primary: set[Topic] = set()
         self._has_peers = asyncio.Event()
         ctx.spawn(self._beat())
         ctx.cleanup.callback(self._forget_all)
@@ -156,11 +155,8 @@ class Hub:
             self._counts.release("topics")
             detail = f"a caller has at most {OWNED_TOPICS_MAX} private or resumed subscriptions"
             raise Problem(429, "TOO_MANY_TOPICS", detail)
-        is_public = source.scope is None
-        on_primary = is_public and self._acquire_primary()
-        topic = Topic(source, self._client(followers=is_public and not on_primary), self.keeps_up)
-        if on_primary:
-            self._on_primary.add(topic)
+        followers = source.scope is None and not self._acquire_primary()
+        topic = Topic(source, self._client(followers=followers), self.keeps_up)
         self._topics[source.name, source.scope] = topic
         self._tasks[topic] = self._ctx.spawn(self._run(topic))
         return topic
@@ -197,8 +193,8 @@ class Hub:
         if self._topics.get(key) is topic:
             del self._topics[key]
             self._counts.release("topics")
-            if topic in self._on_primary:
-                self._on_primary.remove(topic)
+            reads_followers = topic.client in self._clients[True]
+            if topic.source.scope is None and not reads_followers:
                 self._counts.release("primary topics")
             if topic.source.owner:
                 self._counts.release(f"topics of {topic.source.owner}")
