@@ -105,6 +105,30 @@ async def test_the_first_public_topics_read_the_primary(up):
         assert not (await added(("ABC", 10), ("ABC", 50), ("ABC", 200)))[False]
 
 
+async def test_a_public_topic_moves_to_a_follower_if_no_node_can_lead(tmp_path):
+    data = "--data", str(tmp_path)
+    await asyncio.to_thread(exchange, "up", "--detach", "--port", "0", *data, timeout=200)
+    frozen = []
+    try:
+        url = json.loads((tmp_path / "services.json").read_text())["http"]
+        async with AsyncClient(Up(tmp_path).endpoint) as admin, aiohttp.ClientSession(url) as web:
+            socket = await Http(web, "").socket()
+            before = await socket.subscribe("book", symbol="ABC")
+            pids = {node.name: running(node.data).pid for node in read_nodes(tmp_path)}
+            frozen = [pids["arbiter"], pids[(await admin.status()).header.node]]
+            for pid in frozen:
+                os.kill(pid, signal.SIGSTOP)
+
+            async with asyncio.timeout(60):  # the client first waits for a successor
+                while (after := await socket.raw.receive_json())["type"] != "snapshot":
+                    assert after["type"] in {"heartbeat", "stale"}
+            assert after["data"] == before["data"]
+    finally:
+        for pid in frozen:
+            os.kill(pid, signal.SIGCONT)
+        await asyncio.to_thread(exchange, "down", *data)
+
+
 def test_an_operator_manages_access_and_reviews(up, tmp_path, monkeypatch):
     monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "absent.toml"))
     exctl = Exctl(up.endpoint)

@@ -166,6 +166,17 @@ class Hub:
         is_led = all(shard.has_primary for shard in self._ctx.shards)
         return is_led and self._counts.acquire("primary topics", self._ctx.config.primary_topics)
 
+    def _release_primary(self, topic: Topic) -> None:
+        reads_followers = topic.client in self._clients[True]
+        if topic.source.scope is None and not reads_followers:
+            self._counts.release("primary topics")
+
+    def _choose_again(self, topic: Topic) -> None:
+        """A public topic that has lost its source goes on from a follower while no node leads."""
+        if self.find(topic.source.name) is topic:
+            self._release_primary(topic)
+            topic.client = self._client(followers=not self._acquire_primary())
+
     def _client(self, *, followers: bool) -> AsyncClient:
         load = Counter(topic.client for topic in self._topics.values())
         clients = self._clients[followers]
@@ -175,7 +186,7 @@ class Hub:
         return min(clients, key=load.__getitem__)
 
     async def _run(self, topic: Topic) -> None:
-        problem = await topic.run()
+        problem = await topic.run(self._choose_again)
         self._forget(topic)
         for peer in topic.peers():
             self.disconnect(peer, problem)
@@ -193,9 +204,7 @@ class Hub:
         if self._topics.get(key) is topic:
             del self._topics[key]
             self._counts.release("topics")
-            reads_followers = topic.client in self._clients[True]
-            if topic.source.scope is None and not reads_followers:
-                self._counts.release("primary topics")
+            self._release_primary(topic)
             if topic.source.owner:
                 self._counts.release(f"topics of {topic.source.owner}")
 

@@ -125,7 +125,7 @@ class Topic:
             if not peer.unsent():
                 self.join(peer, envelope)
 
-    async def run(self) -> Problem:
+    async def run(self, before_retry: Callable[[Topic], None]) -> Problem:
         """Follow the source through outages; return the error that cannot be retried."""
         while True:
             try:
@@ -139,6 +139,7 @@ class Topic:
                 return problem
             self._report_stale(self.peers())
             await asyncio.sleep(RETRY_S)
+            before_retry(self)
 
     async def _follow(self) -> None:
         async with aclosing(self.source.produce(self)) as updates:
