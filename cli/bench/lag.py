@@ -15,6 +15,9 @@ LAG_S = 0.4
 GROWTH = 0.02
 """A lag is bounded if it ends below LAG_S and this share of the run: 1 s after 30 s."""
 
+PACED_S = 0.8
+"""Consumers wait for long pages, so they can be this far behind at any rate."""
+
 END_SHARE = 0.1
 
 
@@ -53,7 +56,7 @@ class LagWatch:
 
     def behind(self) -> list[str]:
         """The services that did not keep up, or failed."""
-        limit_s = LAG_S + GROWTH * self._elapsed_s
+        limit_s = max(LAG_S + GROWTH * self._elapsed_s, PACED_S)
         return sorted(self._stopped | {name for name, s in self.lags_s().items() if s > limit_s})
 
     @property

@@ -21,3 +21,13 @@ def test_a_growing_lag_a_silent_service_and_a_failed_one_are_behind():
 
     assert watch.behind() == ["broken", "silent", "slow"]
     assert watch.lags_s()["steady"] == pytest.approx(0.2)
+
+
+def test_a_service_that_waits_for_long_pages_keeps_up_in_a_short_step():
+    watch = LagWatch()
+    for second in range(1, 5):
+        lags, last_seq = {"paced": 600, "slow": 300 * second}, 1000 * second
+        rows = [ServiceStatus(name=k, seq=last_seq - v, lag_events=v) for k, v in lags.items()]
+        watch.add(second, last_seq, rows)
+
+    assert watch.behind() == ["slow"]
