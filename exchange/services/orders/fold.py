@@ -36,6 +36,7 @@ from exchange.services.runtime.state.bulk import expect_many_rows
 
 PART_BYTES = 1 << 19
 BLOCK_WRITES_MAX = 4
+WHOLE_BLOCKS_MAX = 1 << 15
 
 _CHANGES = frozenset({e.Canceled, e.Expired, e.Replaced, e.Restated, e.Triggered, e.TermsChanged})
 _REVISIONS = frozenset({TradeBusted, TradeCorrected})
@@ -71,13 +72,14 @@ def _parts(batches: Sequence[EventBatch]) -> Iterator[Sequence[EventBatch]]:
 
 
 def _split(batch: EventBatch) -> list[EventBatch]:
-    """It stays whole if many parts would write each block. Then it changes few for its size."""
+    """It stays whole if many parts would write each block, and its blocks fit in memory."""
     parts = list(map(EventBatch, split_batch(batch.raw, PART_BYTES, kinds_of(*_ENDS).flags)))
     writes = Counter[int]()
     for part in parts:
         ended = rows([part], _ENDS, "order.order_id")
         writes.update({key >> records.BLOCKS.bits for (key,) in ended})
-    return parts if writes.total() <= BLOCK_WRITES_MAX * len(writes) else [batch]
+    is_shared = writes.total() > BLOCK_WRITES_MAX * len(writes)
+    return [batch] if is_shared and len(writes) <= WHOLE_BLOCKS_MAX else parts
 
 
 def _write_natively(db: sa.Connection, shard: int, batches: Sequence[EventBatch]) -> bool:

@@ -167,6 +167,8 @@ def test_the_order_store_takes_a_large_batch_in_parts(monkeypatch):
     assert all(parts[one.name] == whole[one.name] for one in (ORDERS, TRADES, ALIASES))
     monkeypatch.setattr(order_fold, "PART_BYTES", 1)
     assert stored_orders(batches, 1) == whole, "such parts would write each block many times"
+    monkeypatch.setattr(order_fold, "WHOLE_BLOCKS_MAX", 2)
+    assert len(stored_orders(batches, 1)["orders_pages"]) > 5, "too many blocks to load at once"
 
 
 @pytest.mark.parametrize("seed", SEEDS)
