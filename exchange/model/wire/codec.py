@@ -259,6 +259,21 @@ def split_batch(batch: bytes, size: int, kinds: bytes) -> Iterator[bytes]:
     yield encode_batch(head.log_index, head.ts_ns, seq, records)
 
 
+def split_after_commands(batch: bytes, ending: int) -> Iterator[bytes]:
+    """Parts that each end with a command that caused an event of kind `ending`, and the rest."""
+    head, at = decode_batch_head(batch), BATCH_HEAD_SIZE
+    seq, last_command, records = head.first_seq, None, list[bytes]()
+    for _ in range(head.event_count):
+        length, kind, _, command_no = _RECORD_HEAD.unpack_from(batch, at)
+        if last_command is not None and command_no != last_command:
+            yield encode_batch(head.log_index, head.ts_ns, seq, records)
+            seq, last_command, records = seq + len(records), None, []
+        if kind == ending:
+            last_command = command_no
+        records.append(batch[at : (at := at + length)])
+    yield encode_batch(head.log_index, head.ts_ns, seq, records)
+
+
 def decode_batch_head(batch: bytes) -> BatchHead:
     """The head of an event batch whose format and length hold, else CodecError."""
     if len(batch) < BATCH_HEAD_SIZE:

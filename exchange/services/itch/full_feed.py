@@ -6,14 +6,20 @@ Between batches its state follows from the market's image, so a restarted line c
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable
 
 from exchange.feeds.market.candles import DAY, SECOND
 from exchange.feeds.market.public_market import MarketImage
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import BreakerScope, Phase
-from exchange.model.event import Event, InstrumentChanged, PhaseChanged, TradingDayChanged
+from exchange.model.event import (
+    Event,
+    EventKind,
+    InstrumentChanged,
+    PhaseChanged,
+    TradingDayChanged,
+)
 from exchange.model.market.auction_event import (
     AuctionExtended,
     BreakerTripped,
@@ -23,7 +29,7 @@ from exchange.model.market.auction_event import (
 from exchange.model.market.instrument import Instrument
 from exchange.model.market.matching_rules import IpoChanged
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT
-from exchange.model.wire.codec import encode_batch, event_spans
+from exchange.model.wire.codec import split_after_commands
 from exchange.services.itch.config import Content
 from exchange.services.itch.feed import Encoding, ItchFeed, price_field, stock_of
 
@@ -180,17 +186,8 @@ class FullFeed(ItchFeed):
         return b"H" if number in self._ipos else super()._cross_type(number, phase)
 
 
-def _split_after_day_ends(batch: EventBatch) -> Iterator[EventBatch]:
+def _split_after_day_ends(batch: EventBatch) -> Iterable[EventBatch]:
     """The commands that follow a day end in the same log entry belong to the next day."""
     if not batch.kinds & _DAY_END.mask:
-        yield batch
-        return
-    head, events = batch.head, batch.events
-    records = [batch.raw[start:end] for _, start, end in event_spans(batch.raw)]
-    first, has_ended = 0, False
-    for at, (_, command_no, event) in enumerate(events, 1):
-        has_ended = has_ended or isinstance(event, TradingDayChanged)
-        if at == len(events) or (has_ended and events[at].command_no != command_no):
-            part = encode_batch(head.log_index, head.ts_ns, events[first].seq, records[first:at])
-            yield EventBatch(part)
-            first, has_ended = at, False
+        return [batch]
+    return map(EventBatch, split_after_commands(batch.raw, EventKind.TRADING_DAY_CHANGED.value))
