@@ -65,7 +65,10 @@ class Watch {
   void on(const Accepted& e) { on_order(e.order, true, false, 0, 0); }
   void on(const Replaced& e) { on_order(e.order, true, true, 0, 0); }
   void on(const Canceled& e) { on_order(e.order, false, false, e.reason, e.canceled_qty); }
-  void on(const Expired& e) { on_order(e.order, false, false, e.reason, 0); }
+  void on(const Expired& e) {
+    if (known_trader(market_of(e.order.instrument_id), make(e.order.account_id)))
+      on_order(e.order, false, false, e.reason, 0);
+  }
   void on(const BboChanged& e) {
     Ref market = market_of(e.instrument_id);
     bid_.set(market, e.bid_price);
@@ -74,9 +77,13 @@ class Watch {
 
   Ref market_of(uint32_t id) const { return Ref(PyObject_GetItem(markets_, make(id))); }
 
-  Ref trader_of(PyObject* market, PyObject* account) const {
+  PyObject* known_trader(PyObject* market, PyObject* account) const {
     PyObject* owner = find(groups_, account);
-    PyObject* trader = find(traders_(market), owner ? owner : account);
+    return find(traders_(market), owner ? owner : account);
+  }
+
+  Ref trader_of(PyObject* market, PyObject* account) const {
+    PyObject* trader = known_trader(market, account);
     if (!trader) return call(add_trader_, market, account, ts_);
     active_ns_.set(trader, ts_);
     return make(trader);

@@ -51,6 +51,7 @@ _UNSEEN = (OrderFlag.HIDDEN | OrderFlag.DARK_BOOK).value
 _SHOWN_TYPES = {OrdType.LIMIT, OrdType.PEGGED, OrdType.MARKET_TO_LIMIT}
 _AGENCY, _PRINCIPAL = OrderFlag.AGENCY.value, OrderFlag.PRINCIPAL.value
 _ACCEPTED, _REPLACED = e.EventKind.ACCEPTED.value, e.EventKind.REPLACED.value
+_EXPIRED = e.EventKind.EXPIRED.value
 _ONE_BY_ONE = {CancelReason.REQUESTED, CancelReason.QUOTE_REPLACED}
 _BY_OWNER = _ONE_BY_ONE | {
     CancelReason.MASS_CANCEL,
@@ -142,6 +143,8 @@ class Tracker:
         if order_id in self._forced:
             return
         market, limits = self.state.markets[instrument], self.limits
+        if kind == _EXPIRED and self._owners.groups().get(account, account) not in market.traders:
+            return  # at a day end, such idle owners would push the active ones out of memory
         trader = self._trader(market, account, ts_ns)
         old, is_near = trader.orders.pop(order_id, None), False
         if qty and kind in {_ACCEPTED, _REPLACED}:

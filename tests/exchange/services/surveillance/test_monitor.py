@@ -40,3 +40,19 @@ def test_state_stays_bounded_however_many_owners_come(market, monkeypatch):
 def test_an_inquiry_keeps_its_released_digest_under_any_memory_limit():
     inquiry = Inquiry("ABC", 5, 1, "news", {7: [(1, 9)]}, Thresholds(memory_items=60))
     assert inquiry.digest().startswith("6e882df04e8a6b0b")
+
+
+@pytest.mark.parametrize("fold", [monitor.FOLD, None], ids=["native", "plain"])
+def test_expiries_do_not_bring_idle_owners_back(market, fold, monkeypatch):
+    monkeypatch.setattr(memory, "SWEEP_EVENTS", 1)
+    monkeypatch.setattr(monitor, "FOLD", fold)
+    for number in range(100):
+        market.advance("1s")
+        market.submit(f"m{number}", "ABC", "buy", 10, "100", tif="day")
+    market.advance("1s")
+    market.end_day()
+    watching = monitor.Monitor(Thresholds(memory_items=60))
+    watching.feed(market.drain().batches)
+    left = {owner: one.orders for owner, one in watching.state.markets[1].traders.items()}
+    assert left == {owner: {} for owner in range(91, 101)}
+    assert watching.state.evicted == 90
