@@ -76,14 +76,18 @@ async def sweep(ctx: Context[Config], store: Store, now: float) -> None:
         return bool(name) and (user is None or user.uid != uid)
 
     async for account in _slowly(ctx.directory.accounts(0)):
-        member = ctx.directory.member(account.member_id)
-        # An unreadable status suspends its account. An unreadable policy must not disable them all.
-        status = SUSPENDED if ctx.records.version(GATES, str(account.account_id)) else ""
-        request = SetKycStatusRequest(account=account.name, status=status)
-        with suppress(UnreadableRecord):
-            status, request.status = kyc_status(ctx.records, account.account_id), ""
-        if member and status in BLOCKING and account.standing == Standing.ACTIVE:
-            request.member = member.name
+        try:
+            status, new_status = kyc_status(ctx.records, account.account_id), ""
+        except UnreadableRecord:
+            # An unreadable status suspends its account. An unreadable policy must not suspend all.
+            has_status = ctx.records.version(GATES, str(account.account_id))
+            status = new_status = SUSPENDED if has_status else ""
+        if status not in BLOCKING or account.standing != Standing.ACTIVE:
+            continue
+        if member := ctx.directory.member(account.member_id):
+            request = SetKycStatusRequest(
+                member=member.name, account=account.name, status=new_status
+            )
             if why := ctx.records.unreadable.get((GATES, str(account.account_id))):
                 await ctx.notice(f"{member.name}/{account.name} is suspended: {why}")
             await ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
