@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from itertools import accumulate, pairwise
 
 import msgspec
@@ -31,6 +32,9 @@ IMAGE_EVENTS = 2_000_000
 
 ACCOUNT_EVENTS = 20
 """An image has every account, so at least this many events for each lie between two images."""
+
+FLUSH_THREADS = 3
+"""A segment's files are encoded side by side. A store takes only one write at a time."""
 
 GAPS = "gaps"
 """Beside the tables: a file for each snapshot that the history had to skip to."""
@@ -98,13 +102,21 @@ class HistoryWriter:
         if self.stored_seq == self.market.seq:
             return
         start = self._batches[0].head.first_seq, self._batches[0].head.ts_ns
-        self._write("events", start, tables.events_table(self._batches))
         amendments = tables.amendments_in(self._batches)
-        made = tables.products(self._batches, self._adjustments, self.market.directory)
-        for name, table in made.items():
-            is_emptied = bool(amendments) and name in ("trades", "candles")
-            if table.num_rows or is_emptied or start[0] == 1:
-                self._write(name, start, table)
+        emptied = ("trades", "candles") if amendments else ()
+        with ThreadPoolExecutor(FLUSH_THREADS, "history-flush") as pool:
+            events = pool.submit(
+                lambda: self._write("events", start, tables.events_table(self._batches))
+            )
+            made = tables.products(self._batches, self._adjustments, self.market.directory)
+            files = {
+                file_name(name, *start): pool.submit(tables.to_parquet, table)
+                for name, table in made.items()
+                if table.num_rows or name in emptied or start[0] == 1
+            }
+            events.result()
+            for name, encoded in files.items():
+                self._store.write(name, encoded.result())
         if amendments != self._applied:
             self._amend_earlier(amendments, start[0])
         self._applied, self.stored_seq = amendments, self.market.seq
