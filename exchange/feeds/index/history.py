@@ -27,7 +27,7 @@ from exchange.feeds.index.index_keys import (
 from exchange.feeds.index.order_accounts import Run, runs_of
 from exchange.feeds.index.perpetual_keys import PerpetualKeys
 from exchange.feeds.index.ports import EventStore, MakeRecord, R
-from exchange.feeds.index.unwritten import Unwritten
+from exchange.feeds.index.unwritten import Unwritten, page_from
 from exchange.feeds.readers.subscription import HistoryDiverged, HistoryGone
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.batches.batch import EventBatch
@@ -58,6 +58,10 @@ BACKLOG_BYTES_MAX = 64 << 20
 
 READ_BYTES = 256 << 10
 """How much history one read brings before other tasks run."""
+
+RECENT_WRITES, RECENT_BYTES = 4, 32 << 20
+"""The last writes stay in memory. On a busy node, streams that each had to unpack the same batches
+from the store would hold each other up, and fall further behind."""
 
 _REVISIONS_READ = 256
 
@@ -102,6 +106,7 @@ class History(Generic[R]):
         self._on_fault = on_fault
         self.perpetuals = perpetuals = PerpetualKeys()
         self._unwritten = Unwritten(lambda batch: [*index_keys(batch), *perpetuals.of(batch)])
+        self._recent: list[tuple[list[EventBatch], int]] = []
         self._backlog_bytes = 0
         self._writer = background_thread("event-index")
         self._lock = asyncio.Lock()
@@ -215,6 +220,9 @@ class History(Generic[R]):
                 raise
             self._unwritten.drop(len(batches))
             self._backlog_bytes -= size
+            self._recent = [*self._recent, (batches, size)][-RECENT_WRITES:]
+            while sum(held for _, held in self._recent) > RECENT_BYTES:
+                del self._recent[0]
 
     def replayed(self, batches: list[EventBatch]) -> None:
         """Write batches now, on the calling thread; for recovery, before `start`.
@@ -306,7 +314,13 @@ class History(Generic[R]):
     def batches_from(self, seq: int, max_bytes: int = 0) -> list[EventBatch]:
         """As `read_from`, with what waits; seq is at most `last_seq`. Event loop thread."""
         waiting = self._unwritten.read_from(seq, max_bytes or READ_BYTES)
-        return waiting or self.read_from(seq, max_bytes)
+        return waiting or self._recent_from(seq, max_bytes) or self.read_from(seq, max_bytes)
+
+    def _recent_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
+        for batches, _ in self._recent:
+            if self.first_seq <= seq <= batches[-1].head.last_seq:
+                return page_from(batches, seq, max_bytes or READ_BYTES)
+        return []
 
     def unwritten_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
         """As `batches_from`, but [] unless `seq` is in memory. The store may be closed."""

@@ -20,6 +20,18 @@ _END = b"\xff" * 8
 """Behind every key of a prefix."""
 
 
+def page_from(batches: list[EventBatch], seq: int, max_bytes: int) -> list[EventBatch]:
+    """As `Unwritten.read_from`, of any consecutive batches."""
+    found: list[EventBatch] = []
+    size = 0
+    place = bisect_right(batches, seq, key=lambda batch: batch.previous_seq + 1) - 1
+    while 0 <= place < len(batches) and (not found or size < max_bytes):
+        found.append(batches[place])
+        size += len(found[-1].raw)
+        place += 1
+    return found
+
+
 class Unwritten:
     """Batches in order, the oldest first.
 
@@ -52,14 +64,7 @@ class Unwritten:
 
     def read_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
         """Batches from the one that holds an event on, about `max_bytes`; [] if it is older."""
-        found: list[EventBatch] = []
-        size = 0
-        place = bisect_right(self._batches, seq, key=lambda batch: batch.previous_seq + 1) - 1
-        while 0 <= place < len(self._batches) and (not found or size < max_bytes):
-            found.append(self._batches[place])
-            size += len(found[-1].raw)
-            place += 1
-        return found
+        return page_from(self._batches, seq, max_bytes)
 
     def scan(self, prefix: bytes, start: bytes, limit: int, *, reverse: bool) -> dict[bytes, bytes]:
         """Keys with a prefix from `start` (inclusive) on, as `EventStore.scan_index` finds them."""

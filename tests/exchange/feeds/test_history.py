@@ -344,3 +344,24 @@ async def test_damage_that_a_reader_meets_is_final() -> None:
     with pytest.raises(CorruptionError):
         history.read_from(1)
     assert [type(fault) for fault in faults] == [CorruptionError]
+
+
+@pytest.mark.parametrize(("room", "held"), [(100, 4), (2, 2), (0, 0)])
+async def test_only_the_last_writes_are_read_from_memory(room, held, monkeypatch):
+    market = MarketRun()
+    for number in range(6):
+        market.send(buy(1, f"a{number}", 10, 1000))
+    batches = market.batches
+    monkeypatch.setattr("exchange.feeds.index.history.RECENT_BYTES", room * len(batches[-1].raw))
+    history = History(MemoryEventStore(), EventBatchRecord, raising)
+    for batch in batches:
+        history.on_batch(batch)
+        await history.settle()
+
+    found = [history.batch_at(batch.head.last_seq) for batch in batches]
+    assert [one.raw for one in found] == [one.raw for one in batches]
+    assert [one for one in found if one in batches] == batches[len(batches) - held :]
+    await history.forget_some(batches[-1].head.first_seq)
+    with pytest.raises(HistoryGone):
+        history.batch_at(batches[-2].head.first_seq)
+    await history.stop()

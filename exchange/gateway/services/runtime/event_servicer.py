@@ -60,7 +60,7 @@ class EventServicer:
                 quiet_s = quiet_until - time.monotonic() if sent_seq >= request.awaited_seq else 0
                 if seq < (newest := core.last_seq):
                     async with core.feeds.turns.slice() as end:
-                        batches = self._read(seq, end)
+                        batches = self._read(seq, mask, end)
                         messages = self._messages(batches, mask, seq, ts_ns)
                     seq, ts_ns = messages[-1].seq, messages[-1].ts_ns
                     if quiet_s > 0 and not messages[-1].batches:
@@ -145,14 +145,14 @@ class EventServicer:
                 "it was restored or promoted with loss. Rebuild the reader's state",
             )
 
-    def _read(self, seq: int, end: float) -> list[EventBatch]:
+    def _read(self, seq: int, mask: int, end: float) -> list[EventBatch]:
         """The batches after `seq` that fit a page and the time slice; at least one."""
         core, batches, size = self._core, list[EventBatch](), 0
         while not batches or (
             seq < core.last_seq and size < PAGE_BYTES and time.perf_counter() < end
         ):
             batches += (more := core.feeds.history.batches_from(seq + 1))
-            size += sum(len(batch.raw) for batch in more)
+            size += sum(len(batch.raw) for batch in more if not mask or batch.kinds & mask)
             seq = more[-1].head.last_seq
         return batches
 
