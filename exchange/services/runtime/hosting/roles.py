@@ -12,12 +12,12 @@ FEEDS = ("marketdata", "itch")
 CONSUMERS = ("history", "audit", "surveillance", "clearing", "kafka", "reporting")
 """No order or sign-in waits for these. The costliest come first; they are dealt out in turn."""
 
-CONSUMER_NICE = 5
-"""A quarter of a core against a busy process: enough to keep leases and heartbeats going."""
+CONSUMER_NICE = 1
+"""They fall behind first. A higher value starves them under load, and makes no order faster."""
 
 CONSUMER_PROCESSES_MAX = 4
 FEED_CORES = 4
-"""With fewer cores the feeds and `orders` run in the main process, which saves memory."""
+"""With fewer cores the feeds run in the main process, which saves memory."""
 
 ITCH_CORES = 8
 """With so many, ITCH does not wait for market-data queries either."""
@@ -43,7 +43,7 @@ def assign_roles(
 
     consumers, itch = chosen(CONSUMERS), chosen(["itch"] if cores >= ITCH_CORES else ())
     feeds = chosen([name for name in FEEDS if name not in itch] if cores >= FEED_CORES else ())
-    orders = chosen(["orders"] if cores >= FEED_CORES else ())
+    orders = chosen(["orders"] if cores > 1 else ())
     apart = {*GATEWAYS, *feeds, *itch, *orders, *consumers}
     count = consumer_processes or min(max(cores // 2, 1), CONSUMER_PROCESSES_MAX)
     others = tuple(name for name in services if name not in apart)
