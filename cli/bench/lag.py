@@ -16,7 +16,7 @@ GROWTH = 0.02
 """A lag is bounded if it ends below LAG_S and this share of the run: 1 s after 30 s."""
 
 PACED_S = 0.8
-"""Consumers wait for long pages, so they can be this far behind at any rate."""
+"""So is one below this, since consumers wait for long pages at any rate."""
 
 END_SHARE = 0.1
 
