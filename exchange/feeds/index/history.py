@@ -220,7 +220,8 @@ class History(Generic[R]):
                 raise
             self._unwritten.drop(len(batches))
             self._backlog_bytes -= size
-            self._recent = [*self._recent, (batches, size)][-RECENT_WRITES:]
+            written = [batch.undecoded() for batch in batches]
+            self._recent = [*self._recent, (written, size)][-RECENT_WRITES:]
             while sum(held for _, held in self._recent) > RECENT_BYTES:
                 del self._recent[0]
 
@@ -323,7 +324,7 @@ class History(Generic[R]):
         return []
 
     def unwritten_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
-        """As `batches_from`, but [] unless `seq` is in memory. The store may be closed."""
+        """As `batches_from`, but [] unless `seq` is unwritten. The store may be closed."""
         return self._unwritten.read_from(seq, max_bytes) if seq <= self.last_seq else []
 
     def member_batches(self, member_id: int, seq: int, limit: int) -> list[int]:

@@ -85,6 +85,12 @@ class EventBatch:
             self._kinds = event_scan.scanned_kinds(self) or self.overview.kinds
         return self._kinds
 
+    def undecoded(self) -> EventBatch:
+        """A copy without the decoded events, which take several times the memory."""
+        copy = EventBatch(self.raw)
+        copy._head, copy._kinds = self._head, self._kinds
+        return copy
+
     def of_kinds(self, wanted: event_scan.Kinds) -> list[EventRecord]:
         """The events of the kinds that `event_scan.kinds_of` gave; the others cost nothing."""
         return event_scan.select(self, wanted) if self.kinds & wanted.mask else []

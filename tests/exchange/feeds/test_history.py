@@ -143,7 +143,7 @@ async def test_no_reader_waits_for_a_write_or_is_misled_by_it() -> None:
     assert history.batch_at(start).raw == market.batches[-1].raw
     goes_on.set()
     await write
-    assert history.batch_at(start).raw == market.batches[-1].raw
+    assert history.read_from(start)[0].raw == market.batches[-1].raw
     await history.stop()
 
 
@@ -360,7 +360,8 @@ async def test_only_the_last_writes_are_read_from_memory(room, held, monkeypatch
 
     found = [history.batch_at(batch.head.last_seq) for batch in batches]
     assert [one.raw for one in found] == [one.raw for one in batches]
-    assert [one for one in found if one in batches] == batches[len(batches) - held :]
+    in_memory = [one for one in found if one is history.batch_at(one.head.last_seq)]
+    assert in_memory == found[len(found) - held :]
     await history.forget_some(batches[-1].head.first_seq)
     with pytest.raises(HistoryGone):
         history.batch_at(batches[-2].head.first_seq)

@@ -233,11 +233,13 @@ async def test_orders_of_one_turn_keep_their_origins_and_a_throttled_member_dela
         for event in log.read(0, 999)
         for offset in range(event.command_count)
     }
-    for batch in core.feeds.history.batches_from(1, 1 << 30):
-        for _, command_no, event in batch.events:
-            if isinstance(event, Accepted):
-                owner = core.directory.member(event.order.member_id).name
-                assert origins[batch.head.log_index, command_no] == owner
+    await core.feeds.history.settle()
+    assert [
+        origins[batch.head.log_index, number] == core.directory.member(event.order.member_id).name
+        for batch in core.feeds.history.read_from(1, 1 << 30)
+        for _, number, event in batch.events
+        if isinstance(event, Accepted)
+    ] == [True] * 204
 
 
 async def test_entries_of_other_interfaces_move_the_checkpoint(start, monkeypatch):
