@@ -16,8 +16,9 @@ CONSUMER_NICE = 1
 """They fall behind first. A higher value starves them under load, and makes no order faster."""
 
 CONSUMER_PROCESSES_MAX = 4
-FEED_CORES = 4
-"""With fewer cores the feeds run in the main process, which saves memory."""
+FEED_CORES = 2
+"""With fewer cores the feeds and `orders` run in the main process, which saves memory.
+There, a large day end holds up sign-ins, and can outlast the leases of the other services."""
 
 ITCH_CORES = 8
 """With so many, ITCH does not wait for market-data queries either."""
@@ -43,7 +44,7 @@ def assign_roles(
 
     consumers, itch = chosen(CONSUMERS), chosen(["itch"] if cores >= ITCH_CORES else ())
     feeds = chosen([name for name in FEEDS if name not in itch] if cores >= FEED_CORES else ())
-    orders = chosen(["orders"] if cores > 1 else ())
+    orders = chosen(["orders"] if cores >= FEED_CORES else ())
     apart = {*GATEWAYS, *feeds, *itch, *orders, *consumers}
     count = consumer_processes or min(max(cores // 2, 1), CONSUMER_PROCESSES_MAX)
     others = tuple(name for name in services if name not in apart)

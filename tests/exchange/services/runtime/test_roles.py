@@ -23,10 +23,9 @@ def test_every_service_runs_once_and_only_consumers_yield(cores, consumers):
 
 
 def test_more_cores_give_the_readers_of_every_event_their_own_processes():
-    two, four, eight = ({x.services for x in assign_roles(service_names(), n)} for n in (2, 4, 8))
+    two, eight = ({role.services for role in assign_roles(service_names(), n)} for n in (2, 8))
 
-    assert ("orders",) in two
-    assert {("orders",), ("marketdata", "itch")} <= four
+    assert {("orders",), ("marketdata", "itch")} <= two
     assert {("orders",), ("marketdata",), ("itch",)} <= eight
     assert {"history", "audit", "clearing", "surveillance"} <= {names[0] for names in eight}
 
