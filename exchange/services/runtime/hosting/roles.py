@@ -13,7 +13,7 @@ CONSUMERS = ("history", "audit", "surveillance", "clearing", "kafka", "reporting
 """No order or sign-in waits for these. The costliest come first; they are dealt out in turn."""
 
 CONSUMER_NICE = 1
-"""They fall behind first. A higher value starves them under load, and makes no order faster."""
+"""A higher value starves them under load, and makes no order faster."""
 
 CONSUMER_PROCESSES_MAX = 4
 FEED_CORES = 2
