@@ -320,7 +320,7 @@ class History(Generic[R]):
     def _recent_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
         for batches, _ in self._recent:
             if self.first_seq <= seq <= batches[-1].head.last_seq:
-                return page_from(batches, seq, max_bytes or READ_BYTES)
+                return [one.undecoded() for one in page_from(batches, seq, max_bytes or READ_BYTES)]
         return []
 
     def unwritten_from(self, seq: int, max_bytes: int) -> list[EventBatch]:

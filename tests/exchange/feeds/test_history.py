@@ -360,8 +360,10 @@ async def test_only_the_last_writes_are_read_from_memory(room, held, monkeypatch
 
     found = [history.batch_at(batch.head.last_seq) for batch in batches]
     assert [one.raw for one in found] == [one.raw for one in batches]
-    in_memory = [one for one in found if one is history.batch_at(one.head.last_seq)]
+    again = [history.batch_at(batch.head.last_seq) for batch in batches]
+    in_memory = [one for one, other in zip(found, again, strict=True) if one.head is other.head]
     assert in_memory == found[len(found) - held :]
+    assert found[-1].events is not again[-1].events, "decoded events are not kept"
     await history.forget_some(batches[-1].head.first_seq)
     with pytest.raises(HistoryGone):
         history.batch_at(batches[-2].head.first_seq)
