@@ -54,10 +54,11 @@ class Customer:
 
         async def agree():
             for asset, net in net_deposits.items():
-                got, held = (
-                    await self.chain.custodian.balance(asset, "ETH"),
-                    self.chain.holds(asset),
-                )
+                try:
+                    got = await self.chain.custodian.balance(asset, "ETH")
+                except CustodyUnavailable:  # its confirmed block is gone, until the next scan
+                    return False
+                held = self.chain.holds(asset)
                 if (got.balance, got.costs) != (held * 10**18, (Decimal(net) - held) * 10**18):
                     return False
             return True

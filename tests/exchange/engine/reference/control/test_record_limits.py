@@ -18,13 +18,13 @@ def test_version_11_makes_room_in_a_full_market(engine):
     venue.start_under(10)
 
     def put(number):
-        return PutRecord(0, "notes", f"{number:08}", bytes(16_384 - 8), *venue.tail())
+        return PutRecord(0, "notes", f"{number:08}", bytes(16_384 - 8), venue.request_id(), "op")
 
     for first in range(0, 16_384, 64):
         venue.send(*map(put, range(first, first + 64)))
     assert ("record bytes", 256 << 20, 256 << 20) in table_limits(venue.engine.usage(), 10)
     assert venue.told(put(16_384)) == ["admin_rejected LIMIT_REACHED 268435456 bytes of records"]
 
-    venue.send(ActivateRules(11, *venue.tail()))
+    venue.send(ActivateRules(11, venue.request_id(), "op"))
     venue.send(put(16_384))
     assert ("records", 16_385, 8_000_000) in table_limits(venue.engine.usage(), 11)
