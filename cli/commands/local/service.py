@@ -62,8 +62,8 @@ def run_command(
 
     The process waits for the cluster and follows its failovers. Endpoints are printed and written
     to services.json in the data directory. `web` and `fix` bring `orders` with them, unless the
-    setting `companions` is false. With --split, FIX, web and the event consumers get processes of
-    their own, which this one restarts if they die.
+    setting `companions` is false. With --split, the gateways, feeds and event consumers get
+    processes of their own, which this one restarts if they die.
 
     \b
     Examples:
