@@ -248,29 +248,27 @@ def join_batches(batches: Sequence[bytes]) -> bytes:
 
 def split_batch(batch: bytes, size: int, kinds: bytes) -> Iterator[bytes]:
     """Parts of `size` bytes or more. Each but the first starts with a kind flagged in `kinds`."""
-    head, at = decode_batch_head(batch), BATCH_HEAD_SIZE
-    seq, start, records = head.first_seq, at, list[bytes]()
-    for _ in range(head.event_count):
-        length, kind, _, _ = _RECORD_HEAD.unpack_from(batch, at)
+    head = decode_batch_head(batch)
+    seq, start, records = head.first_seq, BATCH_HEAD_SIZE, list[bytes]()
+    for kind, at, end in event_spans(batch):
         if at - start >= size and kinds[kind]:
             yield encode_batch(head.log_index, head.ts_ns, seq, records)
             seq, start, records = seq + len(records), at, []
-        records.append(batch[at : (at := at + length)])
+        records.append(batch[at:end])
     yield encode_batch(head.log_index, head.ts_ns, seq, records)
 
 
 def split_after_commands(batch: bytes, ending: int) -> Iterator[bytes]:
     """Parts that each end with a command that caused an event of kind `ending`, and the rest."""
-    head, at = decode_batch_head(batch), BATCH_HEAD_SIZE
+    head = decode_batch_head(batch)
     seq, last_command, records = head.first_seq, None, list[bytes]()
-    for _ in range(head.event_count):
-        length, kind, _, command_no = _RECORD_HEAD.unpack_from(batch, at)
+    for kind, _, command_no, start, end in _split(batch, BATCH_HEAD_SIZE):
         if last_command is not None and command_no != last_command:
             yield encode_batch(head.log_index, head.ts_ns, seq, records)
             seq, last_command, records = seq + len(records), None, []
         if kind == ending:
             last_command = command_no
-        records.append(batch[at : (at := at + length)])
+        records.append(batch[start - RECORD_HEAD_SIZE : end])
     yield encode_batch(head.log_index, head.ts_ns, seq, records)
 
 
