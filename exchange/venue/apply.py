@@ -14,6 +14,7 @@ from exchange.files.tables import refuse
 from exchange.model.money.margin import ROWS_MAX
 from exchange.model.venue.findings import some_of
 from exchange.model.versions.rules_version import RULES_9
+from exchange.venue.brand import plan_brand
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.clearing import plan_clearing
 from exchange.venue.document import Source, Venue
@@ -81,6 +82,8 @@ async def plan(
         )
         await changes.listing_values.read()
     await asyncio.to_thread(_plan_entries, changes, source, shard)  # seconds for a large file
+    if venue.brand:
+        await plan_brand(changes, source, reader or client)
     refuse(source.path, source.first_errors())
     if venue.clearing:
         await plan_clearing(changes, venue.clearing)

@@ -91,6 +91,7 @@ class Venue(msgspec.Struct, omit_defaults=True):
     clearing: Values = {}
     edition: Any = None
     as_exported: dict[str, str] = {}
+    brand: Values = {}
 
 
 @dataclass
@@ -106,6 +107,8 @@ class Source:
     first_problem: tuple[str, str] | None = None
     """The key and the reason of the first complaint."""
     is_venue_file: bool = False
+    folder: Path | None = None
+    """Where a logo file is looked for; None for an upload, which may name no file."""
 
     def complain(self, section: str, index: int, problems: Mapping[str, str]) -> None:
         """Record what is wrong with one entry."""
@@ -135,7 +138,9 @@ class Source:
 
 def read_venue(path: Path) -> Source:
     """Read a TOML or JSON venue file. Raises OperatorFault."""
-    return Source(path, load(path, Venue, parse_float=Decimal), is_venue_file=True)
+    return Source(
+        path, load(path, Venue, parse_float=Decimal), is_venue_file=True, folder=path.parent
+    )
 
 
 def columns_of(descriptor: Any) -> dict[str, str]:

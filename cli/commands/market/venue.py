@@ -85,13 +85,15 @@ def export(app: App, template: str | None, out: Path | None) -> None:
     """
     import tomli_w
 
+    from exchange.venue.brand import export_brand
     from exchange.venue.clearing import export_clearing
     from exchange.venue.document import TEMPLATES
     from exchange.venue.state import export as export_venue
 
     async def read(client: AsyncClient) -> dict[str, Any]:
         venue, rules = await export_venue(client), await export_clearing(client, warn)
-        return venue | ({"clearing": rules} if rules else {})
+        tables = {"clearing": rules, "brand": await export_brand(client)}
+        return venue | {name: table for name, table in tables.items() if table}
 
     app.is_strict = True
     if app.output.form == CSV:

@@ -178,6 +178,10 @@ LISTINGS = _add("venue.listing", "exctl", REFUSED)
 FUNDING = _add("venue.funding", "exctl", REFUSED)
 """Opening balances under `MEMBER/ACCOUNT/deposits/ASSET` or `MEMBER/ACCOUNT/positions/SYMBOL`: the
 amount, or empty while it is being booked."""
+LOGO = _add("venue.logo", "exctl", OPAQUE)
+"""The brand's logo in parts, under `DIGEST/OFFSET`. One that could run script is not served."""
+BRAND = _add("venue.brand", "exctl", SKIPPED, MIRRORED)
+"""Under `settings`. A value that a venue file could not set is left out."""
 STAGED = _add("venue.demo", "exctl", OPAQUE)
 
 SHARED_NAMESPACES = with_trait(MIRRORED)

@@ -30,7 +30,7 @@ surveillance.announcements surveillance.cases surveillance.insiders surveillance
 venue.funding venue.listing venue.settings web.countdown web.listen_key web.order_list
 """
 MIRRORED = """shard.map shard.symbol auth.user auth.sub_accounts auth.key auth.session auth.policy
-kyc.status parties clearing.own_account"""
+kyc.status parties clearing.own_account venue.brand"""
 IN_CUT = """shard.inbox shard.received shard.outbox shard.move shard.step shard.parcel shard.symbol
 shard.map shard.self"""
 WRITTEN_ON_A_FULL_DISK = """runtime.consumer runtime.lease fix.scope ouch.session shard.control

@@ -25,6 +25,7 @@ from exchange.services.web.http.routing import route
 from exchange.services.web.problems import Problem, problem_of
 from exchange.venue import document
 from exchange.venue.apply import plan, send
+from exchange.venue.brand import export_brand
 from exchange.venue.changes import Change
 from exchange.venue.document import Schedule, Source, Venue
 from exchange.venue.far_prices import preview_prices
@@ -79,6 +80,12 @@ class VenueChange(Previewed, frozen=True):
     """The content of a venue file."""
 
     venue: dict[str, Any]
+
+
+class BrandChange(Previewed, frozen=True):
+    """The `[brand]` table of a venue file, with the logo as a data: URL."""
+
+    brand: dict[str, Any]
 
 
 class FileImport(Previewed, frozen=True):
@@ -180,13 +187,27 @@ async def get_instrument_settings(call: Call, params: ListedSymbol) -> Instrumen
 async def export_venue(call: Call) -> VenueFile:
     """Export the settings as a venue file."""
     call.require_all_shards()
-    return VenueFile(await export(call.ctx.client))
+    venue, brand = await export(call.ctx.client), await export_brand(call.ctx.client)
+    return VenueFile(venue | ({"brand": brand} if brand else {}))
 
 
 @route("POST", "/admin/settings/{section}", Permission.VENUE_READ)
 async def change_setting(call: Call, params: EntryChange) -> SettingChanges:
     """Add or update one entry. The caller needs the permission for each change."""
     source = Source(REQUEST, convert({params.section: [params.entry]}, Venue))
+    return await _apply_form(call, source, params)
+
+
+@route("POST", "/admin/brand", Permission.CLUSTER_ADMIN, body_max=UPLOAD_BYTES_MAX)
+async def change_brand(call: Call, params: BrandChange) -> SettingChanges:
+    """Change the brand. Keys that it omits stay as they are, and "" removes a value."""
+    changes = await _apply_form(call, Source(REQUEST, Venue(brand=params.brand)), params)
+    await call.ctx.sync()
+    return changes
+
+
+async def _apply_form(call: Call, source: Source, params: Previewed) -> SettingChanges:
+    """As `_apply`, with an error that names the first field at fault."""
     try:
         return await _apply(call, source, params)
     except Problem:
