@@ -9,11 +9,13 @@ from typing import Any, NamedTuple
 from zoneinfo import ZoneInfo
 
 from exchange.api.v1.party_service_pb2 import Party
+from exchange.feeds.refdata.brand import Brand
 from exchange.services.clearing.accounts.pdf import Cell, Document, Section
 from exchange.services.clearing.accounts.report import Report
 from exchange.services.clearing.accounts.statements import Rows
 from exchange.services.clearing.books import views
 
+_NO_MIC = ("XLOC", "XXXX")
 _SUMMARY = {
     "currency": "Currency",
     "opening_value": "Opening value",
@@ -75,6 +77,16 @@ class Letterhead(NamedTuple):
     broker: Party
     holder: Party
     note: str
+    brand: Brand = Brand()
+
+
+def issuer_of(venue: Party, brand: Brand) -> Party:
+    """The venue's party data, or else the issuer that its brand names."""
+    name, *address = map(str.strip, (brand.issuer or brand.name).split(";"))
+    if venue.name or not name:
+        return venue
+    lines = venue.address or "; ".join(address)
+    return Party(party=venue.party, name=name, address=lines, lei=venue.lei)
 
 
 def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> Document:
@@ -83,7 +95,8 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
     subject = (
         f"Member {member}, account {account}. From {report.start or 'opening'} to {report.end}."
     )
-    trades = Section("Trades", [_trade(row, report.zone) for row in sections["Trades"]])
+    name = head.brand.name
+    trades = Section("Trades", [_trade(row, report.zone, name) for row in sections["Trades"]])
     if not any(row["accrued_interest"] for row in sections["Trades"]):
         trades = trades._replace(rows=[_without(row, "Accrued interest") for row in trades.rows])
     title, tables = "Trade confirmations", [trades]
@@ -118,6 +131,9 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
         addresses.append(["Broker", *_address(head.broker)])
     if head.issuer.name:
         addresses.append(["Issued by", *_address(head.issuer)])
+    if head.brand.support_email:
+        notes.append(f"Write to {head.brand.support_email} if anything here is wrong.")
+    title = f"{name}: {title}" if name else title
     author = head.issuer.name or "Lockstep"
     return Document(title, subject, author, addresses, tables, notes + head.note.splitlines())
 
@@ -140,13 +156,14 @@ def _without(row: Mapping[str, Cell], heading: str) -> dict[str, Cell]:
     return {name: cell for name, cell in row.items() if name != heading}
 
 
-def _trade(row: dict[str, Any], zone: str) -> dict[str, Cell]:
+def _trade(row: dict[str, Any], zone: str, venue_name: str) -> dict[str, Cell]:
+    venue = venue_name if venue_name and row["venue"] in _NO_MIC else row["venue"]
     time = datetime.fromisoformat(row["trade_time"]).astimezone(ZoneInfo(zone))
     return {
         "Trade\nStatus": (row["trade_id"], row["status"]),
         "Date\nTime": (row["trade_date"], f"{time:%H:%M:%S}"),
         "Instrument\nISIN": (row["symbol"], row["isin"]),
-        "Venue\nOrder": (row["venue"], row["forced"] or row["order_type"].replace("_", " ")),
+        "Venue\nOrder": (venue, row["forced"] or row["order_type"].replace("_", " ")),
         "Side\nCapacity": (row["side"], row["capacity"].replace("_", " ") or "not stated"),
         **_titled([row], _AMOUNTS)[0],
     }

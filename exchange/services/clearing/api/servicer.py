@@ -14,11 +14,17 @@ from google.protobuf.text_format import MessageToString
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, OperatorFault, invalid
+from exchange.feeds.refdata.brand import brand_of
 from exchange.model.notation.spelling import one_of
 from exchange.rpc.call import Call
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounts import pdf, statements
-from exchange.services.clearing.accounts.client_document import Letterhead, compose, legal_name
+from exchange.services.clearing.accounts.client_document import (
+    Letterhead,
+    compose,
+    issuer_of,
+    legal_name,
+)
 from exchange.services.clearing.accounts.report import Report
 from exchange.services.clearing.api import listings, price_preview
 from exchange.services.clearing.api.listings import Scope
@@ -260,7 +266,9 @@ class Servicer:
         member, account, holder = await self._read(_statement_owner, request, call)
         parties = await load_parties(self._ctx, [VENUE, member, holder])
         config = self._ctx.config
-        head = Letterhead(parties[VENUE], parties[member], parties[holder], config.statement_note)
+        brand = brand_of(self._ctx.records)
+        issuer = issuer_of(parties[VENUE], brand)
+        head = Letterhead(issuer, parties[member], parties[holder], config.statement_note, brand)
 
         def read(report: Report) -> tuple[str, bytes | pdf.Document]:
             sections = statements.tabulate(report, form, head.holder.capacity)
