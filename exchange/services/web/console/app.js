@@ -1,6 +1,7 @@
 // The shell: sign-in, navigation and connection state. Every file in pages/ is a page.
 import { RecoveryCodes } from "./account/factors.js";
 import { ReviewBanner } from "./account/review.js";
+import { TermsBanner } from "./account/terms.js";
 import { Announcements } from "./announcements.js";
 import {
   ask,
@@ -22,6 +23,9 @@ import { token } from "./lib/api.js";
 import { identity, signOut } from "./lib/session.js";
 import { connect, connection, disconnect } from "./lib/stream.js";
 import { visiting } from "./public-markets.js";
+import { LegalLinks, useBrandUpdates, Wordmark } from "./shell/brand.js";
+import { Mailbox } from "./shell/mailbox.js";
+import { CUSTOMER_PAGES, CustomerMenu, SideMenu } from "./shell/menus.js";
 import { followSignInLink, mailed, SignIn } from "./sign-in.js";
 import { useOrderNotices } from "./trading/notices.js";
 
@@ -30,13 +34,14 @@ const SHORTCUTS = {
   Esc: "Leave a field or dialog",
   "?": "Show this list",
 };
-const GROUPS = ["Trading", "Account", "Back office", "Compliance", "Administration"];
+const GROUPS = ["Trading", "Account", "Support", "Back office", "Compliance", "Administration"];
 const VISITOR = { name: "", member: "", operator: "", permissions: ["PUBLIC"] };
 const RELOADS_MAX = 3;
 const address = store(location.hash);
 
 async function loadPages(me) {
-  const names = me === VISITOR ? ["trade"] : await (await fetch("/console/pages.json")).json();
+  const names =
+    me === VISITOR ? ["trade", "markets"] : await (await fetch("/console/pages.json")).json();
   const load = async (name) => ({
     name,
     group: GROUPS[0],
@@ -62,25 +67,12 @@ async function loadOrReload(me) {
   }
 }
 
-function Navigation({ pages, current }) {
-  useEffect(() => {
-    document
-      .querySelector("nav [aria-current=page]")
-      ?.scrollIntoView({ block: "nearest", inline: "center" });
-  }, [current]);
-  const link = (page) =>
-    html`<a href="#/${page.name}" aria-current=${page === current && "page"}>${page.title}</a>`;
-  const group = (name) =>
-    html`<div data-group=${name}>${pages.filter((page) => page.group === name).map(link)}</div>`;
-  const names = new Set(pages.map((page) => page.group));
-  return html`<nav aria-label="Pages">${[...names].map(group)}</nav>`;
-}
-
 function Messages({ me }) {
   useOrderNotices(me);
   return html`<aside class="messages" aria-label="Messages" aria-live="polite">
     <${RecoveryCodes} me=${me} />
     <${ReviewBanner} me=${me} />
+    <${TermsBanner} me=${me} />
     <${Announcements} rows=${useChannel({ channel: "announcements" })} />
   </aside>`;
 }
@@ -106,16 +98,23 @@ function shownName({ name, account }) {
 
 function Shell({ me, pages }) {
   const [, name, argument = ""] = address.use().split("/");
-  const page = pages.find((each) => each.name === name) ?? pages[0];
+  const named = (wanted) => pages.find((each) => each.name === wanted);
+  const page = named(name) ?? named(me.role === "support" && "customers") ?? pages[0];
+  const isCustomer = me === VISITOR || Boolean(me.account);
+  const listed = isCustomer
+    ? Object.keys(CUSTOMER_PAGES).flatMap((each) => named(each) ?? [])
+    : pages;
+  const [isMenuOpen, setMenuOpen] = useState(false);
+  const hasMailbox = useApi(me.user ? "/auth/methods" : null).data?.mailbox;
   const { problem, since } = connection.use();
   useEffect(() => {
     connect();
     return disconnect;
   }, []);
   useEffect(() => {
-    document.title = `${page.title} · Lockstep`;
-  }, [page]);
-  const jumps = pages.map((each, index) => [index + 1, () => (location.hash = `/${each.name}`)]);
+    for (const area of [window, document.querySelector("main")]) area.scrollTo(0, 0);
+  }, [page, argument]);
+  const jumps = listed.map((each, index) => [index + 1, () => (location.hash = `/${each.name}`)]);
   useShortcuts({ ...Object.fromEntries(jumps), "?": () => showShortcuts(page) });
 
   const session =
@@ -123,22 +122,28 @@ function Shell({ me, pages }) {
       ? html`<button class="primary" onClick=${() => visiting.set(false)}>Sign in</button>`
       : html`<button onClick=${signOut}>Sign out</button>`;
   return html`<header class="top">
-      <h1 class="brand"><img src="/console/logo.svg" alt="" />Lockstep</h1>
-      <${Navigation} pages=${pages} current=${page} />
+      ${!isCustomer && html`<button class="menu-button" aria-expanded=${isMenuOpen} onClick=${() => setMenuOpen(!isMenuOpen)}>Menu</button>`}
+      <${Wordmark} title=${page.title} />
+      ${isCustomer && html`<${CustomerMenu} pages=${listed} current=${page} />`}
       <${Badge} tone=${problem ? "warn" : "up"}>${problem ? "Stale" : "Live"}<//>
       <span class="who">${shownName(me)}</span>
       ${session}
     </header>
     <${Messages} me=${me} />
     ${problem && html`<p class="notice warn banner" role="alert"><b>Stale since ${format.time(since)} UTC.</b> ${problem}</p>`}
-    <main class=${problem ? "stale" : ""}>
-      <${page.Page} me=${me} argument=${decodeURIComponent(argument)} />
-    </main>
+    <div class="frame ${isCustomer ? "customer" : ""}">
+      ${!isCustomer && html`<${SideMenu} pages=${listed} current=${page} isOpen=${isMenuOpen} onClose=${() => setMenuOpen(false)} />`}
+      <main class=${problem ? "stale" : ""}>
+        <${page.Page} me=${me} pages=${pages} argument=${decodeURIComponent(argument)} />
+      </main>
+    </div>
     <footer>
-      <button class="plain" onClick=${() => showShortcuts(page)}><kbd>?</kbd> Shortcuts</button>
+      <${LegalLinks} />
+      ${hasMailbox && html`<a class="link" href="#mailbox">Mailbox</a>`}
+      <button class="plain keyboard" onClick=${() => showShortcuts(page)}><kbd>?</kbd> Shortcuts</button>
       <span>Times are UTC</span>
       <a href="/openapi.json">OpenAPI</a>
-      <a href="https://www.tradingview.com/" rel="noreferrer"
+      <a class="credit" href="https://www.tradingview.com/" rel="noreferrer"
         >TradingView Lightweight Charts™ © TradingView, Inc.</a
       >
     </footer>
@@ -163,6 +168,8 @@ function Session() {
 
 function App() {
   const [current, isVisitor, step] = [token.use(), visiting.use(), mailed.use()];
+  useBrandUpdates();
+  if (address.use() === "#mailbox") return html`<${Mailbox} />`;
   if (step || !(current || isVisitor)) return html`<${SignIn} />`;
   return current
     ? html`<${Session} key=${identity(current)} />`

@@ -6,11 +6,11 @@ const ROWS = 12;
 /** Whether a visitor looks at the trading page without having signed in. */
 export const visiting = store(false);
 
-const link = (text, symbol = "") =>
-  html`<a class="info" href="#/trade/${encodeURIComponent(symbol)}" onClick=${() => visiting.set(true)}>${text}</a>`;
+const link = (text, page) =>
+  html`<a class="info" href="#/${page}" onClick=${() => visiting.set(true)}>${text}</a>`;
 
 const COLUMNS = [
-  { title: "Symbol", value: ({ symbol }) => link(symbol, symbol) },
+  { title: "Symbol", value: ({ symbol }) => link(symbol, `trade/${encodeURIComponent(symbol)}`) },
   { title: "Last", numeric: true, value: ({ last }) => format.number(last, format.decimals(last)) },
   {
     title: "24h",
@@ -24,7 +24,7 @@ const COLUMNS = [
 export function PublicMarkets() {
   const { data, error } = useApi("/market-data/tickers", { every: 15_000 });
   const rows = data?.tickers.toSorted((a, b) => (b.turnover ?? 0) - (a.turnover ?? 0));
-  return html`<${Panel} title="Markets" actions=${link("All markets")} error=${error}>
+  return html`<${Panel} title="Markets" actions=${link("All markets", "markets")} error=${error}>
     <${Table} label="Markets" columns=${COLUMNS} rows=${rows?.slice(0, ROWS)} empty="Nothing is listed yet." />
   <//>`;
 }

@@ -5,21 +5,26 @@ import {
   CODE,
   EMAIL,
   freshCodes,
+  HOLD,
   matched,
   newPasswordFields,
+  REVOKE_KEYS,
 } from "./account/factors.js";
+import { termsFields, withTerms } from "./account/terms.js";
 import { Announcements } from "./announcements.js";
-import { Choice, Form, html, store, useApi, useEffect, useState } from "./kit.js";
+import { Choice, Form, html, store, tabStore, useApi, useEffect, useState } from "./kit.js";
 import { token } from "./lib/api.js";
-import { adopt, auth, forget } from "./lib/session.js";
+import { adopt, auth, expired, forget, hasSession } from "./lib/session.js";
 import { PublicMarkets, visiting } from "./public-markets.js";
+import { brand, LegalLinks, Support, Wordmark } from "./shell/brand.js";
 
 const KEY = [{ name: "token", label: "API key", type: "password", placeholder: "KEY:SECRET" }];
 const PASSWORD = [
-  { name: "user", label: "User name", placeholder: "or mail address" },
-  { name: "password", label: "Password", type: "password" },
+  { name: "user", label: "User name", placeholder: "or mail address", autocomplete: "username" },
+  { name: "password", label: "Password", type: "password", autocomplete: "current-password" },
   ANY_CODE,
 ];
+const ENDED = "Your session has ended. Please sign in again.";
 const ENROLMENT = [...newPasswordFields("password"), CODE];
 const MAIL_REQUESTS = {
   signUp: { title: "Open an account", path: "sign-up", sent: "We have sent you a mail." },
@@ -32,15 +37,17 @@ const MAIL_REQUESTS = {
 const MAILED_LINKS = {
   reset: {
     submit: "Reset password",
-    fields: [...newPasswordFields("newPassword"), ANY_CODE],
+    fields: [...newPasswordFields("newPassword"), ANY_CODE, REVOKE_KEYS],
+    initial: { revokeApiKeys: true },
+    unticked: { revokeApiKeys: false },
     done: "Your password is changed. Sign in with it and your next code.",
   },
   email: { submit: "Confirm mail address", done: "Your mail address is confirmed." },
 };
 
 /** `{purpose, link}` from a mail. It takes the screen even if somebody is signed in. */
-export const mailed = store(null);
-const invitation = store("");
+export const mailed = tabStore("mailed", null);
+const invitation = tabStore("invitation", "");
 const failure = store(null);
 
 /** Act on a sign-in link, invitation or provider's redirect, leaving no secret in the address bar. */
@@ -58,6 +65,7 @@ export function followSignInLink() {
   sessionStorage.removeItem("oidc");
   failure.set(null);
   visiting.set(false);
+  mailed.set(null);
   invitation.set(linked.get("invitation") ?? "");
   forget(linked.get("token") ?? "");
   if (!begun) return;
@@ -85,18 +93,25 @@ function Enrolment({ invited }) {
   const [setup, setSetup] = useState();
   function refused(error) {
     failure.set(error);
-    invitation.set("");
+    if (error.status < 429) invitation.set("");
   }
   useEffect(
     () => void auth("enrolment", { invitation: invited }).then(setSetup, refused),
     [invited],
   );
+  const shown = brand.use();
+  // Staff and member firms are invited by name; an invited investor is asked after signing in.
+  const terms = invited.startsWith("@") ? shown : {};
   const enrol = (values) =>
-    auth("enrol", { invitation: invited, ...matched(values) }).then(signedIn);
+    withTerms(terms, matched(values), (body) =>
+      auth("enrol", { invitation: invited, ...body }),
+    ).then(signedIn);
   if (!setup) return null;
   return html`<p>Welcome, <b>${setup.user}</b>.</p>
+    ${invited.startsWith("@recovery:") && html`<p class="notice info">This replaces your password and authenticator. ${HOLD}</p>`}
     <${Authenticator} setup=${setup} />
-    <${Form} fields=${ENROLMENT} submit="Set password" onSubmit=${enrol} />`;
+    <${Form} fields=${[...ENROLMENT, ...termsFields(terms)]} submit="Set password" onSubmit=${enrol}
+      onCancel=${() => invitation.set("")} />`;
 }
 
 /** A form that gives way to the text `done` once `run` has succeeded. */
@@ -111,8 +126,10 @@ function Step({ title, done, run, onClose, ...form }) {
 
 function MailedLink({ purpose, link }) {
   const step = MAILED_LINKS[purpose];
-  const run = (values) => auth(purpose, { link, ...matched(values) });
-  return html`<${Step} title=${step.submit} ...${step} run=${run} onClose=${() => mailed.set(null)} />`;
+  const run = (values) => auth(purpose, { link, ...step.unticked, ...matched(values) });
+  return html`<${Step} title=${step.submit} ...${step} run=${run} onClose=${() => mailed.set(null)}>
+    <p class="muted">${HOLD}</p>
+  <//>`;
 }
 
 function Credentials({ passwords, ...offered }) {
@@ -138,7 +155,7 @@ function Credentials({ passwords, ...offered }) {
     />
     ${requests}
     <p class="muted">
-      Lost your device? Use a recovery code, or ask your broker or the venue for an invitation.
+      Lost your device? Use a recovery code, or contact <${Support} />.
     </p>`;
   const key = html`<${Form}
       key="key"
@@ -153,7 +170,8 @@ function Credentials({ passwords, ...offered }) {
 }
 
 export function SignIn({ error }) {
-  const [invited, problem] = [invitation.use(), failure.use() ?? error];
+  const hasEnded = expired.use() || (error?.status === 401 && hasSession());
+  const [invited, problem] = [invitation.use(), failure.use() ?? (!hasEnded && error)];
   const [methods, setMethods] = useState({});
   const [{ passwords, oidcName }, step] = [methods, mailed.use()];
   const isAnonymous = !token.use(); // public routes refuse a token that has expired
@@ -171,12 +189,15 @@ export function SignIn({ error }) {
     <${Announcements} rows=${news.data?.announcements} />
     <div class="entrance">
       <div class="sign-in panel">
-        <h1 class="brand"><img src="/console/logo.svg" alt="" />Lockstep</h1>
+        <${Wordmark} />
+        ${hasEnded && html`<p class="notice info" role="status">${ENDED}</p>`}
         ${problem && html`<p class="notice down" role="alert">${problem.message}</p>`}
         ${hasProvider && html`<${Form} submit="Continue with ${oidcName}" tone="" onSubmit=${goToProvider} />`}
         ${form}
+        ${methods.mailbox && !invited && html`<p>This is a trial. Its mail is in the <a class="link" href="#mailbox">Mailbox</a>.</p>`}
       </div>
       ${isAnonymous && !invited && !step && html`<${PublicMarkets} />`}
     </div>
-  </main>`;
+  </main>
+  <footer><${LegalLinks} /></footer>`;
 }

@@ -7,6 +7,7 @@ from decimal import Decimal
 
 from exchange.client import UnavailableError
 from exchange.client.messages import NodeStatus
+from exchange.rpc.translate.page_token import decode_page_token, encode_page_token
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Limit, Params, View
 from exchange.services.web.gateway import Call
@@ -59,9 +60,11 @@ class Cluster(View):
 
 
 class ExposureQuery(Params, frozen=True):
-    """How many rows."""
+    """A page of the rows whose MEMBER/ACCOUNT contains `search`."""
 
     limit: Limit = 200
+    search: str = ""
+    page_token: str = ""
 
 
 class Exposure(View):
@@ -78,6 +81,7 @@ class Exposures(View):
 
     exposures: list[Exposure]
     margin_calls: int
+    next_page_token: str | None = None
 
 
 def _node(row: NodeStatus, shard: str) -> Node:
@@ -136,6 +140,12 @@ async def list_exposures(call: Call, params: ExposureQuery) -> Exposures:
     rows.sort(
         key=lambda row: (not row.balance.margin_call_deadline, -Decimal(row.balance.gross_value))
     )
+    wanted = params.search.strip().casefold()
+    found = [row for row in rows if wanted in f"{row.member}/{row.account}".casefold()]
+    start = decode_page_token(params.page_token, wanted)
+    end = start + params.limit
     return Exposures(
-        rows[: params.limit], sum(bool(row.balance.margin_call_deadline) for row in rows)
+        found[start:end],
+        sum(bool(row.balance.margin_call_deadline) for row in rows),
+        encode_page_token(end, wanted) if end < len(found) else None,
     )

@@ -1,15 +1,34 @@
 // Fields and displays for passwords, authenticators and recovery codes.
-import { html, store } from "../kit.js";
+import { api, Copy, Copyable, confirmed, html, QrCode, tabStore } from "../kit.js";
+import { secondFactor, token } from "../lib/api.js";
+import { hasSession } from "../lib/session.js";
 
-const QR_MARGIN = 4;
-
-export const EMAIL = { name: "email", label: "Mail address", type: "email" };
-export const CODE = { name: "code", label: "Authenticator code", placeholder: "6 digits" };
-export const ANY_CODE = { ...CODE, placeholder: "6 digits, or a recovery code" };
+export const HOLD =
+  "To protect your money, withdrawals are held after this change, usually for 24 hours.";
+export const REVOKE_KEYS = {
+  name: "revokeApiKeys",
+  label: "Also revoke my API keys",
+  type: "checkbox",
+};
+export const EMAIL = { name: "email", label: "Mail address", type: "email", autocomplete: "email" };
+export const CODE = {
+  name: "code",
+  label: "Authenticator code",
+  placeholder: "6 digits",
+  autocomplete: "one-time-code",
+  inputmode: "numeric",
+};
+export const ANY_CODE = { ...CODE, placeholder: "6 digits, or a recovery code", inputmode: "text" };
 
 export const newPasswordFields = (name) => [
-  { name, label: "New password", type: "password", placeholder: "12 characters or more" },
-  { name: "repeated", label: "Repeat password", type: "password" },
+  {
+    name,
+    label: "New password",
+    type: "password",
+    placeholder: "12 characters or more",
+    autocomplete: "new-password",
+  },
+  { name: "repeated", label: "Repeat password", type: "password", autocomplete: "new-password" },
 ];
 
 /** The values without `repeated`, which must equal the new password. */
@@ -18,32 +37,42 @@ export function matched({ repeated, ...values }) {
   throw Object.assign(new Error("The two passwords differ."), { field: "repeated" });
 }
 
-export function Authenticator({ setup: { qrRows, totpSecret } }) {
-  const square = (x, y) => `M${x + QR_MARGIN} ${y + QR_MARGIN}h1v1h-1z`;
-  const path = qrRows.flatMap((row, y) =>
-    [...row].map((bit, x) => (bit === "1" ? square(x, y) : "")),
-  );
-  const size = qrRows.length + 2 * QR_MARGIN;
-  return html`<p>Scan this with an authenticator app, or type the secret.</p>
-    <svg class="qr" role="img" aria-label="QR code of the secret" viewBox="0 0 ${size} ${size}">
-      <path d=${path.join("")} />
-    </svg>
-    <code class="secret">${totpSecret}</code>`;
+export const Authenticator = ({ setup: { qrRows, totpSecret } }) =>
+  html`<p>Scan this with an authenticator app, or copy the secret into it.</p>
+    <${QrCode} rows=${qrRows} what="secret" />
+    <${Copyable} text=${totpSecret} what="secret" />`;
+
+async function confirmSession() {
+  if (!hasSession()) return false;
+  const { hasPassword } = await api("GET", "/me/login");
+  return confirmed({
+    title: "Confirm that it is you",
+    text: hasPassword
+      ? "Enter a code that you have not used yet."
+      : "This works only just after you have signed in.",
+    fields: hasPassword ? [CODE] : [],
+    submit: "Verify",
+    check: (values) => api("POST", "/me/confirm", values),
+  });
 }
 
-/** `{user, codes}` that have just been issued. They are kept in memory only. */
-export const freshCodes = store(null);
+secondFactor.set(confirmSession);
+
+/** `{user, codes}` that have just been issued, until the user has saved them or signs out. */
+export const freshCodes = tabStore("recovery-codes", null);
+token.watch((current) => current || freshCodes.set(null));
 
 export function RecoveryCodes({ me }) {
   const fresh = freshCodes.use();
   if (!fresh || fresh.user !== me.user) return null;
-  return html`<div class="notice info strip">
+  return html`<div class="notice info strip recovery">
     <div>
       <b>Save these recovery codes now.</b> Each works once in place of a lost authenticator.
       <ul class="codes" aria-label="Recovery codes">
         ${fresh.codes.map((code) => html`<li><code>${code}</code></li>`)}
       </ul>
     </div>
+    <${Copy} text=${fresh.codes.join("\n")} what="the codes" />
     <button onClick=${() => freshCodes.set(null)}>I have saved them</button>
   </div>`;
 }

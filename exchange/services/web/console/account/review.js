@@ -1,28 +1,98 @@
 // An account's identity check, as its holder or broker sees it.
-import { api, Badge, html, useApi } from "../kit.js";
+import {
+  action,
+  api,
+  Badge,
+  Form,
+  format,
+  html,
+  Panel,
+  refresh,
+  Stats,
+  useCurrent,
+} from "../kit.js";
+import { Support } from "../shell/brand.js";
 
-const TONES = { pending: "warn", approved: "up", rejected: "down", suspended: "down" };
-
-export const PROFILE = [
+const TONES = {
+  approved: "up",
+  pending: "warn",
+  applied: "warn",
+  in_review: "warn",
+  rejected: "down",
+  suspended: "down",
+  restricted: "down",
+};
+const LIMITS = {
+  applied: "You can deposit and trade once your identity is checked.",
+  in_review: "While your details are checked, you can only reduce positions. Payments wait.",
+  restricted: "Your account is restricted: you cannot trade or withdraw.",
+  closed: "Your account is closed.",
+};
+const STEPS = {
+  "": "This venue needs no details from you.",
+  missing: "Send your details. You can trade and withdraw once they are approved.",
+  pending: "Your details are being reviewed. There is nothing more to do.",
+  approved: "You can trade and withdraw.",
+  rejected: html`Your details were not accepted. Correct them, or contact <${Support} />.`,
+  suspended: html`Your account is suspended. Contact <${Support} />.`,
+};
+const PROFILE = [
   { name: "fullName", label: "Full name" },
   { name: "birthDate", label: "Date of birth", type: "date", half: true, optional: true },
-  { name: "country", label: "Country of residence", half: true },
+  { name: "country", label: "Country of residence", placeholder: "Germany, or DE", half: true },
+  {
+    name: "age",
+    content: html`<p class="muted">You must be 18 or older. A firm leaves the date empty.</p>`,
+  },
   { name: "address", label: "Postal address" },
   { name: "document", label: "Identity document", placeholder: "Type and number" },
 ];
 
-export const submitProfile = (account, profile) =>
-  api("POST", "/kyc/profile", { account, profile });
+const submitProfile = (account, profile) => api("POST", "/kyc/profile", { account, profile });
 
+export const detailsDialog = (account, initial) => ({
+  text: "Until new details are approved, the account can only reduce its positions, and cannot deposit or withdraw.",
+  fields: PROFILE,
+  initial,
+  submit: "Send for review",
+  run: (profile) => submitProfile(account, profile),
+});
+
+/** A profile as the values of `Stats`. */
+export const profileValues = (profile) =>
+  Object.fromEntries(
+    PROFILE.filter(({ name }) => profile?.[name]).map(({ name, label }) => [label, profile[name]]),
+  );
+
+/** The status of a review, or the state of a customer. */
 export const ReviewStatus = ({ status }) =>
-  html`<${Badge} tone=${TONES[status]}>${status || "not required"}<//>`;
+  html`<${Badge} tone=${TONES[status]}>${format.words(status || "not required")}<//>`;
 
-/** Says on every page why an investor cannot trade. */
+const useReview = (isWanted) => useCurrent(isWanted ? "/kyc/status" : null, { every: 5000 });
+
+/** `account` is the investor's main one. */
+export function Review({ account }) {
+  const { data, error } = useReview(true);
+  const { status, message, profile } = data ?? {};
+  const isMissing = status === "pending" && !profile;
+  const isAsked = isMissing || status === "rejected";
+  const change = profile && !isAsked && action("Change details", detailsDialog(account, profile));
+  const send = (values) => submitProfile(account, values).then(refresh);
+  const step = status === "pending" && message ? "" : STEPS[isMissing ? "missing" : status];
+  return html`<${Panel} title="Identity check" actions=${change} error=${error}>
+    ${data && html`<p class="padded"><${ReviewStatus} status=${status} /> ${step}</p>`}
+    ${message && html`<p class="notice info"><b>From our team:</b> ${message}</p>`}
+    ${isAsked && html`<${Form} fields=${PROFILE} initial=${profile} submit="Send for review" onSubmit=${send} />`}
+    ${profile && !isAsked && html`<div class="facts"><${Stats} values=${profileValues(profile)} /></div>`}
+  <//>`;
+}
+
+/** Says on every page what an investor cannot do. */
 export function ReviewBanner({ me }) {
-  const status = useApi(me.account ? "/kyc/status" : null, { every: 10_000 }).data?.status;
-  if (!status || status === "approved") return null;
-  return html`<p class="notice ${TONES[status]} strip">
-    <span>You cannot trade or withdraw while your identity check is ${status}.</span>
-    <a href="#/accounts">See what is needed</a>
+  const state = useReview(me.account).data?.state;
+  if (!LIMITS[state]) return null;
+  return html`<p class="notice ${TONES[state]} strip">
+    <span>${LIMITS[state]}</span>
+    <a href="#/account">See what is needed</a>
   </p>`;
 }

@@ -1,22 +1,10 @@
 // How the administration pages change things: preview, confirm, send, then load the lists again.
-import {
-  api,
-  ask,
-  confirmed,
-  format,
-  html,
-  store,
-  Table,
-  toast,
-  useApi,
-  useEffect,
-} from "../kit.js";
+import { api, ask, confirmed, format, html, refresh, Table, toast } from "../kit.js";
 import { flatten, labelOf, shown } from "./keys.js";
 
 const PREVIEW_ROWS = 500;
 const PARTLY_HELD =
-  "Some changes were made, and others wait for a second person on the Access page. Limits that wait do not apply yet. After the approval, review this again for any changes that remain.";
-const revision = store(0);
+  "Some changes were made, and others wait for a second person on the Approvals page. Limits that wait do not apply yet. After the approval, review this again for any changes that remain.";
 
 export const REASON = { name: "reason", label: "Reason (recorded in the log)" };
 export const optional = (name, label, placeholder) => ({
@@ -26,13 +14,6 @@ export const optional = (name, label, placeholder) => ({
   optional: true,
   half: true,
 });
-
-/** As `useApi`, loading again after each change. */
-export function useCurrent(path, options) {
-  const loaded = useApi(path, options);
-  useEffect(() => revision.watch(loaded.reload), []);
-  return loaded;
-}
 
 /** Send a command and report `done`, or that it waits for a second person. */
 export async function send(path, body, done, method = "POST") {
@@ -45,7 +26,7 @@ export async function send(path, body, done, method = "POST") {
     const then = body.previewId ? " Review it again afterwards, for any changes that remain." : "";
     toast(`Not done yet: the request waits for a second person's approval.${then}`, "warn");
   } finally {
-    revision.set(revision.get() + 1);
+    refresh();
   }
 }
 

@@ -1,6 +1,6 @@
 // The restricted list and the sanctions lists.
-import { confirmed, format, html, Panel, Table } from "../kit.js";
-import { action, dryRun, optional, REASON, send, useCurrent } from "./changes.js";
+import { confirmed, format, html, List, Panel, useCurrent } from "../kit.js";
+import { action, dryRun, optional, REASON, send } from "./changes.js";
 import { IGNORED, listOf, reword, SHEET, upload } from "./imports.js";
 import { Section } from "./section.js";
 
@@ -73,6 +73,6 @@ export function Sanctions({ me }) {
   ];
   const add = action(me, "COMPLIANCE", "Import a list", IMPORT);
   return html`<${Panel} title="Sanctions lists" wide actions=${add} error=${error}>
-    ${!error && html`<${Table} label="Sanctions lists" columns=${columns} rows=${data?.lists} empty="No list is imported." />`}
+    ${!error && html`<${List} label="Sanctions lists" columns=${columns} rows=${data?.lists} empty="No list is imported." />`}
   <//>`;
 }

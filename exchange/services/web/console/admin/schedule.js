@@ -1,6 +1,6 @@
 // An instrument's schedule, and the ways to replace it.
-import { format, html, Panel, Table } from "../kit.js";
-import { action, optional, review, useCurrent } from "./changes.js";
+import { format, html, List, Panel, useCurrent } from "../kit.js";
+import { action, optional, review } from "./changes.js";
 import { importButton } from "./imports.js";
 
 export const PHASES = Object.fromEntries(
@@ -69,6 +69,6 @@ export function Schedule({ me, symbol }) {
   const rows =
     data && inOrder([...data.steps, ...data.dayEnds.map((at) => ({ at, phase: "day_end" }))]);
   return html`<${Panel} title="Schedule of ${symbol}" actions=${actions} error=${error}>
-    <${Table} label="Schedule" columns=${COLUMNS} rows=${rows} empty="No schedule. Phases change only by hand." />
+    <${List} label="Schedule" columns=${COLUMNS} rows=${rows} empty="No schedule. Phases change only by hand." />
   <//>`;
 }

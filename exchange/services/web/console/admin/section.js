@@ -1,6 +1,6 @@
 // One section of the venue's settings: a searchable table, with forms built from its keys.
-import { ask, format, html, Panel, Table, toast, useState } from "../kit.js";
-import { review, useCurrent } from "./changes.js";
+import { ask, html, List, Panel, toast, useCurrent, usePlace } from "../kit.js";
+import { review } from "./changes.js";
 import { changedEntry, fieldOf, flatten, labelOf, shown } from "./keys.js";
 
 const PAGE_ROWS = 50;
@@ -40,9 +40,9 @@ function edit(spec, allKeys, entry) {
  * keys, `isMain(key, values)`, `help`, `load(entry)` and `whenNew: {initial, fields, after}`.
  */
 export function Section({ me, spec, actions, rowActions }) {
-  const [query, setQuery] = useState({ search: "", offset: 0 });
+  const { search, token: offset = 0, turns } = usePlace();
   const { data, error } = useCurrent(
-    `/admin/settings/${spec.section}?${new URLSearchParams({ ...query, limit: PAGE_ROWS })}`,
+    `/admin/settings/${spec.section}?${new URLSearchParams({ search, offset, limit: PAGE_ROWS })}`,
   );
   const canEdit = data && me.permissions.includes(spec.permission);
   const canAdd = canEdit && me.permissions.includes(spec.whenNew?.permission ?? spec.permission);
@@ -62,31 +62,10 @@ export function Section({ me, spec, actions, rowActions }) {
       html`${canEdit && html`<button onClick=${() => open(row)}>Edit</button>`}${rowActions?.(row)}`;
     columns.push({ title: "Actions", numeric: true, value: buttons });
   }
-  const bar = html`<input
-      type="search"
-      aria-label="Search ${spec.title}"
-      placeholder="Search"
-      maxlength="64"
-      onChange=${({ target }) => setQuery({ search: target.value, offset: 0 })}
-    />
-    ${canAdd && html`<button onClick=${() => edit(spec, data.keys)}>${spec.add}</button>`}${actions}`;
-  const end = Math.min(query.offset + PAGE_ROWS, data?.total);
-  const turn = (step) => () => setQuery({ ...query, offset: query.offset + step });
+  const bar = html`${canAdd && html`<button onClick=${() => edit(spec, data.keys)}>${spec.add}</button>`}${actions}`;
+  const end = offset + PAGE_ROWS;
+  const pages = { rows: data?.entries, error, ...turns(end < data?.total && end) };
   return html`<${Panel} title=${spec.title} wide actions=${bar} error=${error}>
-    <${Table}
-      cards
-      label=${spec.title}
-      columns=${columns}
-      rows=${data?.entries}
-      empty=${query.search ? "Nothing matches." : spec.empty}
-    />
-    ${
-      (data?.total > PAGE_ROWS || query.offset > 0) &&
-      html`<div class="choice pager">
-        <button disabled=${!query.offset} onClick=${turn(-PAGE_ROWS)}>Previous</button>
-        ${data && `${query.offset + 1} to ${end} of ${format.number(data.total)}`}
-        <button disabled=${!(end < data?.total)} onClick=${turn(PAGE_ROWS)}>Next</button>
-      </div>`
-    }
+    <${List} cards label=${spec.title} columns=${columns} pages=${pages} empty=${spec.empty} />
   <//>`;
 }

@@ -1,6 +1,6 @@
 // Busts and corrections.
-import { confirmed, format, html, Panel, Table } from "../kit.js";
-import { action, dryRun, optional, REASON, send, useCurrent } from "./changes.js";
+import { confirmed, format, html, List, Panel, usePages } from "../kit.js";
+import { action, dryRun, optional, REASON, send } from "./changes.js";
 
 const NEW_TERMS = [optional("price", "New price"), optional("quantity", "New quantity")].map(
   (field) => ({ ...field, type: "decimal", placeholder: "Unchanged" }),
@@ -30,7 +30,7 @@ function adjustment(kind, known) {
 
 export function Trades({ me, instrument }) {
   const { symbol } = instrument;
-  const { data, error } = useCurrent(`/market-data/trade-history/${encodeURIComponent(symbol)}`, {
+  const pages = usePages(`/market-data/trade-history/${encodeURIComponent(symbol)}`, {
     every: 5000,
   });
   const buttons = (tradeId, suffix = "") => [
@@ -49,7 +49,7 @@ export function Trades({ me, instrument }) {
       value: (row) => (row.status === "BUSTED" ? null : buttons(row.tradeId)),
     },
   ];
-  return html`<${Panel} title="Latest trades in ${symbol}" wide actions=${buttons("", " by number")} error=${error}>
-    <${Table} cards label="Latest trades" columns=${columns} rows=${data?.trades} empty="No trades yet." />
+  return html`<${Panel} title="Latest trades in ${symbol}" wide actions=${buttons("", " by number")} error=${pages.error}>
+    <${List} cards label="Latest trades" columns=${columns} pages=${pages} empty="No trades yet." />
   <//>`;
 }

@@ -1,5 +1,5 @@
 // Buttons that change the books, or move files.
-import { api, ask, confirmed, html, toast, useRef, useState } from "../kit.js";
+import { action, api, ask, confirmed, html, toast, useRef, useState } from "../kit.js";
 import { token } from "../lib/api.js";
 
 /** False if the price is far from the valuation price and the user declines it. */
@@ -48,7 +48,26 @@ export function Upload({ label, path, body, onAnswer }) {
     ><input type="file" hidden ref=${input} onChange=${send} />`;
 }
 
-export async function downloadStatement(query) {
+const DOCUMENT = [
+  {
+    name: "confirmations",
+    label: "Document",
+    options: { false: "Statement", true: "Trade confirmations" },
+  },
+  { name: "format", label: "Format", options: { pdf: "PDF", csv: "CSV" } },
+  { name: "startDate", label: "From", type: "date", optional: true, half: true },
+  { name: "endDate", label: "To", type: "date", optional: true, half: true },
+];
+
+/** `owner` is `{member, account}`. */
+export const statementButton = (label, owner) =>
+  action(label, {
+    fields: DOCUMENT,
+    submit: "Download",
+    run: (values) => downloadStatement({ ...owner, ...values }),
+  });
+
+async function downloadStatement(query) {
   const response = await fetch(`/api/v1/clearing/statement?${new URLSearchParams(query)}`, {
     headers: { Authorization: `Bearer ${token.get()}` },
   });

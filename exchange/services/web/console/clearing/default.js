@@ -1,5 +1,5 @@
 // The dialog that declares a default, after a preview of who would pay what.
-import { api, confirmed, html, Panel, Table } from "../kit.js";
+import { api, confirmed, html, List, Panel, Table } from "../kit.js";
 
 const FIELDS = [
   { name: "successor", label: "Member that takes over" },
@@ -31,7 +31,7 @@ async function accepts(body) {
 export const DefaultDebts = ({ rows = [] }) =>
   rows.length > 0 &&
   html`<${Panel} title="Default debts" wide>
-    <${Table} label="Default debts" columns=${DEBTS} rows=${rows} />
+    <${List} label="Default debts" columns=${DEBTS} rows=${rows} />
   <//>`;
 
 /** `button` is that of `useChanges`. Without a member, the dialog asks for one. */

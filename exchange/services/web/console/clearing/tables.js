@@ -1,5 +1,5 @@
 // The listings that the Clearing and Statements pages share.
-import { Badge, Choice, format, html, Panel, Table, useApi, useState } from "../kit.js";
+import { Badge, Choice, format, html, List, Panel, usePages, useState } from "../kit.js";
 
 const TONES = {
   provisional: "info",
@@ -92,6 +92,11 @@ const LISTS = {
     [text("Date"), ...OWNER, KIND, number("Amount"), text("Asset"), text("Detail")],
     { newestFirst: true },
   ],
+  Bookings: [
+    "entries",
+    [text("Date"), KIND, number("Amount"), text("Asset"), text("Detail")],
+    { newestFirst: true },
+  ],
   Exposures: [
     "exposures",
     [
@@ -145,29 +150,22 @@ const LISTS = {
 };
 const REPLAYED = ["performance", "lots"]; // these read an account's whole history, so do not poll
 
-function Listing({ name, query, rowActions }) {
+export function Listing({ name, query, rowActions }) {
   const [path, columns, fixed] = LISTS[name];
-  const [tokens, setTokens] = useState([""]);
-  const paging = path === "performance" ? {} : { pageSize: 100, pageToken: tokens.at(-1) };
-  const search = new URLSearchParams({ ...query, ...fixed, ...paging });
-  const { data, error } = useApi(
+  const isPaged = path !== "performance";
+  const search = new URLSearchParams({ ...query, ...fixed, ...(isPaged && { pageSize: 100 }) });
+  const pages = usePages(
     `/clearing/${path}?${search}`,
     REPLAYED.includes(path) ? {} : { every: 5000 },
   );
-  if (error) return html`<p class="notice warn" role="status">${error.message}</p>`;
-  const next = data?.nextPageToken;
-  const pager = html`<p class="notice">
-    <button disabled=${tokens.length === 1} onClick=${() => setTokens(tokens.slice(0, -1))}>
-      Previous
-    </button>
-    <button disabled=${!next} onClick=${() => setTokens([...tokens, next])}>Next</button>
-  </p>`;
-  return html`<${Table}
+  return html`${pages.error && html`<p class="notice warn" role="status">${pages.error.message}</p>`}
+    <${List}
       label=${name}
       columns=${rowActions ? [...columns, { title: "Actions", value: rowActions }] : columns}
-      rows=${data && Object.values(data).find(Array.isArray)}
+      pages=${pages}
+      hint=${isPaged ? undefined : false}
       empty="No ${name.toLowerCase()}."
-    />${(next || tokens.length > 1) && pager}`;
+    />`;
 }
 
 /** A panel that shows one of the named listings. A new `version` reloads it. */
@@ -186,7 +184,7 @@ export function Listings({ title, names, query, version, actions, rowActions = {
 export const Breaks = ({ rows }) =>
   rows &&
   html`<${Panel} title="Reconciliation" wide>
-    <${Table}
+    <${List}
       label="Breaks"
       columns=${["Item", "Field", "Ours", "Theirs"].map((title) => text(title))}
       rows=${rows}

@@ -1,4 +1,4 @@
-// Table columns, paging and downloads for the compliance pages.
+// Table columns and downloads for the compliance pages.
 import { api, format, html, toast, useApi, useState } from "../kit.js";
 
 export const moment = (time) => new Date(time).toISOString().slice(0, 23).replace("T", " ");
@@ -7,19 +7,6 @@ export const SIDE = { title: "Side", value: "side", tone: (row) => format.tone(r
 export const prose = (title, value) => ({ title, value, tone: () => "wrap prose" });
 export const numeric = (title, value) => ({ title, value, numeric: true });
 export const identifier = (title, field) => numeric(title, (row) => row[field].replace(/^0$/, ""));
-
-/** `useApi` for a listing that starts with the newest, plus the buttons that page through it. */
-export function usePages(path, options) {
-  const [page, setPage] = useState({});
-  const token = page.path === path ? page.token : "";
-  const result = useApi(`${path}&pageToken=${token}`, options);
-  const next = result.data?.nextPageToken;
-  const buttons = html`<span>
-    <button onClick=${() => (token ? setPage({}) : result.reload())}>Newest</button>${" "}
-    <button disabled=${!next} onClick=${() => setPage({ path, token: next })}>Older</button>
-  </span>`;
-  return { ...result, buttons };
-}
 
 export function download(name, text) {
   const href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));

@@ -74,7 +74,8 @@ function Field({ field, value, errorId, onChange }) {
       value=${value}
       required=${!optional}
       placeholder=${placeholder}
-      autocomplete="off"
+      autocomplete=${field.autocomplete ?? "off"}
+      inputmode=${field.inputmode}
     />`;
   }
   return html`<div class="field ${type} ${half ? "half" : ""}">
@@ -138,7 +139,8 @@ export function Form({
     }
   }
 
-  const blamed = visible.find(({ name }) => folded(name) === folded(error?.field));
+  const named = (wanted) => visible.find(({ name }) => folded(name) === folded(wanted));
+  const blamed = named(error?.field) ?? named(error?.field?.split(".").at(-1));
   const message = blamed
     ? `${blamed.label}: ${error.message.replace(`${error.field}: `, "")}`
     : error?.message;

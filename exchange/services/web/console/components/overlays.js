@@ -17,14 +17,17 @@ export const ask = (options) => dialog.set(options);
 
 /**
  * Ask on top of the current form, which keeps its values: `{title, text, submit, tone, wide}`.
- * Resolves to whether the user agreed.
+ * Resolves to whether the user agreed. With `fields`, `check(values)` must succeed first.
  */
-export const confirmed = (options) =>
+export const confirmed = ({ check, ...options }) =>
   new Promise((resolve) =>
     question.set({
       submit: "Confirm",
       ...options,
-      onSubmit: () => resolve(true),
+      async onSubmit(values) {
+        await check?.(values);
+        resolve(true);
+      },
       onClose: () => resolve(false),
     }),
   );

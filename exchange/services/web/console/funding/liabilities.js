@@ -1,7 +1,7 @@
 // The newest statement of liabilities. An account's owner can verify it, and staff publish one.
-import { api, format, html, Panel, Table, useApi, useState } from "../kit.js";
+import { action, api, format, html, Panel, Table, useApi, useState } from "../kit.js";
 import { text as fromUnits } from "../lib/decimal.js";
-import { action, figure, long, moment } from "./payments.js";
+import { figure, long } from "./payments.js";
 import { verify } from "./proof.js";
 
 export function Liabilities({ member, account, mayPublish }) {
@@ -35,6 +35,7 @@ export function Liabilities({ member, account, mayPublish }) {
     long("Root hash", (row) => row.root),
   ];
   const rows = data && Object.entries(assets).map(([asset, row]) => ({ asset, ...row }));
+  if (account && data && !number) return null;
   const valid = "The proof is valid. Compare your part with what you held at that time.";
   return html`<${Panel} title="Proof of liabilities" wide actions=${actions} error=${error}>
     ${counted && html`<p class="notice up" role="status">${valid}</p>`}
@@ -44,7 +45,7 @@ export function Liabilities({ member, account, mayPublish }) {
     ${
       number &&
       html`<p class="padded muted wrap">
-      Statement ${number} of ${moment(time)} UTC, signed with key ${data.signed.publicKey}
+      Statement ${number} of ${format.minute(time)} UTC, signed with key ${data.signed.publicKey}
     </p>`
     }
   <//>`;

@@ -1,17 +1,6 @@
 // The lists of deposits and withdrawals, for customers and staff.
-import {
-  ask,
-  Badge,
-  format,
-  html,
-  Panel,
-  store,
-  Table,
-  toast,
-  useApi,
-  useEffect,
-  useState,
-} from "../kit.js";
+import { Badge, format, html, List, Panel, usePages } from "../kit.js";
+import { customerLink, ownerOf, useHolders } from "../support/holders.js";
 
 const STATES = {
   pending: ["Pending", "warn"],
@@ -26,13 +15,8 @@ const STATES = {
   canceled: ["Canceled", ""],
 };
 
-const changes = store(0);
-
-/** Reload the lists now. */
-export const refresh = () => changes.set(changes.get() + 1);
 export const LIVE = { every: 2000 };
 export const amount = (value, asset) => `${format.number(value)} ${asset}`;
-export const moment = (time) => time.slice(0, 16).replace("T", " ");
 export const destination = ({ address, memo }) => (memo ? `${address}, memo ${memo}` : address);
 export const figure = (title, name) => ({
   title,
@@ -45,39 +29,32 @@ export const long = (title, value) => ({
   tone: () => "wrap",
 });
 
-/** A button that opens a dialog. `run(values, requestId)` may be held for a second approver. */
-export function action(label, { run, ...dialog }) {
-  async function onSubmit(...entered) {
-    try {
-      await run(...entered);
-    } catch (error) {
-      if (error.code !== "APPROVAL_REQUIRED") throw error;
-      toast("This waits for a second approver.", "warn");
-    } finally {
-      refresh();
-    }
-  }
-  const open = () => ask({ title: label, submit: "Confirm", ...dialog, onSubmit });
-  return html`<button onClick=${open}>${label}</button>${" "}`;
-}
+export const PaymentState = ({ state }) =>
+  html`<${Badge} tone=${STATES[state][1]}>${STATES[state][0]}<//>`;
 
-/** `kind` is Deposits or Withdrawals. `actions(row)` gives a row's buttons, if any. */
-export function Payments({ kind, query, empty, actions, tools, forStaff }) {
-  const [page, setPage] = useState("");
-  const path = `/${kind.toLowerCase()}?${query}&pageSize=25&pageToken=${page}`;
-  const { data, error, reload } = useApi(path, LIVE);
-  useEffect(() => void reload(), [changes.use()]);
-  const turn = (label, to) => html`<button onClick=${() => setPage(to)}>${label}</button>`;
-  const next = data?.nextPageToken;
+/** Takes the answer of GET /withdrawal-addresses. */
+export const Hold = ({ holdEndTime, holdReason }) =>
+  holdEndTime &&
+  html`<p class="notice warn wide" role="status">
+    Withdrawals are on hold until ${format.minute(holdEndTime)} UTC, after a security change: ${holdReason}.
+  </p>`;
+
+/**
+ * `kind` is Deposits or Withdrawals. `actions(row, holder)` gives a row's buttons, if any.
+ * `staff` is the user who sees a list of many accounts.
+ */
+export function Payments({ kind, query, empty, actions, tools, staff }) {
+  const searchBy = (ids) => ({ ids, states: "" });
+  const pages = usePages(`/${kind.toLowerCase()}?${query}&pageSize=25`, { ...LIVE, searchBy });
+  const { holder, error } = useHolders(staff, pages.rows);
+  const owner = (row) =>
+    holder(row) ? html`${holder(row).fullName}<div>${customerLink(row)}</div>` : ownerOf(row);
   const columns = [
-    { title: "Time (UTC)", value: (row) => moment(row.createTime) },
-    forStaff && { title: "Account", value: (row) => `${row.member}/${row.account}` },
+    staff && long("Account", owner),
+    { title: "Time (UTC)", value: (row) => format.minute(row.createTime) },
     { title: "Amount", numeric: true, value: (row) => amount(row.amount, row.asset) },
-    figure("Fee", "fee"),
-    {
-      title: "State",
-      value: ({ state }) => html`<${Badge} tone=${STATES[state][1]}>${STATES[state][0]}<//>`,
-    },
+    { title: "State", value: PaymentState },
+    { title: "Fee", numeric: true, value: ({ fee }) => (fee > 0 ? format.number(fee) : undefined) },
     kind === "Withdrawals" && long("To", destination),
     long("Details", ({ state, confirmations, reference, note, handler }) =>
       [
@@ -90,11 +67,11 @@ export function Payments({ kind, query, empty, actions, tools, forStaff }) {
         .join(" · "),
     ),
     long("Id", (row) => row.id),
-    actions && { title: "Actions", value: (row) => actions(row) || undefined },
+    actions && { title: "Actions", value: (row) => actions(row, holder(row)) || undefined },
   ];
-  const buttons = html`${page && turn("Newest", "")}${next && turn("Older", next)}${tools}`;
-  return html`<${Panel} title=${kind} wide actions=${buttons} error=${error}>
-    <${Table} cards label=${kind} columns=${columns.filter(Boolean)} rows=${data?.payments}
+  const isSearchable = Boolean(staff || pages.next || pages.previous || pages.search);
+  return html`<${Panel} title=${kind} wide actions=${tools} error=${pages.error ?? error}>
+    <${List} cards label=${kind} columns=${columns.filter(Boolean)} pages=${pages} hint=${isSearchable && "Id or reference"}
       rowKey=${(row) => row.id} empty=${empty} />
   <//>`;
 }

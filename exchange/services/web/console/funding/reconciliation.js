@@ -1,6 +1,6 @@
 // The newest comparison of the ledger with each custodian.
-import { api, Badge, format, html, Panel, Table, toast, useApi } from "../kit.js";
-import { action, figure, LIVE, long, moment } from "./payments.js";
+import { action, api, Badge, format, html, List, Panel, toast, useApi } from "../kit.js";
+import { figure, LIVE, long } from "./payments.js";
 
 const PATH = "/funding/reconciliations";
 const TONES = {
@@ -30,7 +30,7 @@ const COLUMNS = [
   long("In flight", flights),
   long("Payouts", (row) => row.stop),
   { title: "Source", value: ({ source, date }) => `${source} ${date}` },
-  { title: "Checked (UTC)", value: (row) => row.time && moment(row.time) },
+  { title: "Checked (UTC)", value: (row) => row.time && format.minute(row.time) },
 ];
 
 export function Reconciliation({ assets = [], mayAct }) {
@@ -58,7 +58,7 @@ export function Reconciliation({ assets = [], mayAct }) {
   ];
   return html`<${Panel} title="Reconciliation" wide error=${error}
     actions=${mayAct && assets.length > 0 && actions}>
-    <${Table} cards label="Reconciliation" columns=${COLUMNS} rows=${data?.results}
+    <${List} cards label="Reconciliation" columns=${COLUMNS} rows=${data?.results}
       empty="No custodian's balance has been checked yet." />
   <//>`;
 }

@@ -1,7 +1,8 @@
 // The dialogs in which a customer deposits and withdraws.
-import { api, ask, confirmed, html, toast } from "../kit.js";
+import { CODE } from "../account/factors.js";
+import { api, ask, Copyable, confirmed, html, QrCode, refresh, toast } from "../kit.js";
 import { text as fromUnits, units as toUnits } from "../lib/decimal.js";
-import { amount, destination, refresh } from "./payments.js";
+import { amount, destination } from "./payments.js";
 
 const AMOUNT = { name: "amount", label: "Amount", type: "decimal" };
 const OTHER = "other";
@@ -11,8 +12,7 @@ export const ADDRESS_FIELDS = [
   { name: "memo", label: "Memo or tag", optional: true },
 ];
 export const codeField = (me) => ({
-  name: "code",
-  label: "Authenticator code",
+  ...CODE,
   optional: true,
   when: () => Boolean(me.user),
 });
@@ -43,8 +43,9 @@ export async function deposit(account, terms) {
     return toast(error.message, "down");
   }
   const text = (then) => html`<p>Send only ${asset}, on ${to.network}, to:</p>
-    <code class="secret">${to.address}</code>
-    ${to.memo && html`<p>Quote this memo:</p><code class="secret">${to.memo}</code>`}
+    <${QrCode} rows=${to.qrRows} what="address" />
+    <${Copyable} text=${to.address} what="address" />
+    ${to.memo && html`<p>Quote this memo, or the deposit cannot be matched to you:</p><${Copyable} text=${to.memo} what="memo" />`}
     <p>${costs} ${then}</p>`;
   if (custodian === "manual")
     return ask({
@@ -60,7 +61,7 @@ export function withdraw(me, account, terms, addresses) {
   const { asset, network, withdrawalFee: fee } = terms;
   const listed = addresses.filter((row) => row.asset === asset && isUsable(row));
   if (terms.allowListOnly && !listed.length)
-    return toast(`${asset} goes only to your allow-list, which has no usable address yet.`, "warn");
+    return toast(`${asset} goes only to your saved addresses, and none is usable yet.`, "warn");
   const options = Object.fromEntries(listed.map((row) => [row.id, row.label || row.address]));
   if (!terms.allowListOnly) options[OTHER] = "Another address";
   // One id for the dialog: a second try needs a new code, but must not withdraw again.

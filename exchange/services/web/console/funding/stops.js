@@ -1,17 +1,17 @@
 // The accounts and assets whose payouts a reversed deposit or a shortfall has stopped.
-import { api, html, Panel, Table, useApi } from "../kit.js";
-import { action, LIVE, long } from "./payments.js";
+import { action, api, html, List, Panel, usePages } from "../kit.js";
+import { LIVE, long } from "./payments.js";
 
 export function Stops({ mayAct }) {
-  const { data, error, reload } = useApi("/funding/stops?pageSize=1000", LIVE);
-  if (!(error || data?.stops.length)) return null;
+  const pages = usePages("/funding/stops?pageSize=1000", LIVE);
+  const { rows, error, search, previous } = pages;
+  if (!(error || rows?.length || search || previous)) return null;
   function release({ target }) {
-    const stops = data.stops.filter((stop) => stop.target === target);
+    const stops = rows.filter((stop) => stop.target === target);
     const [{ version }] = stops;
     return action("Release", {
       text: `Resume the payouts of ${target}, although ${stops.map((x) => x.reason).join(" and ")}.`,
-      run: (_, requestId) =>
-        api("POST", "/funding/stops/release", { target, version, requestId }).then(reload),
+      run: (_, requestId) => api("POST", "/funding/stops/release", { target, version, requestId }),
     });
   }
   const columns = [
@@ -20,8 +20,7 @@ export function Stops({ mayAct }) {
     mayAct && { title: "Actions", value: release },
   ];
   return html`<${Panel} title="Stopped payouts" wide error=${error}>
-    <${Table} cards label="Stopped payouts" columns=${columns.filter(Boolean)} rows=${data?.stops}
+    <${List} cards label="Stopped payouts" columns=${columns.filter(Boolean)} pages=${pages}
       rowKey=${(row) => row.version} />
-    ${data?.nextPageToken && html`<p class="padded muted">These are the newest 1,000.</p>`}
   <//>`;
 }

@@ -24,8 +24,21 @@ export class ApiError extends Error {
   }
 }
 
+/** Holds the function that asks for a second factor, and resolves to whether one was accepted. */
+export const secondFactor = store(null);
+
 /** Call a path under /api/v1. Throws ApiError; code OUTCOME_UNKNOWN means it may have succeeded. */
-export async function api(method, path, body, bearer = token.get()) {
+export async function api(method, path, ...rest) {
+  try {
+    return await request(method, path, ...rest);
+  } catch (error) {
+    const canConfirm = error.code === "SECOND_FACTOR_REQUIRED" && path !== "/me/confirm";
+    if (!(canConfirm && (await secondFactor.get()?.()))) throw error;
+    return request(method, path, ...rest);
+  }
+}
+
+async function request(method, path, body, bearer = token.get()) {
   let response, answer;
   try {
     response = await fetch(`/api/v1${path}`, {
@@ -49,8 +62,9 @@ export async function api(method, path, body, bearer = token.get()) {
 /**
  * Load `path` (nothing if it is null), and again every `every` milliseconds.
  * Returns `{data, error, reload}`. The last data stays through an error, and outages are retried.
+ * `load(path)` takes the place of the GET request.
  */
-export function useApi(path, { every } = {}) {
+export function useApi(path, { every, load: read = () => api("GET", path) } = {}) {
   const [state, setState] = useState({});
   const reload = useRef(() => {});
   useEffect(() => {
@@ -67,7 +81,7 @@ export function useApi(path, { every } = {}) {
       clearTimeout(timer);
       let delay = every;
       try {
-        const data = await api("GET", path);
+        const data = await read(path);
         refused = false;
         if (active) setState({ path, data });
       } catch (error) {
@@ -89,4 +103,16 @@ export function useApi(path, { every } = {}) {
     };
   }, [path, every]);
   return { ...(state.path === path && state), reload: () => reload.current() };
+}
+
+const changes = store(0);
+
+/** Say that the user has changed something. */
+export const refresh = () => changes.set(changes.get() + 1);
+
+/** As `useApi`, loading again after each `refresh`. */
+export function useCurrent(path, options) {
+  const loaded = useApi(path, options);
+  useEffect(() => changes.watch(loaded.reload), []);
+  return loaded;
 }

@@ -50,6 +50,8 @@ export const time = (value) => (value ? new Date(value).toISOString().slice(11, 
 export const dateTime = (value) =>
   value ? new Date(value).toISOString().slice(0, 19).replace("T", " ") : NONE;
 
+export const minute = (value) => dateTime(value).slice(0, 16);
+
 /** PARTIALLY_FILLED becomes "Partially filled". */
 export function words(name) {
   return name ? name[0].toUpperCase() + name.slice(1).toLowerCase().replaceAll("_", " ") : NONE;

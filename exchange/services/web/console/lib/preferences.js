@@ -1,5 +1,12 @@
 // Choices that this browser remembers.
-import { useEffect, useMemo, useState } from "./ui.js";
+import { store, useEffect, useMemo, useState } from "./ui.js";
+
+/** A `store` whose value outlasts a reload of this tab. */
+export function tabStore(key, fallback) {
+  const kept = store(JSON.parse(sessionStorage.getItem(key)) ?? fallback);
+  kept.watch((value) => sessionStorage.setItem(key, JSON.stringify(value ?? null)));
+  return kept;
+}
 
 /**
  * As `useState`, saved under `key` and shared by all tabs. With `perTab`, a new tab starts from the

@@ -1,6 +1,7 @@
 // A signed-in session: renews its tokens before they expire, and ends it on sign-out.
 // Tabs pass the tokens to each other, so they share a session that ends with the last of them.
 import { api, setToken, token } from "./api.js";
+import { store } from "./ui.js";
 
 const RENEW_AT = 2 / 3;
 const CHECK_MS = 1000;
@@ -9,9 +10,23 @@ const ANSWER_MS = 300;
 
 const tabs = new BroadcastChannel("session");
 // A tab that was opened by a link, such as an invitation, is for somebody else.
-let wantsSession = !token.get() && !location.search && /^(#\/|$)/.test(location.hash);
+let wantsSession =
+  !token.get() &&
+  !JSON.parse(sessionStorage.getItem("invitation")) &&
+  !location.search &&
+  /^(#\/|#mailbox$|$)/.test(location.hash);
 
 const stored = () => JSON.parse(sessionStorage.getItem("session"));
+
+export const hasSession = () => token.get().startsWith("LS");
+
+/** Whether the exchange, not the user, has ended the last session. */
+export const expired = store(false);
+
+function expire() {
+  forget();
+  expired.set(true);
+}
 
 /** What stays the same about a token while a session renews it. */
 export const identity = (current) => (stored() ? current.split(":")[0] : current);
@@ -20,6 +35,7 @@ const own = () => ({ key: identity(token.get()), accessToken: token.get(), sessi
 
 function keep({ accessToken, session }) {
   wantsSession = false;
+  expired.set(false);
   sessionStorage.setItem("session", JSON.stringify(session));
   setToken(accessToken);
 }
@@ -54,6 +70,7 @@ tabs.onmessage = ({ data }) => {
 /** Use an API key or the token of a link instead; "" for none. */
 export function forget(replacement = "") {
   wantsSession = false;
+  expired.set(false);
   sessionStorage.removeItem("session");
   setToken(replacement);
 }
@@ -98,7 +115,7 @@ async function renew() {
     try {
       await refresh(before);
     } catch (error) {
-      if (error.status === 401 && token.get() === before.accessToken) forget();
+      if (error.status === 401 && token.get() === before.accessToken) expire();
       delay = RETRY_MS;
     }
   }

@@ -1,5 +1,5 @@
 // Halts and kill switches. Each shows its effect, from a dry run, before it is confirmed.
-import { api, ask, format, html, Panel, Table, toast, useApi } from "../kit.js";
+import { api, ask, format, html, List, Panel, toast, usePages } from "../kit.js";
 import { Phase } from "../trading/phase.js";
 import { useBySymbol } from "../trading/tickers.js";
 
@@ -102,7 +102,7 @@ export function Halts() {
   const actions = html`<button onClick=${() => resume()}>Resume market</button
     ><button class="down" onClick=${() => halt()}>Halt market</button>`;
   return html`<${Panel} title="Halts" actions=${actions}>
-    <${Table}
+    <${List}
       label="Trading states"
       columns=${columns}
       rows=${Object.values(useBySymbol("status"))}
@@ -112,7 +112,7 @@ export function Halts() {
 }
 
 export function KillSwitches() {
-  const { data, error } = useApi("/operations/kill-switches?pageSize=1000", { every: 1000 });
+  const pages = usePages("/operations/kill-switches", { every: 1000 });
   const columns = [
     { title: "Target", value: (row) => describe(row.target), tone: () => "down" },
     { title: "Since", value: (row) => format.time(row.engageTime) },
@@ -125,11 +125,11 @@ export function KillSwitches() {
     },
   ];
   const actions = html`<button class="down" onClick=${() => engageKillSwitch()}>Engage…</button>`;
-  return html`<${Panel} title="Kill switches" actions=${actions} error=${error}>
-    <${Table}
+  return html`<${Panel} title="Kill switches" actions=${actions} error=${pages.error}>
+    <${List}
       label="Engaged kill switches"
       columns=${columns}
-      rows=${data?.killSwitches}
+      pages=${pages}
       empty="None engaged. A kill switch cancels its target's orders and blocks new ones."
     />
   <//>`;

@@ -1,4 +1,4 @@
-import { Badge, format, html, Panel, Table, useApi } from "../kit.js";
+import { Badge, format, html, List, Panel, usePages } from "../kit.js";
 import { engageKillSwitch } from "./controls.js";
 
 const money = (title, field) => ({
@@ -29,16 +29,20 @@ const COLUMNS = [
 ];
 
 export function Exposure() {
-  const { data, error } = useApi("/operations/exposure", { every: 5000 });
+  const pages = usePages("/operations/exposure?limit=50", {
+    every: 5000,
+    searchBy: (search) => ({ search }),
+  });
+  const { data, error } = pages;
   const rows = data?.exposures.map(({ balance, ...owner }) => ({ ...owner, ...balance }));
   const calls =
     data &&
     html`<${Badge} tone=${data.marginCalls ? "down" : ""}>Margin calls: ${data.marginCalls}<//>`;
   return html`<${Panel} title="Member exposure" wide actions=${calls} error=${error}>
-    <${Table}
+    <${List}
       label="Exposure by account"
       columns=${COLUMNS}
-      rows=${rows}
+      pages=${{ ...pages, rows }}
       empty="No account holds cash or positions yet."
     />
   <//>`;

@@ -1,73 +1,26 @@
-import { api, ask, Badge, html, Panel, Table, useApi, useEffect, useState } from "../kit.js";
+import { HOLD } from "../account/factors.js";
+import { action, api, ask, Badge, Copyable, html, List, Panel, usePages } from "../kit.js";
 
-const STAFF = ["admin", "market-operator", "risk", "compliance", "auditor"];
+const STAFF = ["admin", "market-operator", "risk", "compliance", "auditor", "support"];
 const SCOPES = { read: "Read only", trade: "Read and trade", operate: "Read and operate" };
 const DAY_S = 86_400;
-const badge = (state) =>
-  html`<${Badge} tone=${{ active: "up", pending: "warn" }[state]}>${state}<//>`;
+const badge = (state) => html`<${Badge} tone=${{ active: "up" }[state]}>${state}<//>`;
 const reveal = (title, secret) =>
   ask({
     title,
     text: html`<p>Copy it now; it is not shown again.</p>
-      <code class="secret">${secret}</code>`,
+      <${Copyable} text=${secret} what="secret" />`,
     submit: "Done",
   });
 
-/** A paged list with its panel, and `button(label, dialog)` for a dialog that reloads it. */
-function useList(path, field) {
-  const [page, setPage] = useState("");
-  const { data, error, reload } = useApi(`${path}?pageToken=${page}`, { every: 5000 });
-  const next = data?.nextPageToken;
-  // The node scans a bounded range per page, so a page can be empty although more follow.
-  useEffect(() => void (next && !data[field].length && setPage(next)), [data]);
-  function button(label, { run, ...dialog }) {
-    const onSubmit = (values, requestId) => run(values, requestId).finally(reload);
-    return html`<button
-      onClick=${() => ask({ title: label, submit: "Confirm", ...dialog, onSubmit })}
-    >
-      ${label}
-    </button>`;
-  }
-  const turn = (label, to) => html`<button onClick=${() => setPage(to)}>${label}</button>`;
-  function panel(title, columns, empty, add) {
-    const actions = html`${page && turn("First page", "")}${next && turn("Next page", next)}${add}`;
-    return html`<${Panel} title=${title} wide actions=${actions} error=${error}>
-      <${Table}
-        cards
-        label=${title}
-        columns=${columns.filter(Boolean)}
-        rows=${data?.[field]}
-        empty=${empty}
-      />
-    <//>`;
-  }
-  return { data, button, panel };
-}
-
-function Approvals({ me, may }) {
-  const { data, button, panel } = useList("/approvals", "approvals");
-  const decide = (row, approve) =>
-    button(approve ? "Approve" : "Reject", {
-      text: `${row.requester} asks: ${row.summary}`,
-      run: () => api("POST", `/approvals/${row.id}`, { approve }),
-    });
-  const columns = [
-    { title: "Request", value: "summary", tone: () => "wrap" },
-    { title: "Requester", value: "requester" },
-    { title: "Time (UTC)", value: (row) => row.createTime.slice(0, 16).replace("T", " ") },
-    { title: "State", value: (row) => badge(row.state) },
-    may("APPROVE") && {
-      title: "Decision",
-      value: (row) =>
-        row.result || html`${row.requester !== me.name && decide(row, true)} ${decide(row, false)}`,
-    },
-  ];
-  const off = "No second approver is required. The Policies page changes that.";
-  return panel("Approvals", columns, data?.kinds ? "Nothing waits for approval." : off);
+function Listing({ title, path, columns, empty, add }) {
+  const pages = usePages(path, { every: 5000, searchBy: (search) => ({ search }) });
+  return html`<${Panel} title=${title} wide actions=${add} error=${pages.error}>
+    <${List} cards label=${title} columns=${columns.filter(Boolean)} ...${{ pages, empty }} />
+  <//>`;
 }
 
 function Users({ may }) {
-  const { button, panel } = useList("/users", "users");
   const isStaff = may("VENUE_READ");
   const roleFields = [
     {
@@ -84,9 +37,9 @@ function Users({ may }) {
       const { invitation } = await api("POST", "/invitations", { user: name });
       reveal(`Sign-in link for ${name}`, `${location.origin}/#invitation=${invitation}`);
     }
-    return html`${button("Invite", { text: `Create a link with which ${name} sets up or resets their sign-in.`, run: invite })}
-    ${" "}${button("Change role", { text: `User ${name}`, fields: roleFields, initial, run: change })}
-    ${" "}${button(disabled ? "Enable" : "Disable", { text: `This applies to all keys and sessions of ${name}.`, run: (_, id) => change({ disabled: !disabled }, id) })}`;
+    return html`${action("Invite", { text: `Create a link with which ${name} sets up or resets their sign-in.`, repeat: true, run: invite })}
+    ${" "}${action("Change role", { text: `User ${name}`, fields: roleFields, initial, run: change })}
+    ${" "}${action(disabled ? "Enable" : "Disable", { text: `This applies to all keys and sessions of ${name}.`, run: (_, id) => change({ disabled: !disabled }, id) })}`;
   }
   const columns = [
     { title: "User", value: "name" },
@@ -96,15 +49,15 @@ function Users({ may }) {
     { title: "State", value: (row) => badge(row.disabled ? "disabled" : "active") },
     may("USER_ADMIN") && { title: "Actions", value: actions },
   ];
-  const add = button("Add user", {
+  const add = action("Add user", {
     fields: [{ name: "name", label: "User name" }, ...roleFields],
     run: (user, requestId) => api("POST", "/users", { user, requestId }),
   });
-  return panel("Users", columns, "There are no users yet.", may("USER_ADMIN") && add);
+  return html`<${Listing} title="Users" path="/users" columns=${columns} empty="There are no users yet."
+    add=${may("USER_ADMIN") && add} />`;
 }
 
 function Keys({ me, may }) {
-  const { button, panel } = useList("/api-keys", "apiKeys");
   async function create(
     { kind = "user", owner = me.name, scope, days, networks, label },
     requestId,
@@ -119,14 +72,17 @@ function Keys({ me, may }) {
   }
   const revoke = ({ key, state }) =>
     state === "active" &&
-    button("Revoke", {
+    action("Revoke", {
       text: `Programs that use ${key} are disconnected.`,
       tone: "danger",
       run: () => api("POST", "/api-keys/revoke", { key }),
     });
   const columns = [
-    { title: "Key", value: "key" },
-    { title: "Owner", value: (row) => row.subAccount || row.user || row.operator || row.member },
+    { title: "Key", value: "key", tone: () => "wrap" },
+    !me.account && {
+      title: "Owner",
+      value: (row) => row.subAccount || row.user || row.operator || row.member,
+    },
     { title: "Label", value: "label" },
     { title: "Scopes", value: (row) => row.scopes.join(", ") },
     { title: "From", value: (row) => row.allowedNetworks.join(", ") || "anywhere" },
@@ -147,20 +103,20 @@ function Keys({ me, may }) {
     },
     { name: "networks", label: "Allowed addresses", optional: true, placeholder: "any" },
     { name: "label", label: "Label", optional: true },
+    {
+      name: "hold",
+      content: html`<p class="notice info">${HOLD}</p>`,
+      when: ({ scope }) => Boolean(me.account) && scope !== "read",
+    },
   ];
-  const add = button("Create key", { fields, initial: { days: "90" }, run: create });
-  return panel(
-    "API keys",
-    columns,
-    "A key lets a program use REST, WebSocket, FIX or gRPC.",
-    may("OWN_CREDENTIALS") && add,
-  );
+  const add = action("Create key", { fields, initial: { days: "90" }, repeat: true, run: create });
+  return html`<${Listing} title="API keys" path="/api-keys" columns=${columns}
+    empty="A key lets a program use REST, WebSocket, FIX or gRPC." add=${may("OWN_CREDENTIALS") && add} />`;
 }
 
 function Page({ me }) {
   const may = (permission) => me.permissions.includes(permission);
   return html`<div class="page">
-    ${may("VENUE_READ") && html`<${Approvals} me=${me} may=${may} />`}
     ${may("USER_READ") && html`<${Users} may=${may} />`}
     <${Keys} me=${me} may=${may} />
   </div>`;

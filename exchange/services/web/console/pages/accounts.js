@@ -1,5 +1,5 @@
-import { PROFILE, ReviewStatus, submitProfile } from "../account/review.js";
-import { api, ask, Form, format, html, Panel, Table, toast, useApi, useState } from "../kit.js";
+import { detailsDialog, Review, ReviewStatus } from "../account/review.js";
+import { action, api, format, html, List, Panel, usePages } from "../kit.js";
 import { adoptSuccessor } from "../lib/session.js";
 
 const PAGE_SIZE = 25;
@@ -8,22 +8,7 @@ const LIMITS = Object.entries({
   creditLimit: "Largest exposure",
   maxPositionDisplay: "Largest position",
 }).map(([name, label]) => ({ name, label, type: "decimal", optional: true }));
-const STEPS = {
-  "": "This venue needs no details from you.",
-  missing: "Send your details. You can trade and withdraw once they are approved.",
-  pending: "Your details are being reviewed. There is nothing more to do.",
-  approved: "You can trade and withdraw.",
-  rejected: "Your details were not accepted. Contact your broker or the venue.",
-  suspended: "Your account is suspended. Contact your broker or the venue.",
-};
 const lines = (texts) => (texts.length ? texts.map((text) => html`<div>${text}</div>`) : undefined);
-
-const detailsDialog = ({ name }) => ({
-  text: `New details block orders and withdrawals of ${name} until they are approved.`,
-  fields: PROFILE,
-  submit: "Send for review",
-  run: (profile) => submitProfile(name, profile),
-});
 
 const limitsDialog = (row) => ({
   text: `For ${row.name}. You can tighten the venue's limits; an empty field returns to them.`,
@@ -56,20 +41,9 @@ function transferDialog(me, rows) {
   };
 }
 
-function Review({ account, button, reload }) {
-  const { name, kycStatus, hasProfile } = account;
-  const isMissing = kycStatus === "pending" && !hasProfile;
-  const change = hasProfile && button("Change details", detailsDialog(account));
-  const send = (profile) => submitProfile(name, profile).then(reload);
-  return html`<${Panel} title="Identity check" actions=${change}>
-    <p class="padded">
-      <${ReviewStatus} status=${kycStatus} /> ${STEPS[isMissing ? "missing" : kycStatus]}
-    </p>
-    ${isMissing && html`<${Form} fields=${PROFILE} submit="Send for review" onSubmit=${send} />`}
-  <//>`;
-}
+const button = (label, dialog) => action(label, { done: "Done.", ...dialog });
 
-function columnsFor(me, button) {
+function columnsFor(me) {
   function use({ name }) {
     if (name === me.account) return "In use";
     return button("Use", {
@@ -79,7 +53,7 @@ function columnsFor(me, button) {
     });
   }
   const manage = (row) =>
-    html`${button("Limits", limitsDialog(row))} ${button("Details", detailsDialog(row))}`;
+    html`${button("Limits", limitsDialog(row))} ${button("Details", detailsDialog(row.name))}`;
   const cash = ([asset, amount]) => `${format.money(amount, asset)} ${asset}`;
   const limits = (row) =>
     LIMITS.filter(({ name }) => row[name]).map(
@@ -105,38 +79,24 @@ function columnsFor(me, button) {
 }
 
 function Page({ me }) {
-  const [query, setQuery] = useState(me.account ? {} : { pageSize: PAGE_SIZE });
-  const { data, error, reload } = useApi(`/me/accounts?${new URLSearchParams(query)}`, {
+  const pages = usePages(me.account ? "/me/accounts" : `/me/accounts?pageSize=${PAGE_SIZE}`, {
     every: 5000,
+    searchBy: (search) => ({ search }),
   });
-  const rows = data?.accounts;
-  function button(label, { run, ...dialog }) {
-    async function onSubmit(values, requestId) {
-      await run(values, requestId).finally(reload);
-      toast("Done.");
-    }
-    const open = () => ask({ title: label, submit: "Confirm", ...dialog, onSubmit });
-    return html`<button onClick=${open}>${label}</button>`;
-  }
-  const turn = (label, pageToken) =>
-    html`<button onClick=${() => setQuery({ ...query, pageToken })}>${label}</button>`;
-  const search = ({ target }) => setQuery({ pageSize: PAGE_SIZE, search: target.value });
+  const { data, error, rows } = pages;
   const actions = [
-    !me.account &&
-      html`<input type="search" aria-label="Find an account" placeholder="Find" onInput=${search} />`,
-    query.pageToken && turn("First page", ""),
-    data?.nextPageToken && turn("Next page", data.nextPageToken),
     (!me.account || rows?.length > 1) && button("Transfer", transferDialog(me, rows)),
     data?.canOpen && button(me.account ? "Open sub-account" : "Open account", openDialog(me)),
   ];
   return html`<div class="page">
-    ${me.account && rows && html`<${Review} account=${rows[0]} button=${button} reload=${reload} />`}
+    ${me.account && rows && html`<${Review} account=${rows[0].name} />`}
     <${Panel} title="Accounts" wide=${!me.account} actions=${actions} error=${error}>
-      <${Table}
+      <${List}
         cards
         label="Accounts"
-        columns=${columnsFor(me, button)}
-        rows=${rows}
+        columns=${columnsFor(me)}
+        pages=${pages}
+        hint=${!me.account && "Find an account"}
         rowKey=${(row) => row.name}
         empty="No account matches."
       />

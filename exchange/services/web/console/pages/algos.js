@@ -1,5 +1,5 @@
 // Parent orders, with the costs and routing decisions of the selected one.
-import { api, ask, Badge, format, html, Panel, Plot, Table, toast, useApi } from "../kit.js";
+import { api, ask, Badge, format, html, List, Panel, Plot, toast, useApi } from "../kit.js";
 
 const LIVE = { every: 1000 };
 const SLOW = { every: 3000 };
@@ -68,7 +68,7 @@ const OBLIGATIONS = [
 
 const listing = (title, columns, rows, more) =>
   html`<${Panel} title=${title} ...${more}
-    ><${Table} label="${title} table" columns=${columns} rows=${rows} empty="None yet."
+    ><${List} label="${title} table" columns=${columns} rows=${rows} empty="None yet."
   /><//>`;
 
 function Detail({ id }) {

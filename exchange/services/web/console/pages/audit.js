@@ -5,10 +5,9 @@ import {
   SIDE,
   saveButton,
   TIME,
-  usePages,
   useShard,
 } from "../compliance/records.js";
-import { Form, format, html, Panel, Table, useApi, useState } from "../kit.js";
+import { Form, format, html, List, Panel, useApi, usePages, useState } from "../kit.js";
 
 const FILTERS = Object.entries({
   orderId: "Order id",
@@ -62,24 +61,22 @@ function Trail({ shard, control }) {
     setQuery(Object.entries(values).map(parameter).join(""));
     trail.reload();
   }
-  const empty = trail.data?.nextPageToken
-    ? "No match yet. Older searches on."
-    : "No record matches.";
   const proofs = html`<span class="player"
     >${saveButton("Public keys", `/audit/keys?shard=${shard}`, "keys.json")}${saveButton("Signed head", `/audit/head?shard=${shard}`, "head.json")}</span
   >`;
   return html`<div class="page compliance">
-    <${Panel} title="Audit trail" wide actions=${[control, trail.buttons]} error=${trail.error}>
+    <${Panel} title="Audit trail" wide actions=${control} error=${trail.error}>
       <${Form} fields=${FILTERS} submit="Search" onSubmit=${search} />
-      <${Table}
+      <${List}
         label="Records"
         columns=${RECORDS}
-        rows=${trail.error ? [] : trail.data?.records}
-        empty=${empty}
+        pages=${trail}
+        hint=${false}
+        empty="No record matches."
       />
     <//>
     <${Panel} title="Sealed segments" wide actions=${proofs} error=${segments.error}>
-      <${Table}
+      <${List}
         label="Segments"
         columns=${SEGMENTS}
         rows=${segments.data?.segments}

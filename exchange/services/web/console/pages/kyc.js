@@ -1,140 +1,84 @@
+import { ReviewStatus } from "../account/review.js";
 import {
+  action,
   api,
-  ask,
   Badge,
   Choice,
   format,
   html,
+  List,
   Panel,
-  Table,
-  toast,
-  useApi,
+  usePages,
   useState,
 } from "../kit.js";
+import { decide } from "../support/actions.js";
+import { customerLink, ownerOf } from "../support/holders.js";
 
-const TONES = { pending: "warn", approved: "up", rejected: "down", suspended: "down" };
-const DECISIONS = {
-  approved: "Approve",
-  rejected: "Reject",
-  suspended: "Suspend",
-  pending: "Keep pending",
+const VIEWS = {
+  "To decide": "awaitingDecision=true",
+  Pending: "status=pending",
+  Approved: "status=approved",
+  Rejected: "status=rejected",
+  Suspended: "status=suspended",
 };
-const NOTE = { name: "note", label: "Reason" };
 const EVERY = { every: 3000 };
-const named = (row) => `${row.member} / ${row.account}`;
+const ACCOUNT = { title: "Account", value: customerLink };
 const detail = (title, field) => ({ title, value: (row) => row.profile?.[field] || undefined });
-const more = (data) =>
-  data?.nextPageToken && html`<p class="notice">More follow; <code>exctl kyc</code> lists all.</p>`;
+const wrapped = (column) => ({ ...column, tone: () => "wrap" });
+const REVIEWS = [
+  wrapped(detail("Name", "fullName")),
+  ACCOUNT,
+  { title: "State", value: (row) => html`<${ReviewStatus} status=${row.state} />` },
+  detail("Born", "birthDate"),
+  detail("Country", "country"),
+  detail("Document", "document"),
+  {
+    title: "Open alerts",
+    value: "openAlerts",
+    numeric: true,
+    tone: (row) => (row.openAlerts ? "down" : ""),
+  },
+  wrapped(detail("Address", "address")),
+  wrapped({
+    title: "Last note",
+    value: (row) => (row.reviewer ? `${row.reviewer}: ${row.note}` : undefined),
+  }),
+];
+const ALERTS = [
+  { title: "Raised", value: (row) => format.dateTime(row.createTime) },
+  ACCOUNT,
+  { title: "Kind", value: (row) => html`<${Badge} tone="warn">${row.kind}<//>` },
+  wrapped({ title: "Evidence", value: "detail" }),
+];
+
+const closeAlert = (row) =>
+  action("Close", {
+    title: `Close alert ${row.id}`,
+    text: row.detail,
+    fields: [{ name: "note", label: "Reason" }],
+    submit: "Close alert",
+    done: "Saved.",
+    run: (values) => api("POST", `/kyc/alerts/${row.id}/close`, values),
+  });
 
 function Page({ me }) {
-  const [status, setStatus] = useState("pending");
-  const reviews = useApi(`/kyc/reviews?status=${status}`, EVERY);
-  const alerts = useApi("/kyc/alerts", EVERY);
-
-  function action(label, path, target, dialog) {
-    async function onSubmit(values) {
-      await api("POST", path, { ...target, ...values });
-      toast("Saved.");
-      reviews.reload();
-      alerts.reload();
-    }
-    return html`<button onClick=${() => ask({ ...dialog, onSubmit })}>${label}</button>`;
-  }
-  function reviewActions(row) {
-    const target = { member: row.member, account: row.account };
-    const decide = action("Decide", "/kyc/decisions", target, {
-      title: `Decide on ${named(row)}`,
-      text: "Only an approved account can enter orders and withdraw. Open orders stay.",
-      fields: [{ name: "status", label: "Decision", options: DECISIONS }, NOTE],
-      submit: "Save decision",
-    });
-    const erase = action("Erase", "/kyc/erasures", target, {
-      title: `Erase the personal data of ${named(row)}`,
-      text: "Profile, notes, mail and withdrawal addresses are removed for good. The status stays.",
-      submit: "Erase personal data",
-      tone: "danger",
-    });
-    return html`${decide} ${row.profile && erase}`;
-  }
-  const closeAction = (row) =>
-    action(
-      "Close",
-      `/kyc/alerts/${row.id}/close`,
-      {},
-      { title: `Close alert ${row.id}`, text: row.detail, fields: [NOTE], submit: "Close alert" },
-    );
-  const actions = (value) =>
-    me.permissions.includes("COMPLIANCE") ? [{ title: "Actions", value }] : [];
-
-  const reviewColumns = [
-    { title: "Account", value: named },
-    {
-      title: "Status",
-      value: (row) => html`<${Badge} tone=${TONES[row.status]}>${row.status}<//>`,
-    },
-    detail("Name", "fullName"),
-    detail("Born", "birthDate"),
-    detail("Country", "country"),
-    detail("Address", "address"),
-    detail("Document", "document"),
-    {
-      title: "Open alerts",
-      value: "openAlerts",
-      numeric: true,
-      tone: (row) => (row.openAlerts ? "down" : ""),
-    },
-    {
-      title: "Last note",
-      value: (row) => row.reviewer && `${row.reviewer}: ${row.note}`,
-      tone: () => "wrap",
-    },
-    ...actions(reviewActions),
-  ];
-  const alertColumns = [
-    {
-      title: "Raised",
-      value: (row) => `${row.createTime.slice(0, 10)} ${format.time(row.createTime)}`,
-    },
-    { title: "Account", value: named },
-    { title: "Kind", value: (row) => html`<${Badge} tone="warn">${row.kind}<//>` },
-    { title: "Evidence", value: "detail", tone: () => "wrap" },
-    ...actions(closeAction),
-  ];
-  const filter = html`<${Choice}
-    label="Status"
-    options=${Object.keys(TONES)}
-    value=${status}
-    onChange=${setStatus}
-  />`;
-  const empty = `No account is ${status}. The Policies page sets whether new accounts are reviewed.`;
+  const [view, setView] = useState("To decide");
+  const reviews = usePages(`/kyc/reviews?${VIEWS[view]}`, EVERY);
+  const alerts = usePages("/kyc/alerts", EVERY);
+  const withAction = (columns, value) =>
+    me.permissions.includes("COMPLIANCE") ? [...columns, { title: "Actions", value }] : columns;
+  const decideOpen = (row) => (["closed", "erased"].includes(row.state) ? undefined : decide(row));
+  const filter = html`<${Choice} label="Status" options=${Object.keys(VIEWS)} value=${view} onChange=${setView} />`;
   return html`<div class="page">
     <${Panel} title="Review queue" wide actions=${filter} error=${reviews.error}>
-      <${Table}
-        label="Reviews"
-        columns=${reviewColumns}
-        rows=${reviews.data?.reviews}
-        rowKey=${named}
-        empty=${empty}
-      />
-      ${more(reviews.data)}
+      <${List} cards label="Reviews" columns=${withAction(REVIEWS, decideOpen)} pages=${reviews} rowKey=${ownerOf}
+        empty="There are none. The Policies page sets whether new accounts are reviewed." />
     <//>
     <${Panel} title="Sanctions and transfer alerts" wide error=${alerts.error}>
-      <${Table}
-        label="AML alerts"
-        columns=${alertColumns}
-        rows=${alerts.data?.alerts}
-        rowKey=${(row) => row.id}
-        empty="No open alerts."
-      />
-      ${more(alerts.data)}
+      <${List} cards label="AML alerts" columns=${withAction(ALERTS, closeAlert)} pages=${alerts}
+        rowKey=${(row) => row.id} empty="No open alerts." />
     <//>
   </div>`;
 }
 
-export default {
-  title: "KYC",
-  group: "Compliance",
-  order: 80,
-  permission: "COMPLIANCE_READ",
-  Page,
-};
+export default { title: "KYC", group: "Support", order: 20, permission: "COMPLIANCE_READ", Page };

@@ -1,5 +1,5 @@
 // Latency of each stage in the primary, and the delay of each member.
-import { Choice, format, html, Panel, Table, useApi, useState } from "../kit.js";
+import { Choice, format, html, List, Panel, Table, useApi, useState } from "../kit.js";
 
 const REFRESH = { every: 2000 };
 const STAGES = ["queue", "log", "replicate", "match", "reply", "total"];
@@ -58,7 +58,7 @@ function Page() {
       <${Histogram} stage=${data?.stages.find((stage) => stage.name === name)} />
     <//>
     <${Panel} title="Delay by member${settings}" wide error=${fairness.error}>
-      <${Table}
+      <${List}
         label="Members"
         columns=${columns("Member")}
         rows=${fairness.data?.members}

@@ -1,10 +1,9 @@
-import { action, dryRun, send, useCurrent } from "../admin/changes.js";
+import { action, dryRun, send } from "../admin/changes.js";
 import { PHASES, Schedule } from "../admin/schedule.js";
 import { Trades } from "../admin/trades.js";
-import { confirmed, Empty, html, Panel, Table, useState } from "../kit.js";
+import { confirmed, Empty, html, List, Panel, useCurrent } from "../kit.js";
 import { Phase } from "../trading/phase.js";
 
-const ROWS = 100;
 const IPO_STEPS = { start: "IPO: collect orders", release: "IPO: start trading" };
 const OPEN = {
   text: "Every closed instrument opens for trading.",
@@ -36,13 +35,11 @@ const phaseChange = (symbol) => ({
 });
 
 function Page({ me, argument }) {
-  const [search, setSearch] = useState("");
   const { data, error } = useCurrent("/instruments", { every: 10_000 });
   const listed = data?.instruments.filter((row) => row.status === "ACTIVE");
   if (!listed?.length)
     return html`<${Empty}>${listed ? "Nothing is listed yet." : (error?.message ?? "Loading…")}<//>`;
   const selected = listed.find((row) => row.symbol === argument) ?? listed[0];
-  const found = listed.filter((row) => row.symbol.includes(search.trim().toUpperCase()));
   const button = (label, form) => action(me, "MARKET_CONTROL", label, form);
   const link = ({ symbol }) =>
     html`<a class="info" href="#/market-control/${encodeURIComponent(symbol)}">${symbol}</a>`;
@@ -55,22 +52,15 @@ function Page({ me, argument }) {
       value: (row) => button("Change phase", phaseChange(row.symbol)),
     },
   ];
-  const actions = html`<input
-      type="search"
-      aria-label="Find a symbol"
-      placeholder="Find"
-      onInput=${({ target }) => setSearch(target.value)}
-    />${button("Open market", OPEN)}${button("Close market", CLOSE)}`;
+  const actions = html`${button("Open market", OPEN)}${button("Close market", CLOSE)}`;
   return html`<div class="page">
     <${Panel} title="Phases" actions=${actions} error=${error}>
-      <${Table}
+      <${List}
         label="Phases"
         columns=${columns}
-        rows=${found.slice(0, ROWS)}
+        rows=${listed}
         rowClass=${(row) => (row === selected ? "selected" : "")}
-        empty="No symbol matches."
       />
-      ${found.length > ROWS && html`<p class="padded muted">Search to find the other ${found.length - ROWS}.</p>`}
     <//>
     <${Schedule} me=${me} symbol=${selected.symbol} />
     <${Trades} me=${me} instrument=${selected} />

@@ -1,4 +1,4 @@
-import { api, ask, html, Panel, Table, useChannel } from "../kit.js";
+import { api, ask, html, List, Panel, useChannel } from "../kit.js";
 
 const FIELDS = [
   { name: "headline", label: "Headline" },
@@ -46,7 +46,7 @@ const COLUMNS = [
 function Page() {
   const add = html`<button onClick=${publish}>New announcement</button>`;
   return html`<${Panel} title="Announcements" actions=${add}>
-    <${Table}
+    <${List}
       label="Announcements"
       columns=${COLUMNS}
       rows=${useChannel({ channel: "announcements" })}

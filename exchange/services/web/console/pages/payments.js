@@ -1,11 +1,10 @@
+import { decisions } from "../funding/decisions.js";
 import { Liabilities } from "../funding/liabilities.js";
-import { action, amount, destination, figure, LIVE, Payments } from "../funding/payments.js";
+import { figure, LIVE, Payments } from "../funding/payments.js";
 import { Reconciliation } from "../funding/reconciliation.js";
 import { Stops } from "../funding/stops.js";
-import { api, ask, Choice, format, html, Panel, Table, useApi, useState } from "../kit.js";
+import { action, api, Choice, format, html, List, Panel, useApi, useState } from "../kit.js";
 
-const NOTE = { name: "note", label: "Reason, shown to the customer" };
-const REFERENCE = { name: "reference", label: "Reference at the bank or chain" };
 const decimal = (name, label, placeholder = "0") => ({
   name,
   label,
@@ -75,73 +74,25 @@ function Assets({ data, error, reload, mayAct }) {
     mayAct && { title: "Actions", value: edit },
   ];
   return html`<${Panel} title="Assets" wide actions=${mayAct && data && add} error=${error}>
-    <${Table} cards label="Assets" columns=${columns.filter(Boolean)} rows=${data?.assets}
+    <${List} cards label="Assets" columns=${columns.filter(Boolean)} rows=${data?.assets}
       empty="Add an asset, so that customers can deposit and withdraw it." />
   <//>`;
 }
 
-function decisions(row, custodians = []) {
-  const { id, kind, state, asset, custodian } = row;
-  const isManual = custodian === "manual" || !custodians.includes(custodian);
-  const to = kind === "withdrawal" ? `, to ${destination(row)}` : "";
-  const what = `${format.words(kind)} of ${amount(row.amount, asset)} for ${row.member}/${row.account}${to}.`;
-  const post = (fixed) => (values, requestId) =>
-    api("POST", `/funding/payments/${id}/${fixed.decision ? "review" : "settle"}`, {
-      ...values,
-      ...fixed,
-      requestId,
-    });
-  const step = (label, fixed, fields, more = "") =>
-    action(label, { text: `${what} ${more}`, fields, run: post(fixed) });
-  const reject = step("Reject", { decision: "reject" }, [NOTE]);
-  async function claim(values, requestId) {
-    await post({ decision: "claim" })(values, requestId);
-    const text = html`<p>Pay ${amount(row.netAmount, asset)} on ${row.network}, quoting ${id}, to:</p>
-      <code class="secret">${destination(row)}</code>`;
-    ask({ title: "Pay it now", text, submit: "Done" });
-  }
-  if (state === "review") return [step("Approve", { decision: "approve" }), reject];
-  if (state === "approved") {
-    const text = `${what} Claim it before you pay. Nobody else can then pay or cancel it.`;
-    return [isManual && action("Claim", { text, run: claim }), reject];
-  }
-  if (state === "sending" || state === "unknown") {
-    const sure = "Do this only if you are sure that it was not paid.";
-    return [
-      step("Mark paid", { outcome: "completed" }, [REFERENCE]),
-      step("Refund", { outcome: "failed" }, [NOTE], isManual ? sure : `${custodian} must agree.`),
-      isManual && step("Back to review", { outcome: "unsent" }, [], sure),
-    ];
-  }
-  if (kind === "deposit" && state === "completed") {
-    const effect = "This debits the account, may overdraw it, and stops its withdrawals.";
-    return step("Reverse", { outcome: "reversed" }, [NOTE], effect);
-  }
-  if (state === "reversed") return step("Credit again", { outcome: "completed" }, [REFERENCE]);
-  const arrived = { ...decimal("amount", "Amount that arrived", "as announced"), half: false };
-  return (
-    kind === "deposit" &&
-    state === "pending" &&
-    isManual && [
-      step("Credit", { outcome: "completed" }, [REFERENCE, arrived]),
-      step("Not received", { outcome: "failed" }, [NOTE]),
-    ]
-  );
-}
-
-function Queue({ kind, actions, add }) {
+function Queue({ me, kind, actions, add }) {
   const [shown, show] = useState("Open");
   const tools = html`<${Choice} label="${kind} shown" options=${["Open", "All"]} value=${shown}
     onChange=${show} />${add}`;
   const isOpen = shown === "Open";
-  return html`<${Payments} forStaff key=${shown} kind=${kind} actions=${actions} tools=${tools}
+  return html`<${Payments} staff=${me} kind=${kind} actions=${actions} tools=${tools}
     query="states=${isOpen ? "open" : ""}" empty=${isOpen ? "None is open." : "There are none."} />`;
 }
 
 function Page({ me }) {
   const assets = useApi("/funding/assets", LIVE);
   const mayAct = me.permissions.includes("FUNDS");
-  const actions = mayAct && assets.data && ((row) => decisions(row, assets.data.custodians));
+  const actions =
+    mayAct && assets.data && ((row, holder) => decisions(row, assets.data.custodians, holder));
   const manual = assets.data?.assets.filter((row) => row.custodian === "manual") ?? [];
   const add = action("Enter deposit", {
     text: "For money that arrived unannounced. Credit it from the list afterwards.",
@@ -155,8 +106,8 @@ function Page({ me }) {
   });
   return html`<div class="page">
     <${Stops} mayAct=${mayAct} />
-    <${Queue} kind="Withdrawals" actions=${actions} />
-    <${Queue} kind="Deposits" actions=${actions} add=${mayAct && manual.length > 0 && add} />
+    <${Queue} me=${me} kind="Withdrawals" actions=${actions} />
+    <${Queue} me=${me} kind="Deposits" actions=${actions} add=${mayAct && manual.length > 0 && add} />
     <${Reconciliation} assets=${assets.data?.assets} mayAct=${mayAct} />
     <${Assets} ...${assets} mayAct=${mayAct} />
     <${Liabilities} mayPublish=${mayAct} />
@@ -165,7 +116,7 @@ function Page({ me }) {
 
 export default {
   title: "Payments",
-  group: "Back office",
+  group: "Support",
   order: 45,
   permission: "VENUE_READ",
   Page,

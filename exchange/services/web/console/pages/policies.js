@@ -1,7 +1,7 @@
-import { action, send, useCurrent } from "../admin/changes.js";
+import { action, send } from "../admin/changes.js";
 import { importButton } from "../admin/imports.js";
 import { Restrictions, Sanctions } from "../admin/lists.js";
-import { html, Panel, Table } from "../kit.js";
+import { html, Panel, Table, useCurrent } from "../kit.js";
 
 const APPROVALS = {
   cash: "Movements of money",

@@ -4,12 +4,25 @@ import {
   CODE,
   EMAIL,
   freshCodes,
+  HOLD,
   matched,
   newPasswordFields,
+  REVOKE_KEYS,
 } from "../account/factors.js";
-import { api, ask, Form, html, Panel, toast, useApi } from "../kit.js";
-import { token } from "../lib/api.js";
-import { forget } from "../lib/session.js";
+import { Sessions } from "../account/sessions.js";
+import {
+  action,
+  api,
+  ask,
+  Copyable,
+  Form,
+  html,
+  Panel,
+  toast,
+  useApi,
+  useCurrent,
+} from "../kit.js";
+import { hasSession } from "../lib/session.js";
 
 const FACTORS = [{ name: "password", label: "Current password", type: "password" }, ANY_CODE];
 const TOPICS = {
@@ -40,24 +53,21 @@ async function replaceAuthenticator(values) {
   });
 }
 
-function Login({ me: { user }, offersMail }) {
-  const { data, error, reload } = useApi("/me/login");
+function Login({ me: { user, account }, offersMail }) {
+  const { data, error } = useCurrent("/me/login");
   function setting(name, value, title, fields, run) {
-    const onSubmit = (values) => run(values).finally(reload);
-    const open = () => ask({ title, fields, submit: "Confirm", onSubmit });
     return html`<p class="setting">
       <span><b>${name}</b><br /><span class="muted">${value}</span></span>
-      ${title && html`<button onClick=${open}>${title}</button>`}
+      ${title && action(title, { text: account && HOLD, fields, run })}
     </p>`;
   }
   async function renewCodes(values) {
     const { recoveryCodes: codes } = await api("POST", "/me/recovery-codes", values);
     freshCodes.set({ user, codes });
   }
-  const signOutAll = () => api("POST", "/auth/sign-out", { user }).then(() => forget());
   const { email, hasPassword, recoveryCodesLeft } = data ?? {};
   const emailFields = [EMAIL, ...(hasPassword ? FACTORS : [])];
-  const passwordFields = [...newPasswordFields("newPassword"), ...FACTORS];
+  const passwordFields = [...newPasswordFields("newPassword"), ...FACTORS, REVOKE_KEYS];
   const settings = data && [
     setting("User name", user),
     offersMail &&
@@ -67,7 +77,6 @@ function Login({ me: { user }, offersMail }) {
       setting("Authenticator", "In use", "Replace authenticator", FACTORS, replaceAuthenticator),
       setting("Recovery codes", `${recoveryCodesLeft} left`, "Renew codes", FACTORS, renewCodes),
     ],
-    setting("Sessions", "API keys are on the Access page", "End all sessions", [], signOutAll),
   ];
   return html`<${Panel} title="Sign-in" error=${error}>${settings}<//>`;
 }
@@ -107,10 +116,10 @@ function Notices({ data }) {
     });
     if (!webhookSecret) return toast("Saved.");
     const text = html`<p>It signs your webhooks. Copy it now; it is not shown again.</p>
-      <code class="secret">${webhookSecret}</code>`;
+      <${Copyable} text=${webhookSecret} what="secret" />`;
     ask({ title: "Your webhook secret", text, submit: "Done" });
   }
-  return html`${data.offersMail && html`<p class="padded muted">Security events are always mailed.</p>`}
+  return html`${data.offersMail && html`<p class="padded muted">Security events and withdrawals are always mailed.</p>`}
     ${data.webhookProblem && html`<p class="notice warn">Your webhook fails: ${data.webhookProblem}</p>`}
     <${Form} fields=${fields} initial=${initial} submit="Save notices" onSubmit=${save} />`;
 }
@@ -120,10 +129,9 @@ function Page({ me }) {
   return html`<div class="page">
     <${Login} me=${me} offersMail=${data?.offersMail} />
     <${Panel} title="Notices" error=${error}>${data && html`<${Notices} data=${data} />`}<//>
+    <${Sessions} me=${me} />
   </div>`;
 }
-
-const hasSession = () => token.get().startsWith("LS");
 
 export default {
   title: "Profile",

@@ -4,9 +4,9 @@ import {
   Choice,
   format,
   html,
+  List,
   Panel,
   Plot,
-  Table,
   useApi,
   useEffect,
   useState,
@@ -78,7 +78,7 @@ function Page({ argument }) {
   />`;
   return html`<div class="page">
     <${Panel} title="Market quality" wide actions=${choice} error=${error}>
-      <${Table}
+      <${List}
         label="Quality by instrument"
         columns=${COLUMNS}
         rows=${rows}
@@ -87,7 +87,7 @@ function Page({ argument }) {
     <//>
     ${selected && html`<${Trends} key=${selected.symbol} row=${selected} />`}
     <${Panel} title="Indices" wide error=${indices.error}>
-      <${Table}
+      <${List}
         label="Index values"
         columns=${INDEX_COLUMNS}
         rows=${indices.data?.indices}

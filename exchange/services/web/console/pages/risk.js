@@ -1,7 +1,8 @@
 // Pools and margin accounts by distance to liquidation, and the losses at a supposed price move.
-import { Form, fieldError, format, html, Panel, Table, useApi, useState } from "../kit.js";
+import { Form, fieldError, format, html, List, Panel, Table, useApi, useState } from "../kit.js";
 
 const REFRESH = { every: 5000 };
+const POOLS_MAX = 1000;
 const FIELDS = [
   { name: "move", label: "Move, %", type: "decimal", placeholder: "-10" },
   { name: "symbols", label: "Symbols", placeholder: "All" },
@@ -46,7 +47,7 @@ const POOLS = [
 ];
 
 function Report({ moveBp, symbols }) {
-  const query = new URLSearchParams({ moveBp, symbols });
+  const query = new URLSearchParams({ moveBp, symbols, maxPools: POOLS_MAX });
   const { data, error } = useApi(`/operations/risk?${query}`, REFRESH);
   const moved = `after a move of ${moveBp / 100} % in ${symbols.join(", ") || "all symbols"}`;
   const when = moveBp ? moved : "at current prices";
@@ -60,12 +61,13 @@ function Report({ moveBp, symbols }) {
       />
     <//>
     <${Panel} title="Nearest to liquidation ${when}" wide>
-      <${Table}
+      <${List}
         label="Pools by distance"
         columns=${POOLS}
         rows=${data?.pools}
         empty="No account holds a position on margin."
       />
+      ${data?.pools.length >= POOLS_MAX && html`<p class="padded muted">These are the nearest ${format.number(POOLS_MAX)}. Operations lists every account.</p>`}
     <//>`;
 }
 

@@ -1,18 +1,8 @@
-import { complain, downloadStatement, Upload, useChanges } from "../clearing/buttons.js";
+import { complain, statementButton, Upload, useChanges } from "../clearing/buttons.js";
 import { Breaks, Listings } from "../clearing/tables.js";
 import { ask, Empty, html, Panel, useState } from "../kit.js";
 import { useChosenAccount } from "../trading/account.js";
 
-const DOCUMENT = [
-  {
-    name: "confirmations",
-    label: "Document",
-    options: { false: "Statement", true: "Trade confirmations" },
-  },
-  { name: "format", label: "Format", options: { pdf: "PDF", csv: "CSV" } },
-  { name: "startDate", label: "From", type: "date", optional: true, half: true },
-  { name: "endDate", label: "To", type: "date", optional: true, half: true },
-];
 const EXERCISE = [
   { name: "symbol", label: "Option" },
   { name: "qty", label: "Contracts", type: "decimal" },
@@ -55,9 +45,7 @@ function Page({ me }) {
       >
     </div>`;
   }
-  const download = dialog("Download", DOCUMENT, (values) =>
-    downloadStatement({ ...query, ...values }),
-  );
+  const download = statementButton("Download", query);
   const reconcile = html`<${Upload}
     label="Reconcile a file"
     path="reconciliations"
@@ -83,10 +71,10 @@ function Page({ me }) {
   const panel = (title, names, ...actions) =>
     html`<${Listings} ...${{ title, names, actions, version, query }} />`;
   return html`<div class="page">
-    ${panel(`Results of ${Object.values(query).join(" / ")}`, ["Results"], choose, unit, download)}
+    ${panel(me.account ? "Your results" : `Results of ${Object.values(query).join(" / ")}`, ["Results"], choose, unit, download)}
     <${Breaks} rows=${breaks} />
     ${panel("Holdings", ["Balances", "Open lots", "Closed lots"], select, exercise)}
-    ${panel("Activity", ["Obligations", "Trades", "Journal entries", "Entitlements"], reconcile)}
+    ${me.account ? panel("Activity", ["Trades", "Bookings", "Entitlements", "Obligations"]) : panel("Activity", ["Obligations", "Trades", "Journal entries", "Entitlements"], reconcile)}
     ${can("MEMBER_READ") && html`<${Listings} title="Clearing margin" names=${["Exposures"]} query=${{ member: query.member }} />`}
     <${Listings} title="Corporate actions" names=${["Corporate actions"]} />
   </div>`;

@@ -1,4 +1,4 @@
-import { moment, numeric, prose, TIME, usePages } from "../compliance/records.js";
+import { moment, numeric, prose, TIME } from "../compliance/records.js";
 import { Replay } from "../compliance/replay.js";
 import {
   api,
@@ -7,10 +7,12 @@ import {
   Choice,
   format,
   html,
+  List,
   Panel,
   Stats,
   Table,
   useApi,
+  usePages,
   useState,
 } from "../kit.js";
 
@@ -58,17 +60,17 @@ function Queue() {
       options=${Object.keys(ACTIONS)}
       value=${status}
       onChange=${setStatus}
-    />${alerts.buttons}`;
+    />`;
   return html`<${Panel} title="Alerts" wide actions=${actions} error=${alerts.error}>
-      <${Table}
+      <${List}
         label="Alert queue"
         columns=${ALERTS}
-        rows=${alerts.data?.alerts}
+        pages=${alerts}
         empty="No ${status} alerts."
       />
     <//>
     <${Panel} title="Anomaly scores" wide error=${scores.error}>
-      <${Table}
+      <${List}
         label="Scores"
         columns=${SCORES}
         rows=${scores.data?.scores}

@@ -1,4 +1,14 @@
-import { Empty, html, Panel, useApi, useEffect, useMemo, useRef, useState } from "../kit.js";
+import {
+  Empty,
+  html,
+  Panel,
+  useApi,
+  useEffect,
+  useMemo,
+  usePreference,
+  useRef,
+  useState,
+} from "../kit.js";
 import { mayBePerpetual, usePerpetuals } from "../perpetuals/state.js";
 import { useAccounts, useChosenAccount } from "../trading/account.js";
 import { Blotter } from "../trading/blotter.js";
@@ -79,9 +89,11 @@ function Page({ me, argument }) {
     () => data?.instruments.filter((row) => row.status === "ACTIVE"),
     [data],
   );
+  const [last, remember] = usePreference("symbol", "", { perTab: true });
   const instrument = argument
     ? instruments?.find((row) => row.symbol === argument.toUpperCase())
-    : instruments?.[0];
+    : (instruments?.find((row) => row.symbol === last) ?? instruments?.[0]);
+  useEffect(() => void (instrument && remember(instrument.symbol)), [instrument?.symbol]);
   useEffect(() => {
     const delay = instrument
       ? Math.max(LISTINGS_MS, instruments.length / LISTINGS_PER_MS)

@@ -1,21 +1,14 @@
 import { Liabilities } from "../funding/liabilities.js";
-import {
-  action,
-  amount,
-  destination,
-  figure,
-  long,
-  moment,
-  Payments,
-} from "../funding/payments.js";
+import { amount, destination, figure, Hold, long, Payments } from "../funding/payments.js";
 import { ADDRESS_FIELDS, codeField, deposit, isUsable, withdraw } from "../funding/requests.js";
-import { api, Empty, html, Panel, Table, useApi, useChannel } from "../kit.js";
-import { useChosenAccount } from "../trading/account.js";
+import { action, api, Empty, format, html, Panel, Stats, Table, useApi, useMemo } from "../kit.js";
+import { useChosenPortfolio } from "../trading/account.js";
+import { useValuation } from "../trading/valuation.js";
 
 function AllowList({ me, account, assets, list, mayPay }) {
   const remove = (row) =>
     action("Remove", {
-      text: `Remove ${destination(row)} from the allow-list.`,
+      text: `Remove ${destination(row)} from your saved addresses.`,
       run: () =>
         api("DELETE", `/withdrawal-addresses/${row.id}?account=${account}`).then(list.reload),
     });
@@ -33,12 +26,15 @@ function AllowList({ me, account, assets, list, mayPay }) {
     { title: "Asset", value: "asset" },
     long("Label", (row) => row.label),
     long("Address", destination),
-    { title: "Usable", value: (row) => (isUsable(row) ? "now" : `${moment(row.usableTime)} UTC`) },
+    {
+      title: "Usable",
+      value: (row) => (isUsable(row) ? "now" : `${format.minute(row.usableTime)} UTC`),
+    },
     mayPay && { title: "Actions", value: remove },
   ];
-  return html`<${Panel} title="Allow-list" wide error=${list.error}
+  return html`<${Panel} title="Saved addresses" wide error=${list.error}
     actions=${mayPay && assets.length > 0 && add}>
-    <${Table} cards label="Allow-list" columns=${columns.filter(Boolean)}
+    <${Table} cards label="Saved addresses" columns=${columns.filter(Boolean)}
       rows=${list.data?.addresses} empty="No withdrawal address is saved." />
   <//>`;
 }
@@ -52,10 +48,24 @@ function cancel({ id, kind, state, reference, ...row }) {
   });
 }
 
-function Wallet({ me, portfolio: { account, balances }, chooser }) {
+function Worth({ me, portfolio }) {
+  const { data } = useApi("/instruments");
+  const bySymbol = useMemo(
+    () => new Map(data?.instruments.map((row) => [row.symbol, row])),
+    [data],
+  );
+  const totals = Object.entries(useValuation(me, portfolio, bySymbol).totals);
+  const worth = totals.map(
+    ([currency, { value }]) => `${format.money(value, currency)} ${currency}`,
+  );
+  return html`<div class="worth wide"><${Stats} values=${{ "Estimated value": data ? worth.join(" + ") || "0" : format.NONE }} /></div>`;
+}
+
+function Wallet({ me, portfolio, chooser }) {
+  const { account, balances } = portfolio;
   const { data, error } = useApi("/funding/assets", { every: 5000 });
   const query = `account=${account}`;
-  const list = useApi(`/withdrawal-addresses?${query}`);
+  const list = useApi(`/withdrawal-addresses?${query}`, { every: 10_000 });
   const mayPay = me.permissions.includes("PAYMENTS");
   const rows = data?.assets.map((terms) => ({
     cash: "0",
@@ -63,28 +73,35 @@ function Wallet({ me, portfolio: { account, balances }, chooser }) {
     ...balances.find((row) => row.currency === terms.asset),
     ...terms,
   }));
+  const unlisted = balances
+    .filter(({ currency, cash }) => Number(cash) && !rows?.some(({ asset }) => asset === currency))
+    .map((row) => ({ ...row, asset: row.currency }));
   const button = (verb, { asset }, isPaused, onClick) =>
     html`<button aria-label="${verb} ${asset}" disabled=${isPaused || !list.data} onClick=${onClick}>
       ${isPaused ? `${verb} (paused)` : verb}
     </button>${" "}`;
   const buttons = (row) => [
     button("Deposit", row, row.depositsPaused, () => deposit(account, row)),
-    button("Withdraw", row, row.withdrawalsPaused, () =>
+    button("Withdraw", row, row.withdrawalsPaused || Boolean(list.data?.holdEndTime), () =>
       withdraw(me, account, row, list.data.addresses),
     ),
   ];
   const columns = [
-    { title: "Asset", value: "asset" },
-    { title: "Network", value: "network" },
+    {
+      title: "Asset",
+      value: ({ asset, network }) =>
+        html`<b>${asset}</b> <span class="muted">${network !== asset && network}</span>`,
+    },
     figure("Balance", "cash"),
     figure("Available", "withdrawable"),
-    figure("Withdrawal fee", "withdrawalFee"),
-    mayPay && { title: "Actions", value: buttons },
+    mayPay && { title: "Actions", numeric: true, value: (row) => row.custodian && buttons(row) },
   ];
   const shared = { query, actions: mayPay && cancel, empty: "There are none yet." };
   return html`<div class="page">
-    <${Panel} title="Assets" wide actions=${chooser} error=${error}>
-      <${Table} cards label="Assets" columns=${columns.filter(Boolean)} rows=${rows}
+    <${Worth} me=${me} portfolio=${portfolio} />
+    <${Hold} ...${list.data} />
+    <${Panel} title="Assets" name="whole" wide actions=${chooser} error=${error}>
+      <${Table} cards label="Assets" columns=${columns.filter(Boolean)} rows=${rows?.concat(unlisted) ?? (error && unlisted)}
         empty="The exchange takes no deposits yet." />
     <//>
     <${Payments} kind="Deposits" ...${shared} />
@@ -95,16 +112,8 @@ function Wallet({ me, portfolio: { account, balances }, chooser }) {
 }
 
 function Page({ me }) {
-  const portfolios = useChannel({ channel: "portfolio" });
-  const [chosen, choose] = useChosenAccount(me);
-  const portfolio = portfolios?.find((row) => row.account === chosen) ?? portfolios?.[0];
+  const { portfolio, chooser } = useChosenPortfolio(me);
   if (!portfolio) return html`<${Empty}>Loading…<//>`;
-  const chooser =
-    portfolios.length > 1 &&
-    html`<select aria-label="Account" value=${portfolio.account}
-      onInput=${({ target }) => choose(target.value)}>
-      ${portfolios.map(({ account }) => html`<option>${account}</option>`)}
-    </select>`;
   return html`<${Wallet} key=${portfolio.account} me=${me} portfolio=${portfolio} chooser=${chooser} />`;
 }
 

@@ -23,7 +23,7 @@ function Positions({ rows, desk }) {
   function buttons(row) {
     const instrument = bySymbol.get(row.symbol);
     return html`${isIsolated(row) && html`<button onClick=${() => adjustMargin(row, desk)}>Margin</button>`}<button
-      disabled=${!instrument} onClick=${() => close(portfolio.account, instrument, row.qty)}>Close</button>`;
+      disabled=${!instrument} onClick=${() => close(desk, instrument, row.qty)}>Close</button>`;
   }
   const { price, quantity, toTick } = scaledColumns(bySymbol);
   const columns = [

@@ -1,5 +1,5 @@
 // The member's orders, fills and portfolios, kept current by the private channels.
-import { after, useApi, useChannel, usePreference } from "../kit.js";
+import { after, html, useApi, useChannel, usePreference } from "../kit.js";
 import { withTrades } from "./tape.js";
 
 const FILL_ROWS = 200;
@@ -7,6 +7,20 @@ const FILL_ROWS = 200;
 /** The name of the account that the user has chosen in this tab, and its setter. */
 export const useChosenAccount = (me) =>
   usePreference(`${me.name}:${me.member}:${me.account ?? ""}:account`, undefined, { perTab: true });
+
+/** The chosen account's portfolio, and the control that chooses another if there are several. */
+export function useChosenPortfolio(me) {
+  const portfolios = useChannel({ channel: "portfolio" });
+  const [chosen, choose] = useChosenAccount(me);
+  const portfolio = portfolios?.find((row) => row.account === chosen) ?? portfolios?.[0];
+  const chooser =
+    portfolios?.length > 1 &&
+    html`<select aria-label="Account" value=${portfolio.account}
+      onInput=${({ target }) => choose(target.value)}>
+      ${portfolios.map(({ account }) => html`<option>${account}</option>`)}
+    </select>`;
+  return { portfolio, chooser };
+}
 
 /** Orders and fills are those of `chosen`, or of the first account if that is not the user's. */
 export function useAccounts(member, chosen) {

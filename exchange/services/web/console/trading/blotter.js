@@ -91,7 +91,7 @@ export function Blotter({ bySymbol, orders, fills, canTrade, error, shards, ...d
   }
   const closeButton = (instrument, holding) =>
     Math.abs(holding) >= instrument?.lotSize
-      ? html`<button onClick=${() => close(portfolio.account, instrument, holding)}>Close</button>`
+      ? html`<button onClick=${() => close(desk, instrument, holding)}>Close</button>`
       : null;
   const unreserved = ({ cash, reserved }) =>
     cash > 0 && Number(cash) > reserved ? text(units(cash) - units(reserved)) : "0";
@@ -119,8 +119,7 @@ export function Blotter({ bySymbol, orders, fills, canTrade, error, shards, ...d
         columns: withActions(columns.orders, orderButtons),
         rows: orders?.toReversed(),
         rowKey: (row) => row.firstOrderId ?? row.orderId,
-        empty: html`No open orders. Press <kbd>B</kbd> to buy or <kbd>S</kbd> to sell, or click a
-          price in the book.`,
+        empty: html`No open orders. <span class="keyboard">Press <kbd>B</kbd> to buy or <kbd>S</kbd> to sell, or click a price in the book.</span>`,
       }),
       actions:
         canTrade &&

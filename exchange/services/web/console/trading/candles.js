@@ -173,8 +173,7 @@ function Chart({ instrument, interval, orders, indicators, drawings, onPoint }) 
 }
 
 export function Candles({ instrument, orders }) {
-  const [interval, choose] = useState(localStorage.getItem("interval") ?? INTERVALS[0]);
-  useEffect(() => localStorage.setItem("interval", interval), [interval]);
+  const [interval, choose] = usePreference("interval", "1m");
   const [indicators, setIndicators] = usePreference("indicators", []);
   const [drawings, setDrawings] = usePreference(`drawings:${instrument.symbol}:${interval}`, []);
   const [{ clicks = 0, points = [] }, setTool] = useState({});

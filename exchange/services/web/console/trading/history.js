@@ -1,5 +1,5 @@
 // An account's orders of all days, a page at a time.
-import { format, html, Table, useApi, useState } from "../kit.js";
+import { format, html, List, usePages } from "../kit.js";
 import { TERMS } from "./order-terms.js";
 
 const PAGE_ROWS = 100;
@@ -8,7 +8,7 @@ const amount = (title, field) => ({
   numeric: true,
   value: (row) => format.number(row[field]),
 });
-const COLUMNS = [
+export const ORDER_COLUMNS = [
   {
     title: "Entered (UTC)",
     value: (row) => format.dateTime(row.createdAt),
@@ -31,26 +31,12 @@ const COLUMNS = [
   },
 ];
 
-export function OrderHistory({ account }) {
-  const [tokens, setTokens] = useState([]);
-  const query = new URLSearchParams({ account, limit: PAGE_ROWS, pageToken: tokens.at(-1) ?? "" });
-  const { data, error } = useApi(`/order-history?${query}`, { every: 2000 });
-  const older = data?.nextPageToken;
-  const cut = data?.completeSince && !older;
+export function OrderHistory({ member = "", account, hint = false }) {
+  const query = new URLSearchParams({ member, account, limit: PAGE_ROWS });
+  const pages = usePages(`/order-history?${query}`, { every: 2000 });
+  const { data, error, next } = pages;
   return html`${error && html`<p class="notice warn" role="status">${error.message}</p>`}
-    <${Table}
-      cards
-      label="Order history"
-      columns=${COLUMNS}
-      rows=${data?.orders}
-      empty="Your orders of all days appear here."
-    />
-    ${cut && html`<p class="notice">Orders before ${data.completeSince.slice(0, 10)} may have been deleted.</p>`}
-    ${
-      (older || tokens.length > 0) &&
-      html`<div class="choice" role="group" aria-label="Pages">
-        <button disabled=${!tokens.length} onClick=${() => setTokens(tokens.slice(0, -1))}>Newer</button>
-        <button disabled=${!older} onClick=${() => setTokens([...tokens, older])}>Older</button>
-      </div>`
-    }`;
+    <${List} cards label="Order history" columns=${ORDER_COLUMNS} pages=${pages} hint=${hint}
+      empty="Orders of all days appear here." />
+    ${data?.completeSince && !next && html`<p class="notice">Orders before ${data.completeSince.slice(0, 10)} may have been deleted.</p>`}`;
 }

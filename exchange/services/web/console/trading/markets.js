@@ -38,7 +38,7 @@ function Headline({ instrument, contract }) {
     values["Limit up"] = format.price(status.limitUp, instrument);
   }
   return html`<section class="panel headline" aria-label="Instrument">
-    <h2>${instrument.symbol}</h2>
+    <h2><a href="#/markets" title="Choose another market">${instrument.symbol}</a></h2>
     <${Phase} phase=${status?.phase} />
     <strong class=${tone}>${format.toTick(ticker.close ?? ticker.last, instrument)}</strong>
     <${Stats} values=${values} />

@@ -16,6 +16,17 @@ function canChange(order, name) {
   return name === "pegLimit" ? order.peg : order[name];
 }
 
+/** The ticket's checks, with the present prices of the order's own instrument. */
+async function passesChecks(order, desk, { isSized = true } = {}) {
+  const symbol = encodeURIComponent(order.symbol);
+  const [quote, book] = await Promise.all([
+    api("GET", `/market-data/quote/${symbol}`),
+    api("GET", `/market-data/order-book/${symbol}?depth=1000`),
+  ]);
+  const now = { ...desk, quote, book };
+  return mayPlace(order, isSized ? estimate(order, now).value : 0, now);
+}
+
 export function amend(order, desk) {
   const fields = Object.entries(LABELS)
     .filter(([name]) => canChange(order, name))
@@ -29,13 +40,9 @@ export function amend(order, desk) {
     async onSubmit(values, clientOrderId) {
       const changes = Object.entries(values).filter(([name, value]) => value !== order[name]);
       if (!changes.length) return;
-      const quote = await api("GET", `/market-data/quote/${encodeURIComponent(order.symbol)}`);
-      const [amended, now] = [
-        { ...order, ...values },
-        { ...desk, quote },
-      ];
-      const grows = Number(amended.quantity) > order.quantity;
-      if (!(await mayPlace(amended, grows ? estimate(amended, now).value : 0, now))) return false;
+      const amended = { ...order, ...values };
+      const grows = ["quantity", "price"].some((name) => Number(amended[name]) > order[name]);
+      if (!(await passesChecks(amended, desk, { isSized: grows }))) return false;
       await api("PATCH", `/orders/${order.orderId}`, {
         ...Object.fromEntries(changes),
         clientOrderId,
@@ -60,7 +67,8 @@ export function cancelAll(account) {
 }
 
 /** Trade a signed holding away at the market. */
-export function close(account, instrument, holding) {
+export function close(desk, instrument, holding) {
+  const { account } = desk.portfolio;
   const { symbol, baseAsset } = instrument;
   const side = holding > 0 ? "SELL" : "BUY";
   const quantity = wholeLots(units(holding.replace("-", "")), instrument);
@@ -70,7 +78,9 @@ export function close(account, instrument, holding) {
     text: `This closes the holding of account ${account}, as far as the book allows.`,
     submit: "Close position",
     tone: side.toLowerCase(),
-    onSubmit: (_, clientOrderId) =>
-      api("POST", "/orders", { ...order, clientOrderId }).then(announce),
+    async onSubmit(_, clientOrderId) {
+      if (!(await passesChecks(order, { ...desk, instrument }))) return false;
+      announce(await api("POST", "/orders", { ...order, clientOrderId }));
+    },
   });
 }

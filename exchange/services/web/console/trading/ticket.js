@@ -15,6 +15,7 @@ import {
   useState,
 } from "../kit.js";
 import { MarginButtons } from "../perpetuals/margin-actions.js";
+import { mayBePerpetual } from "../perpetuals/state.js";
 import { announce } from "./notices.js";
 import { balanceOf, estimate, held, requestOf, sizeAt, touch } from "./sizing.js";
 import { blamedField, byAmount, ticketFields } from "./ticket-fields.js";
@@ -23,6 +24,9 @@ import { mayPlace } from "./warnings.js";
 const PERCENTAGES = [25, 50, 75, 100];
 const COSTS_MS = 60_000;
 const SPENT = { quantity: "", cashAmount: "", exits: false };
+
+const neverCloses = (instrument) =>
+  instrument.assetClass === "CRYPTO" || mayBePerpetual(instrument);
 
 const amount = (value, currency) =>
   Number.isFinite(Number(value ?? NaN))
@@ -75,7 +79,11 @@ function Estimates({ values, desk }) {
 export function Ticket({ picked, latestBook, ...given }) {
   const { instrument, portfolio } = given;
   const { symbol } = instrument;
-  const [values, setValues] = useState({ side: "BUY", orderType: "LIMIT" });
+  const [values, setValues] = useState({
+    side: "BUY",
+    orderType: "LIMIT",
+    timeInForce: neverCloses(instrument) ? "GTC" : "DAY",
+  });
   const [element, sent] = [useRef(), useRef({})];
   const quote = useChannel({ channel: "quotes", symbol });
   const { data: costs } = useApi(

@@ -1,0 +1,63 @@
+// What staff can do with a deposit or withdrawal in each of its states.
+import { action, api, ask, Copyable, format, html } from "../kit.js";
+import { amount, destination } from "./payments.js";
+
+const NOTE = { name: "note", label: "Reason, shown to the customer" };
+const REFERENCE = { name: "reference", label: "Reference at the bank or chain" };
+
+export function decisions(row, custodians, holder) {
+  const { id, kind, state, asset, custodian } = row;
+  const isManual = custodian === "manual" || !custodians.includes(custodian);
+  const to = kind === "withdrawal" ? `, to ${destination(row)}` : "";
+  const owner = [holder?.fullName, `${row.member}/${row.account}`].filter(Boolean).join(", ");
+  const what = `${format.words(kind)} of ${amount(row.amount, asset)} for ${owner}${to}.`;
+  const post = (fixed) => (values, requestId) =>
+    api("POST", `/funding/payments/${id}/${fixed.decision ? "review" : "settle"}`, {
+      ...values,
+      ...fixed,
+      requestId,
+    });
+  const step = (label, fixed, fields, more = "") =>
+    action(label, { text: `${what} ${more}`, fields, run: post(fixed) });
+  const reject = step("Reject", { decision: "reject" }, [NOTE]);
+  async function claim(values, requestId) {
+    await post({ decision: "claim" })(values, requestId);
+    const text = html`<p>Pay ${amount(row.netAmount, asset)} on ${row.network}, quoting ${id}, to ${holder?.fullName || "this address"}:</p>
+      <${Copyable} text=${row.address} what="address" />
+      ${row.memo && html`<p>With this memo:</p><${Copyable} text=${row.memo} what="memo" />`}`;
+    ask({ title: "Pay it now", text, submit: "Done" });
+  }
+  if (state === "review") return [step("Approve", { decision: "approve" }), reject];
+  if (state === "approved") {
+    const text = `${what} Claim it before you pay. Nobody else can then pay or cancel it.`;
+    return [isManual && action("Claim", { text, run: claim }), reject];
+  }
+  if (state === "sending" || state === "unknown") {
+    const sure = "Do this only if you are sure that it was not paid.";
+    return [
+      step("Mark paid", { outcome: "completed" }, [REFERENCE]),
+      step("Refund", { outcome: "failed" }, [NOTE], isManual ? sure : `${custodian} must agree.`),
+      isManual && step("Back to review", { outcome: "unsent" }, [], sure),
+    ];
+  }
+  if (kind === "deposit" && state === "completed") {
+    const effect = "This debits the account, may overdraw it, and stops its withdrawals.";
+    return step("Reverse", { outcome: "reversed" }, [NOTE], effect);
+  }
+  if (state === "reversed") return step("Credit again", { outcome: "completed" }, [REFERENCE]);
+  const arrived = {
+    name: "amount",
+    label: "Amount that arrived",
+    placeholder: "as announced",
+    type: "decimal",
+    optional: true,
+  };
+  return (
+    kind === "deposit" &&
+    state === "pending" &&
+    isManual && [
+      step("Credit", { outcome: "completed" }, [REFERENCE, arrived]),
+      step("Not received", { outcome: "failed" }, [NOTE]),
+    ]
+  );
+}
