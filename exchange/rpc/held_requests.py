@@ -3,7 +3,7 @@
     pending -> rejected | expired | approved -> done | failed
 
 Approving carries the request out in the requester's name. One that returns a secret or carries a
-file is instead repeated by the requester, so that neither reaches the approver or the log.
+file or personal data is instead repeated by the requester, so that none of these reaches the log.
 """
 
 from __future__ import annotations
@@ -18,8 +18,10 @@ import msgspec
 from msgspec.structs import replace
 
 from exchange.errors import ClientFault, invalid
+from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import APPROVALS, POLICIES
+from exchange.rpc.access.credential_rule import is_in_force
 from exchange.rpc.access.identities import Identities, hash_secret
 from exchange.rpc.access.permissions import SERVICE
 from exchange.rpc.access.principal import Principal
@@ -70,7 +72,7 @@ class Held(msgspec.Struct, frozen=True):
 
 def is_repeated(action: str) -> bool:
     """Whether the requester must send it again after the approval."""
-    return rpc_named(action).rules.approval_case in {"secret", "file"}
+    return rpc_named(action).rules.approval_case in {"secret", "file", "private"}
 
 
 def covered(kinds: Iterable[str]) -> set[str]:
@@ -92,6 +94,16 @@ def waits(records: Records, kind: str, caller: Principal) -> bool:
     return kind in covered(records.decoded_or(POLICIES, POLICY_KEY, list[str], [kind]) or [])
 
 
+def credential_waits(directory: Directory, kind: str, caller: Principal) -> bool:
+    """Whether staff need a second person to change a customer's credentials.
+
+    A user does under the policy or the edition. An operator's token, which programs use and which
+    can act as a service anyway, does only under both.
+    """
+    demands = waits(directory.records, kind, caller), is_in_force(directory)
+    return caller.role != SERVICE and (any(demands) if caller.user else all(demands))
+
+
 async def hold(
     records: Records,
     action: str,
@@ -109,6 +121,11 @@ async def hold(
         raise invalid("request_id", "is required")
     if rpc_named(action).rules.approval_case == "file":
         stored.content = hashlib.sha256(request.content).hexdigest().encode()
+    elif rpc_named(action).rules.approval_case == "private":
+        if hasattr(stored, "code"):  # the repeat comes with a new authenticator code
+            stored.code = ""
+        digest = hashlib.sha256(stored.SerializeToString(deterministic=True)).hexdigest()
+        stored = type(request)(request_id=digest)
     raw = stored.SerializeToString(deterministic=True)
     if len(raw) > REQUEST_BYTES_MAX:
         raise invalid("request", f"only {REQUEST_BYTES_MAX} bytes can wait for approval; split it")

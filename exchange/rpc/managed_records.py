@@ -31,12 +31,17 @@ class Paged(Protocol):
 
 
 async def record_page(
-    core: Core, namespace: str, request: Paged, row: Callable[[str], Row | None]
+    core: Core, namespace: str, request: Paged, row: Callable[[str], Row | None], **fields: str
 ) -> tuple[list[Row], str]:
-    """One page of the rows made from a namespace's keys, and the next page token."""
-    size = page_size(request.page_size)
-    records = core.directory.records.items(namespace, request.page_token)
-    keys = [key for key, _ in islice(records, SCAN_MAX)]
+    """One page of the rows made from a namespace's keys, and the next page token.
+
+    With `fields`, only the records that have those texts are examined.
+    """
+    size, records, after = page_size(request.page_size), core.directory.records, request.page_token
+    if fields:
+        keys = [key for key in records.keys_with(namespace, **fields) if key > after][:SCAN_MAX]
+    else:
+        keys = [key for key, _ in islice(records.items(namespace, after), SCAN_MAX)]
 
     def rows() -> Iterator[tuple[str, Row] | None]:
         count = 0

@@ -25,7 +25,8 @@ COLUMNS: Columns[User] = {
 role_option = click.option(
     "--role",
     required=True,
-    help="admin, market-operator, risk, compliance, auditor, broker, trader, investor or service.",
+    help="admin, market-operator, risk, compliance, auditor, support, broker, trader, investor "
+    "or service.",
 )
 member_option = click.option("--member", metavar="NAME", help="Of a broker, trader or investor.")
 account_option = click.option("--account", metavar="NAME", help="The one account of an investor.")

@@ -1,5 +1,8 @@
+import datetime
+
 from exchange.api.v1 import identity_service_pb2 as _identity_service_pb2
 from exchange.api.v1 import options_pb2 as _options_pb2
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -29,14 +32,16 @@ class BeginPasswordResetResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class ResetPasswordRequest(_message.Message):
-    __slots__ = ("link", "new_password", "code")
+    __slots__ = ("link", "new_password", "code", "revoke_api_keys")
     LINK_FIELD_NUMBER: _ClassVar[int]
     NEW_PASSWORD_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
+    REVOKE_API_KEYS_FIELD_NUMBER: _ClassVar[int]
     link: str
     new_password: str
     code: str
-    def __init__(self, link: _Optional[str] = ..., new_password: _Optional[str] = ..., code: _Optional[str] = ...) -> None: ...
+    revoke_api_keys: bool
+    def __init__(self, link: _Optional[str] = ..., new_password: _Optional[str] = ..., code: _Optional[str] = ..., revoke_api_keys: _Optional[bool] = ...) -> None: ...
 
 class ResetPasswordResponse(_message.Message):
     __slots__ = ()
@@ -47,24 +52,28 @@ class GetLoginRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetLoginResponse(_message.Message):
-    __slots__ = ("email", "has_password", "recovery_codes_left")
+    __slots__ = ("email", "has_password", "recovery_codes_left", "accepted_terms")
     EMAIL_FIELD_NUMBER: _ClassVar[int]
     HAS_PASSWORD_FIELD_NUMBER: _ClassVar[int]
     RECOVERY_CODES_LEFT_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTED_TERMS_FIELD_NUMBER: _ClassVar[int]
     email: str
     has_password: bool
     recovery_codes_left: int
-    def __init__(self, email: _Optional[str] = ..., has_password: _Optional[bool] = ..., recovery_codes_left: _Optional[int] = ...) -> None: ...
+    accepted_terms: str
+    def __init__(self, email: _Optional[str] = ..., has_password: _Optional[bool] = ..., recovery_codes_left: _Optional[int] = ..., accepted_terms: _Optional[str] = ...) -> None: ...
 
 class ChangePasswordRequest(_message.Message):
-    __slots__ = ("password", "new_password", "code")
+    __slots__ = ("password", "new_password", "code", "revoke_api_keys")
     PASSWORD_FIELD_NUMBER: _ClassVar[int]
     NEW_PASSWORD_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
+    REVOKE_API_KEYS_FIELD_NUMBER: _ClassVar[int]
     password: str
     new_password: str
     code: str
-    def __init__(self, password: _Optional[str] = ..., new_password: _Optional[str] = ..., code: _Optional[str] = ...) -> None: ...
+    revoke_api_keys: bool
+    def __init__(self, password: _Optional[str] = ..., new_password: _Optional[str] = ..., code: _Optional[str] = ..., revoke_api_keys: _Optional[bool] = ...) -> None: ...
 
 class ChangePasswordResponse(_message.Message):
     __slots__ = ()
@@ -136,6 +145,60 @@ class ConfirmEmailResponse(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
 
+class ConfirmSessionRequest(_message.Message):
+    __slots__ = ("code",)
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    code: str
+    def __init__(self, code: _Optional[str] = ...) -> None: ...
+
+class ConfirmSessionResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListLoginSessionsRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListLoginSessionsResponse(_message.Message):
+    __slots__ = ("sessions",)
+    SESSIONS_FIELD_NUMBER: _ClassVar[int]
+    sessions: _containers.RepeatedCompositeFieldContainer[LoginSession]
+    def __init__(self, sessions: _Optional[_Iterable[_Union[LoginSession, _Mapping]]] = ...) -> None: ...
+
+class LoginSession(_message.Message):
+    __slots__ = ("id", "create_time", "expire_time", "address", "current")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    CREATE_TIME_FIELD_NUMBER: _ClassVar[int]
+    EXPIRE_TIME_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    CURRENT_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    create_time: _timestamp_pb2.Timestamp
+    expire_time: _timestamp_pb2.Timestamp
+    address: str
+    current: bool
+    def __init__(self, id: _Optional[str] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., expire_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., address: _Optional[str] = ..., current: _Optional[bool] = ...) -> None: ...
+
+class EndLoginSessionRequest(_message.Message):
+    __slots__ = ("id",)
+    ID_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    def __init__(self, id: _Optional[str] = ...) -> None: ...
+
+class EndLoginSessionResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class AcceptTermsRequest(_message.Message):
+    __slots__ = ("accept_terms",)
+    ACCEPT_TERMS_FIELD_NUMBER: _ClassVar[int]
+    accept_terms: str
+    def __init__(self, accept_terms: _Optional[str] = ...) -> None: ...
+
+class AcceptTermsResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
 class VerifySecondFactorRequest(_message.Message):
     __slots__ = ("user", "code", "action_id", "address")
     USER_FIELD_NUMBER: _ClassVar[int]
@@ -188,8 +251,30 @@ class SetNoticeSettingsResponse(_message.Message):
     webhook_secret: str
     def __init__(self, webhook_secret: _Optional[str] = ...) -> None: ...
 
+class ListMailboxRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListMailboxResponse(_message.Message):
+    __slots__ = ("mails",)
+    MAILS_FIELD_NUMBER: _ClassVar[int]
+    mails: _containers.RepeatedCompositeFieldContainer[LocalMail]
+    def __init__(self, mails: _Optional[_Iterable[_Union[LocalMail, _Mapping]]] = ...) -> None: ...
+
+class LocalMail(_message.Message):
+    __slots__ = ("recipient", "subject", "text", "time")
+    RECIPIENT_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    TIME_FIELD_NUMBER: _ClassVar[int]
+    recipient: str
+    subject: str
+    text: str
+    time: _timestamp_pb2.Timestamp
+    def __init__(self, recipient: _Optional[str] = ..., subject: _Optional[str] = ..., text: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
 class SendNoticeRequest(_message.Message):
-    __slots__ = ("id", "member", "account", "topic", "subject", "text", "data")
+    __slots__ = ("id", "member", "account", "topic", "subject", "text", "data", "always_mail")
     class DataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -204,6 +289,7 @@ class SendNoticeRequest(_message.Message):
     SUBJECT_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
+    ALWAYS_MAIL_FIELD_NUMBER: _ClassVar[int]
     id: str
     member: str
     account: str
@@ -211,7 +297,8 @@ class SendNoticeRequest(_message.Message):
     subject: str
     text: str
     data: _containers.ScalarMap[str, str]
-    def __init__(self, id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., topic: _Optional[str] = ..., subject: _Optional[str] = ..., text: _Optional[str] = ..., data: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    always_mail: bool
+    def __init__(self, id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., topic: _Optional[str] = ..., subject: _Optional[str] = ..., text: _Optional[str] = ..., data: _Optional[_Mapping[str, str]] = ..., always_mail: _Optional[bool] = ...) -> None: ...
 
 class SendNoticeResponse(_message.Message):
     __slots__ = ()
@@ -296,7 +383,7 @@ class SwitchAccountResponse(_message.Message):
     def __init__(self, session: _Optional[_Union[_identity_service_pb2.Session, _Mapping]] = ...) -> None: ...
 
 class OwnAccount(_message.Message):
-    __slots__ = ("name", "main_account", "active", "kyc_status", "cash", "max_order_notional", "credit_limit", "max_position_display", "has_profile", "reduce_only")
+    __slots__ = ("name", "main_account", "active", "kyc_status", "cash", "max_order_notional", "credit_limit", "max_position_display", "has_profile", "reduce_only", "state")
     class CashEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -314,6 +401,7 @@ class OwnAccount(_message.Message):
     MAX_POSITION_DISPLAY_FIELD_NUMBER: _ClassVar[int]
     HAS_PROFILE_FIELD_NUMBER: _ClassVar[int]
     REDUCE_ONLY_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
     name: str
     main_account: str
     active: bool
@@ -324,4 +412,5 @@ class OwnAccount(_message.Message):
     max_position_display: str
     has_profile: bool
     reduce_only: bool
-    def __init__(self, name: _Optional[str] = ..., main_account: _Optional[str] = ..., active: _Optional[bool] = ..., kyc_status: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ..., max_order_notional: _Optional[str] = ..., credit_limit: _Optional[str] = ..., max_position_display: _Optional[str] = ..., has_profile: _Optional[bool] = ..., reduce_only: _Optional[bool] = ...) -> None: ...
+    state: str
+    def __init__(self, name: _Optional[str] = ..., main_account: _Optional[str] = ..., active: _Optional[bool] = ..., kyc_status: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ..., max_order_notional: _Optional[str] = ..., credit_limit: _Optional[str] = ..., max_position_display: _Optional[str] = ..., has_profile: _Optional[bool] = ..., reduce_only: _Optional[bool] = ..., state: _Optional[str] = ...) -> None: ...

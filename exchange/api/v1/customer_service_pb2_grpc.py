@@ -85,6 +85,26 @@ class LoginServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmEmailRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmEmailResponse.FromString,
                 _registered_method=True)
+        self.ConfirmSession = channel.unary_unary(
+                '/exchange.api.v1.LoginService/ConfirmSession',
+                request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmSessionRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmSessionResponse.FromString,
+                _registered_method=True)
+        self.ListLoginSessions = channel.unary_unary(
+                '/exchange.api.v1.LoginService/ListLoginSessions',
+                request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ListLoginSessionsRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ListLoginSessionsResponse.FromString,
+                _registered_method=True)
+        self.EndLoginSession = channel.unary_unary(
+                '/exchange.api.v1.LoginService/EndLoginSession',
+                request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.EndLoginSessionRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.EndLoginSessionResponse.FromString,
+                _registered_method=True)
+        self.AcceptTerms = channel.unary_unary(
+                '/exchange.api.v1.LoginService/AcceptTerms',
+                request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.AcceptTermsRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.AcceptTermsResponse.FromString,
+                _registered_method=True)
         self.VerifySecondFactor = channel.unary_unary(
                 '/exchange.api.v1.LoginService/VerifySecondFactor',
                 request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.VerifySecondFactorRequest.SerializeToString,
@@ -166,6 +186,35 @@ class LoginServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ConfirmSession(self, request, context):
+        """Confirms the session with the second factor. For two minutes it may then make the calls that
+        answer SECOND_FACTOR_REQUIRED.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListLoginSessions(self, request, context):
+        """Lists where the caller is signed in.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def EndLoginSession(self, request, context):
+        """Ends one of the caller's sessions, or all the others.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def AcceptTerms(self, request, context):
+        """Records that the caller accepts the venue's present terms.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def VerifySecondFactor(self, request, context):
         """Checks and uses up a user's authenticator code for another service.
         """
@@ -225,6 +274,26 @@ def add_LoginServiceServicer_to_server(servicer, server):
                     servicer.ConfirmEmail,
                     request_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmEmailRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmEmailResponse.SerializeToString,
+            ),
+            'ConfirmSession': grpc.unary_unary_rpc_method_handler(
+                    servicer.ConfirmSession,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmSessionRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmSessionResponse.SerializeToString,
+            ),
+            'ListLoginSessions': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListLoginSessions,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ListLoginSessionsRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ListLoginSessionsResponse.SerializeToString,
+            ),
+            'EndLoginSession': grpc.unary_unary_rpc_method_handler(
+                    servicer.EndLoginSession,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.EndLoginSessionRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.EndLoginSessionResponse.SerializeToString,
+            ),
+            'AcceptTerms': grpc.unary_unary_rpc_method_handler(
+                    servicer.AcceptTerms,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.AcceptTermsRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.AcceptTermsResponse.SerializeToString,
             ),
             'VerifySecondFactor': grpc.unary_unary_rpc_method_handler(
                     servicer.VerifySecondFactor,
@@ -514,6 +583,114 @@ class LoginService:
             _registered_method=True)
 
     @staticmethod
+    def ConfirmSession(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.LoginService/ConfirmSession',
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmSessionRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.ConfirmSessionResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListLoginSessions(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.LoginService/ListLoginSessions',
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.ListLoginSessionsRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.ListLoginSessionsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def EndLoginSession(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.LoginService/EndLoginSession',
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.EndLoginSessionRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.EndLoginSessionResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def AcceptTerms(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.LoginService/AcceptTerms',
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.AcceptTermsRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.AcceptTermsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
     def VerifySecondFactor(request,
             target,
             options=(),
@@ -561,6 +738,11 @@ class NoticeServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.SetNoticeSettingsRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.SetNoticeSettingsResponse.FromString,
                 _registered_method=True)
+        self.ListMailbox = channel.unary_unary(
+                '/exchange.api.v1.NoticeService/ListMailbox',
+                request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ListMailboxRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ListMailboxResponse.FromString,
+                _registered_method=True)
         self.SendNotice = channel.unary_unary(
                 '/exchange.api.v1.NoticeService/SendNotice',
                 request_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.SendNoticeRequest.SerializeToString,
@@ -586,6 +768,13 @@ class NoticeServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ListMailbox(self, request, context):
+        """Lists the mail of a trial venue with `identity.mailbox`, for callers on its own machine.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def SendNotice(self, request, context):
         """Queues a notice for the users of an account.
         """
@@ -605,6 +794,11 @@ def add_NoticeServiceServicer_to_server(servicer, server):
                     servicer.SetNoticeSettings,
                     request_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.SetNoticeSettingsRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.SetNoticeSettingsResponse.SerializeToString,
+            ),
+            'ListMailbox': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListMailbox,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ListMailboxRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_customer__service__pb2.ListMailboxResponse.SerializeToString,
             ),
             'SendNotice': grpc.unary_unary_rpc_method_handler(
                     servicer.SendNotice,
@@ -667,6 +861,33 @@ class NoticeService:
             '/exchange.api.v1.NoticeService/SetNoticeSettings',
             exchange_dot_api_dot_v1_dot_customer__service__pb2.SetNoticeSettingsRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_customer__service__pb2.SetNoticeSettingsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ListMailbox(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.NoticeService/ListMailbox',
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.ListMailboxRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_customer__service__pb2.ListMailboxResponse.FromString,
             options,
             channel_credentials,
             insecure,

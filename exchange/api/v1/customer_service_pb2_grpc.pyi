@@ -53,6 +53,16 @@ class LoginServiceStub:
     """Mails a link for ConfirmEmail to a new address."""
     ConfirmEmail: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.ConfirmEmailRequest, _customer_service_pb2.ConfirmEmailResponse]
     """Confirms a new mail address with the link that ChangeEmail sent."""
+    ConfirmSession: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.ConfirmSessionRequest, _customer_service_pb2.ConfirmSessionResponse]
+    """Confirms the session with the second factor. For two minutes it may then make the calls that
+    answer SECOND_FACTOR_REQUIRED.
+    """
+    ListLoginSessions: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.ListLoginSessionsRequest, _customer_service_pb2.ListLoginSessionsResponse]
+    """Lists where the caller is signed in."""
+    EndLoginSession: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.EndLoginSessionRequest, _customer_service_pb2.EndLoginSessionResponse]
+    """Ends one of the caller's sessions, or all the others."""
+    AcceptTerms: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.AcceptTermsRequest, _customer_service_pb2.AcceptTermsResponse]
+    """Records that the caller accepts the venue's present terms."""
     VerifySecondFactor: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.VerifySecondFactorRequest, _customer_service_pb2.VerifySecondFactorResponse]
     """Checks and uses up a user's authenticator code for another service."""
 
@@ -81,6 +91,16 @@ class LoginServiceAsyncStub(LoginServiceStub):
     """Mails a link for ConfirmEmail to a new address."""
     ConfirmEmail: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.ConfirmEmailRequest, _customer_service_pb2.ConfirmEmailResponse]  # type: ignore[assignment]
     """Confirms a new mail address with the link that ChangeEmail sent."""
+    ConfirmSession: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.ConfirmSessionRequest, _customer_service_pb2.ConfirmSessionResponse]  # type: ignore[assignment]
+    """Confirms the session with the second factor. For two minutes it may then make the calls that
+    answer SECOND_FACTOR_REQUIRED.
+    """
+    ListLoginSessions: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.ListLoginSessionsRequest, _customer_service_pb2.ListLoginSessionsResponse]  # type: ignore[assignment]
+    """Lists where the caller is signed in."""
+    EndLoginSession: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.EndLoginSessionRequest, _customer_service_pb2.EndLoginSessionResponse]  # type: ignore[assignment]
+    """Ends one of the caller's sessions, or all the others."""
+    AcceptTerms: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.AcceptTermsRequest, _customer_service_pb2.AcceptTermsResponse]  # type: ignore[assignment]
+    """Records that the caller accepts the venue's present terms."""
     VerifySecondFactor: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.VerifySecondFactorRequest, _customer_service_pb2.VerifySecondFactorResponse]  # type: ignore[assignment]
     """Checks and uses up a user's authenticator code for another service."""
 
@@ -168,6 +188,40 @@ class LoginServiceServicer(metaclass=_abc_1.ABCMeta):
         """Confirms a new mail address with the link that ChangeEmail sent."""
 
     @_abc_1.abstractmethod
+    def ConfirmSession(
+        self,
+        request: _customer_service_pb2.ConfirmSessionRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_customer_service_pb2.ConfirmSessionResponse, _abc.Awaitable[_customer_service_pb2.ConfirmSessionResponse]]:
+        """Confirms the session with the second factor. For two minutes it may then make the calls that
+        answer SECOND_FACTOR_REQUIRED.
+        """
+
+    @_abc_1.abstractmethod
+    def ListLoginSessions(
+        self,
+        request: _customer_service_pb2.ListLoginSessionsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_customer_service_pb2.ListLoginSessionsResponse, _abc.Awaitable[_customer_service_pb2.ListLoginSessionsResponse]]:
+        """Lists where the caller is signed in."""
+
+    @_abc_1.abstractmethod
+    def EndLoginSession(
+        self,
+        request: _customer_service_pb2.EndLoginSessionRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_customer_service_pb2.EndLoginSessionResponse, _abc.Awaitable[_customer_service_pb2.EndLoginSessionResponse]]:
+        """Ends one of the caller's sessions, or all the others."""
+
+    @_abc_1.abstractmethod
+    def AcceptTerms(
+        self,
+        request: _customer_service_pb2.AcceptTermsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_customer_service_pb2.AcceptTermsResponse, _abc.Awaitable[_customer_service_pb2.AcceptTermsResponse]]:
+        """Records that the caller accepts the venue's present terms."""
+
+    @_abc_1.abstractmethod
     def VerifySecondFactor(
         self,
         request: _customer_service_pb2.VerifySecondFactorRequest,
@@ -188,6 +242,8 @@ class NoticeServiceStub:
     """Returns what the caller receives."""
     SetNoticeSettings: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.SetNoticeSettingsRequest, _customer_service_pb2.SetNoticeSettingsResponse]
     """Replaces what the caller receives."""
+    ListMailbox: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.ListMailboxRequest, _customer_service_pb2.ListMailboxResponse]
+    """Lists the mail of a trial venue with `identity.mailbox`, for callers on its own machine."""
     SendNotice: _grpc.UnaryUnaryMultiCallable[_customer_service_pb2.SendNoticeRequest, _customer_service_pb2.SendNoticeResponse]
     """Queues a notice for the users of an account."""
 
@@ -200,6 +256,8 @@ class NoticeServiceAsyncStub(NoticeServiceStub):
     """Returns what the caller receives."""
     SetNoticeSettings: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.SetNoticeSettingsRequest, _customer_service_pb2.SetNoticeSettingsResponse]  # type: ignore[assignment]
     """Replaces what the caller receives."""
+    ListMailbox: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.ListMailboxRequest, _customer_service_pb2.ListMailboxResponse]  # type: ignore[assignment]
+    """Lists the mail of a trial venue with `identity.mailbox`, for callers on its own machine."""
     SendNotice: _aio.UnaryUnaryMultiCallable[_customer_service_pb2.SendNoticeRequest, _customer_service_pb2.SendNoticeResponse]  # type: ignore[assignment]
     """Queues a notice for the users of an account."""
 
@@ -221,6 +279,14 @@ class NoticeServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_customer_service_pb2.SetNoticeSettingsResponse, _abc.Awaitable[_customer_service_pb2.SetNoticeSettingsResponse]]:
         """Replaces what the caller receives."""
+
+    @_abc_1.abstractmethod
+    def ListMailbox(
+        self,
+        request: _customer_service_pb2.ListMailboxRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_customer_service_pb2.ListMailboxResponse, _abc.Awaitable[_customer_service_pb2.ListMailboxResponse]]:
+        """Lists the mail of a trial venue with `identity.mailbox`, for callers on its own machine."""
 
     @_abc_1.abstractmethod
     def SendNotice(

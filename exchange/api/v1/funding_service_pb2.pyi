@@ -141,10 +141,12 @@ class SetFundingAssetRequest(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., terms: _Optional[_Union[FundingAsset, _Mapping]] = ...) -> None: ...
 
 class SetFundingAssetResponse(_message.Message):
-    __slots__ = ("terms",)
+    __slots__ = ("terms", "warning")
     TERMS_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     terms: FundingAsset
-    def __init__(self, terms: _Optional[_Union[FundingAsset, _Mapping]] = ...) -> None: ...
+    warning: str
+    def __init__(self, terms: _Optional[_Union[FundingAsset, _Mapping]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class ListFundingAssetsRequest(_message.Message):
     __slots__ = ("asset",)
@@ -171,14 +173,16 @@ class GetDepositAddressRequest(_message.Message):
     def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ...) -> None: ...
 
 class GetDepositAddressResponse(_message.Message):
-    __slots__ = ("address", "memo", "network")
+    __slots__ = ("address", "memo", "network", "qr_rows")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     MEMO_FIELD_NUMBER: _ClassVar[int]
     NETWORK_FIELD_NUMBER: _ClassVar[int]
+    QR_ROWS_FIELD_NUMBER: _ClassVar[int]
     address: str
     memo: str
     network: str
-    def __init__(self, address: _Optional[str] = ..., memo: _Optional[str] = ..., network: _Optional[str] = ...) -> None: ...
+    qr_rows: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, address: _Optional[str] = ..., memo: _Optional[str] = ..., network: _Optional[str] = ..., qr_rows: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CreateDepositRequest(_message.Message):
     __slots__ = ("request_id", "member", "account", "asset", "amount")
@@ -323,7 +327,7 @@ class CancelWithdrawalResponse(_message.Message):
     def __init__(self, payment: _Optional[_Union[Payment, _Mapping]] = ...) -> None: ...
 
 class AddWithdrawalAddressRequest(_message.Message):
-    __slots__ = ("member", "account", "asset", "address", "memo", "label", "code")
+    __slots__ = ("member", "account", "asset", "address", "memo", "label", "code", "request_id")
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     ASSET_FIELD_NUMBER: _ClassVar[int]
@@ -331,6 +335,7 @@ class AddWithdrawalAddressRequest(_message.Message):
     MEMO_FIELD_NUMBER: _ClassVar[int]
     LABEL_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     member: str
     account: str
     asset: str
@@ -338,7 +343,8 @@ class AddWithdrawalAddressRequest(_message.Message):
     memo: str
     label: str
     code: str
-    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., address: _Optional[str] = ..., memo: _Optional[str] = ..., label: _Optional[str] = ..., code: _Optional[str] = ...) -> None: ...
+    request_id: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., address: _Optional[str] = ..., memo: _Optional[str] = ..., label: _Optional[str] = ..., code: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class AddWithdrawalAddressResponse(_message.Message):
     __slots__ = ("address",)
@@ -355,10 +361,14 @@ class ListWithdrawalAddressesRequest(_message.Message):
     def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ...) -> None: ...
 
 class ListWithdrawalAddressesResponse(_message.Message):
-    __slots__ = ("addresses",)
+    __slots__ = ("addresses", "hold_end_time", "hold_reason")
     ADDRESSES_FIELD_NUMBER: _ClassVar[int]
+    HOLD_END_TIME_FIELD_NUMBER: _ClassVar[int]
+    HOLD_REASON_FIELD_NUMBER: _ClassVar[int]
     addresses: _containers.RepeatedCompositeFieldContainer[WithdrawalAddress]
-    def __init__(self, addresses: _Optional[_Iterable[_Union[WithdrawalAddress, _Mapping]]] = ...) -> None: ...
+    hold_end_time: _timestamp_pb2.Timestamp
+    hold_reason: str
+    def __init__(self, addresses: _Optional[_Iterable[_Union[WithdrawalAddress, _Mapping]]] = ..., hold_end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., hold_reason: _Optional[str] = ...) -> None: ...
 
 class RemoveWithdrawalAddressRequest(_message.Message):
     __slots__ = ("id", "member", "account")

@@ -15,16 +15,20 @@ class GetSignInMethodsRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetSignInMethodsResponse(_message.Message):
-    __slots__ = ("passwords", "oidc_name", "sign_up", "password_reset")
+    __slots__ = ("passwords", "oidc_name", "sign_up", "password_reset", "mailbox", "venue_name")
     PASSWORDS_FIELD_NUMBER: _ClassVar[int]
     OIDC_NAME_FIELD_NUMBER: _ClassVar[int]
     SIGN_UP_FIELD_NUMBER: _ClassVar[int]
     PASSWORD_RESET_FIELD_NUMBER: _ClassVar[int]
+    MAILBOX_FIELD_NUMBER: _ClassVar[int]
+    VENUE_NAME_FIELD_NUMBER: _ClassVar[int]
     passwords: bool
     oidc_name: str
     sign_up: bool
     password_reset: bool
-    def __init__(self, passwords: _Optional[bool] = ..., oidc_name: _Optional[str] = ..., sign_up: _Optional[bool] = ..., password_reset: _Optional[bool] = ...) -> None: ...
+    mailbox: bool
+    venue_name: str
+    def __init__(self, passwords: _Optional[bool] = ..., oidc_name: _Optional[str] = ..., sign_up: _Optional[bool] = ..., password_reset: _Optional[bool] = ..., mailbox: _Optional[bool] = ..., venue_name: _Optional[str] = ...) -> None: ...
 
 class BeginEnrolmentRequest(_message.Message):
     __slots__ = ("invitation",)
@@ -45,14 +49,16 @@ class BeginEnrolmentResponse(_message.Message):
     def __init__(self, user: _Optional[str] = ..., totp_secret: _Optional[str] = ..., totp_uri: _Optional[str] = ..., qr_rows: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class EnrolRequest(_message.Message):
-    __slots__ = ("invitation", "password", "code")
+    __slots__ = ("invitation", "password", "code", "accept_terms")
     INVITATION_FIELD_NUMBER: _ClassVar[int]
     PASSWORD_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
+    ACCEPT_TERMS_FIELD_NUMBER: _ClassVar[int]
     invitation: str
     password: str
     code: str
-    def __init__(self, invitation: _Optional[str] = ..., password: _Optional[str] = ..., code: _Optional[str] = ...) -> None: ...
+    accept_terms: str
+    def __init__(self, invitation: _Optional[str] = ..., password: _Optional[str] = ..., code: _Optional[str] = ..., accept_terms: _Optional[str] = ...) -> None: ...
 
 class EnrolResponse(_message.Message):
     __slots__ = ("session", "recovery_codes")
@@ -167,20 +173,28 @@ class GetKycStatusRequest(_message.Message):
     def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ...) -> None: ...
 
 class GetKycStatusResponse(_message.Message):
-    __slots__ = ("status",)
+    __slots__ = ("status", "state", "message", "profile")
     STATUS_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    PROFILE_FIELD_NUMBER: _ClassVar[int]
     status: str
-    def __init__(self, status: _Optional[str] = ...) -> None: ...
+    state: str
+    message: str
+    profile: Profile
+    def __init__(self, status: _Optional[str] = ..., state: _Optional[str] = ..., message: _Optional[str] = ..., profile: _Optional[_Union[Profile, _Mapping]] = ...) -> None: ...
 
 class ListReviewsRequest(_message.Message):
-    __slots__ = ("status", "page_size", "page_token")
+    __slots__ = ("status", "page_size", "page_token", "awaiting_decision")
     STATUS_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    AWAITING_DECISION_FIELD_NUMBER: _ClassVar[int]
     status: str
     page_size: int
     page_token: str
-    def __init__(self, status: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    awaiting_decision: bool
+    def __init__(self, status: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., awaiting_decision: _Optional[bool] = ...) -> None: ...
 
 class ListReviewsResponse(_message.Message):
     __slots__ = ("reviews", "next_page_token")
@@ -191,16 +205,18 @@ class ListReviewsResponse(_message.Message):
     def __init__(self, reviews: _Optional[_Iterable[_Union[Review, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class DecideReviewRequest(_message.Message):
-    __slots__ = ("member", "account", "status", "note")
+    __slots__ = ("member", "account", "status", "note", "message")
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
     member: str
     account: str
     status: str
     note: str
-    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., status: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...
+    message: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., status: _Optional[str] = ..., note: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
 
 class DecideReviewResponse(_message.Message):
     __slots__ = ()
@@ -355,7 +371,7 @@ class Profile(_message.Message):
     def __init__(self, full_name: _Optional[str] = ..., birth_date: _Optional[str] = ..., country: _Optional[str] = ..., address: _Optional[str] = ..., document: _Optional[str] = ...) -> None: ...
 
 class Review(_message.Message):
-    __slots__ = ("member", "account", "status", "profile", "open_alerts", "reviewer", "note")
+    __slots__ = ("member", "account", "status", "profile", "open_alerts", "reviewer", "note", "state")
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -363,6 +379,7 @@ class Review(_message.Message):
     OPEN_ALERTS_FIELD_NUMBER: _ClassVar[int]
     REVIEWER_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
     member: str
     account: str
     status: str
@@ -370,7 +387,8 @@ class Review(_message.Message):
     open_alerts: int
     reviewer: str
     note: str
-    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., status: _Optional[str] = ..., profile: _Optional[_Union[Profile, _Mapping]] = ..., open_alerts: _Optional[int] = ..., reviewer: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...
+    state: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., status: _Optional[str] = ..., profile: _Optional[_Union[Profile, _Mapping]] = ..., open_alerts: _Optional[int] = ..., reviewer: _Optional[str] = ..., note: _Optional[str] = ..., state: _Optional[str] = ...) -> None: ...
 
 class SanctionedName(_message.Message):
     __slots__ = ("name", "reference", "kind", "born_from", "born_to")

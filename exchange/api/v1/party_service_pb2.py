@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#exchange/api/v1/party_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"\xd4\x04\n\x05Party\x12\r\n\x05party\x18\x01 \x01(\t\x12\x11\n\x04name\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07\x61\x64\x64ress\x18\x03 \x01(\tH\x01\x88\x01\x01\x12\x14\n\x07\x63ountry\x18\x04 \x01(\tH\x02\x88\x01\x01\x12\x10\n\x03lei\x18\x05 \x01(\tH\x03\x88\x01\x01\x12\x10\n\x03\x62ic\x18\x06 \x01(\tH\x04\x88\x01\x01\x12 \n\x13safekeeping_account\x18\x07 \x01(\tH\x05\x88\x01\x01\x12\x19\n\x0c\x63\x61sh_account\x18\x08 \x01(\tH\x06\x88\x01\x01\x12\x1b\n\x0e\x64\x65pository_bic\x18\t \x01(\tH\x07\x88\x01\x01\x12\x17\n\nfirst_name\x18\n \x01(\tH\x08\x88\x01\x01\x12\x14\n\x07surname\x18\x0b \x01(\tH\t\x88\x01\x01\x12\x17\n\nbirth_date\x18\x0c \x01(\tH\n\x88\x01\x01\x12\x18\n\x0bnational_id\x18\r \x01(\tH\x0b\x88\x01\x01\x12\x1b\n\x0e\x64\x65\x63ision_maker\x18\x0e \x01(\tH\x0c\x88\x01\x01\x12\x15\n\x08\x65xecutor\x18\x0f \x01(\tH\r\x88\x01\x01\x12\x15\n\x08\x63\x61pacity\x18\x10 \x01(\tH\x0e\x88\x01\x01\x42\x07\n\x05_nameB\n\n\x08_addressB\n\n\x08_countryB\x06\n\x04_leiB\x06\n\x04_bicB\x16\n\x14_safekeeping_accountB\x0f\n\r_cash_accountB\x11\n\x0f_depository_bicB\r\n\x0b_first_nameB\n\n\x08_surnameB\r\n\x0b_birth_dateB\x0e\n\x0c_national_idB\x11\n\x0f_decision_makerB\x0b\n\t_executorB\x0b\n\t_capacity\"S\n\x11SetPartiesRequest\x12\'\n\x07parties\x18\x01 \x03(\x0b\x32\x16.exchange.api.v1.Party\x12\x15\n\rvalidate_only\x18\x02 \x01(\x08\"=\n\x12SetPartiesResponse\x12\'\n\x07parties\x18\x01 \x03(\x0b\x32\x16.exchange.api.v1.Party\"L\n\x12ListPartiesRequest\x12\x0f\n\x07parties\x18\x01 \x03(\t\x12\x11\n\tpage_size\x18\x02 \x01(\x05\x12\x12\n\npage_token\x18\x03 \x01(\t\"W\n\x13ListPartiesResponse\x12\'\n\x07parties\x18\x01 \x03(\x0b\x32\x16.exchange.api.v1.Party\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\"\n\x11\x45rasePartyRequest\x12\r\n\x05party\x18\x01 \x01(\t\"$\n\x12\x45rasePartyResponse\x12\x0e\n\x06\x65rased\x18\x01 \x01(\x08\x32\xe7\x02\n\x0cPartyService\x12i\n\nSetParties\x12\".exchange.api.v1.SetPartiesRequest\x1a#.exchange.api.v1.SetPartiesResponse\"\x12\xca\xf3\x18\x0e\n\ncompliance\x10\x0b\x12s\n\x0bListParties\x12#.exchange.api.v1.ListPartiesRequest\x1a$.exchange.api.v1.ListPartiesResponse\"\x19\xca\xf3\x18\x15\n\x0f\x63ompliance_read\x10\x0b \x01\x12i\n\nEraseParty\x12\".exchange.api.v1.ErasePartyRequest\x1a#.exchange.api.v1.ErasePartyResponse\"\x12\xca\xf3\x18\x0e\n\ncompliance\x10\x0b\x1a\x0c\xca\xf3\x18\x08identityb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#exchange/api/v1/party_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"\xd4\x04\n\x05Party\x12\r\n\x05party\x18\x01 \x01(\t\x12\x11\n\x04name\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x14\n\x07\x61\x64\x64ress\x18\x03 \x01(\tH\x01\x88\x01\x01\x12\x14\n\x07\x63ountry\x18\x04 \x01(\tH\x02\x88\x01\x01\x12\x10\n\x03lei\x18\x05 \x01(\tH\x03\x88\x01\x01\x12\x10\n\x03\x62ic\x18\x06 \x01(\tH\x04\x88\x01\x01\x12 \n\x13safekeeping_account\x18\x07 \x01(\tH\x05\x88\x01\x01\x12\x19\n\x0c\x63\x61sh_account\x18\x08 \x01(\tH\x06\x88\x01\x01\x12\x1b\n\x0e\x64\x65pository_bic\x18\t \x01(\tH\x07\x88\x01\x01\x12\x17\n\nfirst_name\x18\n \x01(\tH\x08\x88\x01\x01\x12\x14\n\x07surname\x18\x0b \x01(\tH\t\x88\x01\x01\x12\x17\n\nbirth_date\x18\x0c \x01(\tH\n\x88\x01\x01\x12\x18\n\x0bnational_id\x18\r \x01(\tH\x0b\x88\x01\x01\x12\x1b\n\x0e\x64\x65\x63ision_maker\x18\x0e \x01(\tH\x0c\x88\x01\x01\x12\x15\n\x08\x65xecutor\x18\x0f \x01(\tH\r\x88\x01\x01\x12\x15\n\x08\x63\x61pacity\x18\x10 \x01(\tH\x0e\x88\x01\x01\x42\x07\n\x05_nameB\n\n\x08_addressB\n\n\x08_countryB\x06\n\x04_leiB\x06\n\x04_bicB\x16\n\x14_safekeeping_accountB\x0f\n\r_cash_accountB\x11\n\x0f_depository_bicB\r\n\x0b_first_nameB\n\n\x08_surnameB\r\n\x0b_birth_dateB\x0e\n\x0c_national_idB\x11\n\x0f_decision_makerB\x0b\n\t_executorB\x0b\n\t_capacity\"g\n\x11SetPartiesRequest\x12\'\n\x07parties\x18\x01 \x03(\x0b\x32\x16.exchange.api.v1.Party\x12\x15\n\rvalidate_only\x18\x02 \x01(\x08\x12\x12\n\nrequest_id\x18\x03 \x01(\t\"=\n\x12SetPartiesResponse\x12\'\n\x07parties\x18\x01 \x03(\x0b\x32\x16.exchange.api.v1.Party\"L\n\x12ListPartiesRequest\x12\x0f\n\x07parties\x18\x01 \x03(\t\x12\x11\n\tpage_size\x18\x02 \x01(\x05\x12\x12\n\npage_token\x18\x03 \x01(\t\"W\n\x13ListPartiesResponse\x12\'\n\x07parties\x18\x01 \x03(\x0b\x32\x16.exchange.api.v1.Party\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\"\n\x11\x45rasePartyRequest\x12\r\n\x05party\x18\x01 \x01(\t\"$\n\x12\x45rasePartyResponse\x12\x0e\n\x06\x65rased\x18\x01 \x01(\x08\x32\x8c\x03\n\x0cPartyService\x12\x8d\x01\n\nSetParties\x12\".exchange.api.v1.SetPartiesRequest\x1a#.exchange.api.v1.SetPartiesResponse\"6\xca\xf3\x18\x32\n\ncompliance\x10\x0b\x42\x04\x63\x61shz\x07private\x82\x01\x12settlement account\x12s\n\x0bListParties\x12#.exchange.api.v1.ListPartiesRequest\x1a$.exchange.api.v1.ListPartiesResponse\"\x19\xca\xf3\x18\x15\n\x0f\x63ompliance_read\x10\x0b \x01\x12i\n\nEraseParty\x12\".exchange.api.v1.ErasePartyRequest\x1a#.exchange.api.v1.ErasePartyResponse\"\x12\xca\xf3\x18\x0e\n\ncompliance\x10\x0b\x1a\x0c\xca\xf3\x18\x08identityb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,7 +35,7 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PARTYSERVICE']._loaded_options = None
   _globals['_PARTYSERVICE']._serialized_options = b'\312\363\030\010identity'
   _globals['_PARTYSERVICE'].methods_by_name['SetParties']._loaded_options = None
-  _globals['_PARTYSERVICE'].methods_by_name['SetParties']._serialized_options = b'\312\363\030\016\n\ncompliance\020\013'
+  _globals['_PARTYSERVICE'].methods_by_name['SetParties']._serialized_options = b'\312\363\0302\n\ncompliance\020\013B\004cashz\007private\202\001\022settlement account'
   _globals['_PARTYSERVICE'].methods_by_name['ListParties']._loaded_options = None
   _globals['_PARTYSERVICE'].methods_by_name['ListParties']._serialized_options = b'\312\363\030\025\n\017compliance_read\020\013 \001'
   _globals['_PARTYSERVICE'].methods_by_name['EraseParty']._loaded_options = None
@@ -43,17 +43,17 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PARTY']._serialized_start=88
   _globals['_PARTY']._serialized_end=684
   _globals['_SETPARTIESREQUEST']._serialized_start=686
-  _globals['_SETPARTIESREQUEST']._serialized_end=769
-  _globals['_SETPARTIESRESPONSE']._serialized_start=771
-  _globals['_SETPARTIESRESPONSE']._serialized_end=832
-  _globals['_LISTPARTIESREQUEST']._serialized_start=834
-  _globals['_LISTPARTIESREQUEST']._serialized_end=910
-  _globals['_LISTPARTIESRESPONSE']._serialized_start=912
-  _globals['_LISTPARTIESRESPONSE']._serialized_end=999
-  _globals['_ERASEPARTYREQUEST']._serialized_start=1001
-  _globals['_ERASEPARTYREQUEST']._serialized_end=1035
-  _globals['_ERASEPARTYRESPONSE']._serialized_start=1037
-  _globals['_ERASEPARTYRESPONSE']._serialized_end=1073
-  _globals['_PARTYSERVICE']._serialized_start=1076
-  _globals['_PARTYSERVICE']._serialized_end=1435
+  _globals['_SETPARTIESREQUEST']._serialized_end=789
+  _globals['_SETPARTIESRESPONSE']._serialized_start=791
+  _globals['_SETPARTIESRESPONSE']._serialized_end=852
+  _globals['_LISTPARTIESREQUEST']._serialized_start=854
+  _globals['_LISTPARTIESREQUEST']._serialized_end=930
+  _globals['_LISTPARTIESRESPONSE']._serialized_start=932
+  _globals['_LISTPARTIESRESPONSE']._serialized_end=1019
+  _globals['_ERASEPARTYREQUEST']._serialized_start=1021
+  _globals['_ERASEPARTYREQUEST']._serialized_end=1055
+  _globals['_ERASEPARTYRESPONSE']._serialized_start=1057
+  _globals['_ERASEPARTYRESPONSE']._serialized_end=1093
+  _globals['_PARTYSERVICE']._serialized_start=1096
+  _globals['_PARTYSERVICE']._serialized_end=1492
 # @@protoc_insertion_point(module_scope)

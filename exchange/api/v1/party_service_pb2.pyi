@@ -44,12 +44,14 @@ class Party(_message.Message):
     def __init__(self, party: _Optional[str] = ..., name: _Optional[str] = ..., address: _Optional[str] = ..., country: _Optional[str] = ..., lei: _Optional[str] = ..., bic: _Optional[str] = ..., safekeeping_account: _Optional[str] = ..., cash_account: _Optional[str] = ..., depository_bic: _Optional[str] = ..., first_name: _Optional[str] = ..., surname: _Optional[str] = ..., birth_date: _Optional[str] = ..., national_id: _Optional[str] = ..., decision_maker: _Optional[str] = ..., executor: _Optional[str] = ..., capacity: _Optional[str] = ...) -> None: ...
 
 class SetPartiesRequest(_message.Message):
-    __slots__ = ("parties", "validate_only")
+    __slots__ = ("parties", "validate_only", "request_id")
     PARTIES_FIELD_NUMBER: _ClassVar[int]
     VALIDATE_ONLY_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     parties: _containers.RepeatedCompositeFieldContainer[Party]
     validate_only: bool
-    def __init__(self, parties: _Optional[_Iterable[_Union[Party, _Mapping]]] = ..., validate_only: _Optional[bool] = ...) -> None: ...
+    request_id: str
+    def __init__(self, parties: _Optional[_Iterable[_Union[Party, _Mapping]]] = ..., validate_only: _Optional[bool] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class SetPartiesResponse(_message.Message):
     __slots__ = ("parties",)

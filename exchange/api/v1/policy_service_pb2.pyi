@@ -100,14 +100,16 @@ class SetKycPolicyResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ...) -> None: ...
 
 class SetKycStatusRequest(_message.Message):
-    __slots__ = ("member", "account", "status")
+    __slots__ = ("member", "account", "status", "state")
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
     member: str
     account: str
     status: str
-    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., status: _Optional[str] = ...) -> None: ...
+    state: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., status: _Optional[str] = ..., state: _Optional[str] = ...) -> None: ...
 
 class SetKycStatusResponse(_message.Message):
     __slots__ = ("header",)

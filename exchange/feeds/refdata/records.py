@@ -11,6 +11,7 @@ from typing import Any, NamedTuple, TypeVar
 from sortedcontainers import SortedDict
 
 from exchange.errors import ClientFault
+from exchange.feeds.refdata.record_groups import RecordGroups
 from exchange.model.store.histories import Fork
 from exchange.model.store.namespaces import FORMER_TERMS, HISTORIES, SKIPPED, declared
 from exchange.model.versions.stored_format import Unreadable, decode_stored
@@ -79,6 +80,7 @@ class Records:
     def __init__(self) -> None:
         self._spaces: defaultdict[str, Any] = defaultdict(SortedDict)
         self._watched: dict[str, Decode[object]] = {}
+        self._groups: dict[str, dict[tuple[str, ...], RecordGroups]] = {}
         self.unreadable: dict[tuple[str, str], str] = {}
         self.changes = 0
 
@@ -86,6 +88,11 @@ class Records:
         """Apply a change; None deletes."""
         self.changes += 1
         self.unreadable.pop((namespace, key), None)
+        for groups in self._groups.get(namespace, {}).values():
+            if old := self.get(namespace, key):
+                groups.remove(key, old.value)
+            if record is not None:
+                groups.add(key, record.value)
         if record is None:
             self._spaces[namespace].pop(key, None)
         else:
@@ -97,6 +104,7 @@ class Records:
         """Forget all records."""
         self.changes += 1
         self._spaces.clear()
+        self._groups.clear()
         self.unreadable.clear()
 
     def get(self, namespace: str, key: str) -> Record | None:
@@ -125,6 +133,15 @@ class Records:
         """As `decoded`, for all records of a namespace in key order."""
         found = (self.decoded(namespace, key, kind) for key in self._spaces[namespace])
         return [one for one in found if one is not None]
+
+    def keys_with(self, namespace: str, **fields: str) -> list[str]:
+        """The keys of the records with these texts. The first call builds an index."""
+        indexes = self._groups.setdefault(namespace, {})
+        if (groups := indexes.get(tuple(fields))) is None:
+            groups = indexes[tuple(fields)] = RecordGroups(tuple(fields))
+            for key, packed in dict.items(self._spaces[namespace]):
+                groups.add(key, packed[_VERSION_BYTES:])
+        return groups.keys(*fields.values())
 
     def watch(self, namespace: str, kind: Any = Any, decode: Decode[object] | None = None) -> None:
         """Check a namespace's records now and as they change, as JSON unless `decode` is given."""

@@ -14,10 +14,20 @@ from msgspec.structs import replace
 from exchange.api.v1 import policy_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.policies.approval_sentences import sentence
+from exchange.gateway.policies.credentials import credential_owner, reaches_customers
 from exchange.model.store.namespaces import APPROVALS, POLICIES
 from exchange.model.store.shards import MIRROR
+from exchange.rpc.access.credential_rule import is_in_force
 from exchange.rpc.access.identities import Identities
-from exchange.rpc.access.permissions import STAFF_ROLES, Permission, allows, denied, require
+from exchange.rpc.access.permissions import (
+    OPERATOR,
+    STAFF_ROLES,
+    Permission,
+    allows,
+    denied,
+    require,
+)
+from exchange.rpc.access.principal import Principal
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe, rpc_named
 from exchange.rpc.held_requests import (
@@ -27,6 +37,7 @@ from exchange.rpc.held_requests import (
     Held,
     carry_out,
     covered,
+    credential_waits,
     hold,
     is_repeated,
     is_staff_request,
@@ -152,18 +163,26 @@ class Approvals:
             return False
         if rules.approval_case == "policy":  # only weakening it needs a second person
             return not covered(self._kinds()) <= covered(request.kinds)
-        if not waits(self._records, rules.approval, caller):
-            return False
-        if rules.approval_case == "user":
-            return bool(request.role) or not request.disabled  # blocking a user never waits
+        if rules.approval_case == "user" and request.disabled and not request.role:
+            return False  # blocking a user never waits
+        if rules.credential:
+            return self._credential_waits(action, request, caller)
+        return waits(self._records, rules.approval, caller)
+
+    def _credential_waits(self, action: str, request: Any, caller: Principal) -> bool:
+        directory, kind = self._core.directory, rpc_named(action).rules.approval
+        name, owner = credential_owner(self._identities, request)
+        is_due = credential_waits(directory, kind, caller)
+        if not waits(self._records, kind, caller):
+            return is_due and reaches_customers(directory, owner)
         if not _issues_secret(action):
             return True
-        # Otherwise one admin could obtain a colleague's credentials and approve alone.
-        owner = self._identities.credential(request.key) if hasattr(request, "key") else request
-        name = getattr(owner, "user", "")
-        user = self._identities.user(name)
-        is_colleague = user is not None and user.role in STAFF_ROLES and name != caller.user
-        return is_colleague or bool(getattr(owner, "operator", ""))
+        if owner.role in {OPERATOR, *STAFF_ROLES}:
+            # Otherwise one admin could obtain a colleague's credentials and approve alone.
+            return not name or name != caller.user
+        # A member's key also reaches the customers that the member gets later.
+        is_strict = bool(owner.member) and is_in_force(directory)
+        return is_due and (is_strict or reaches_customers(directory, owner))
 
     async def _hold(self, action: str, request: Any, call: Call) -> None:
         self._core.refuse_commands()

@@ -1,4 +1,4 @@
-"""Enforces KYC status. A blocked account is disabled in the engine and cannot withdraw."""
+"""Enforces KYC status. A blocked account cannot withdraw, and is disabled or reduce-only."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from google.protobuf.descriptor import MethodDescriptor
+from msgspec.structs import replace
 
 from exchange.api.v1 import policy_service_pb2 as pb
 from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest, UpdateAccountResponse
@@ -16,11 +17,15 @@ from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.gateway.policies.new_accounts import is_cash_only, set_cash_only
 from exchange.model.enums import Standing
 from exchange.model.market.instrument import Account
+from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import GATES, POLICIES
+from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.access.kyc_status import (
     APPROVED,
     BLOCKING,
+    IN_REVIEW,
     POLICY_KEY,
+    STORED_STATES,
     SUSPENDED,
     Gate,
     checked_status,
@@ -93,30 +98,48 @@ class KycGate:
             self._core.refuse_commands()
             account = find_account(self._directory, member, request.account)
             status = checked_status(request.status or kyc_status(records, account.account_id))
-            await self._set_status(member, account.name, status, call)
-            for name in sub_accounts(records, member, account.name):
-                await self._set_status(member, name, status, call)
+            state = request.state and one_of(request.state, STORED_STATES, "state")
+            state = state if request.status else self._gate(account).state
+            for name in (account.name, *sub_accounts(records, member, account.name)):
+                await self._set_status(member, name, Gate(status, state=state), call)
         return pb.SetKycStatusResponse(header=response_header(self._core))
 
-    async def _set_status(self, member: str, name: str, status: str, call: Call) -> None:
+    async def _set_status(self, member: str, name: str, new: Gate, call: Call) -> None:
+        """The record names a restriction from before it is set until after it is lifted."""
         account = find_account(self._directory, member, name)
-        key, is_active = str(account.account_id), account.standing == Standing.ACTIVE
-        gate = self._directory.records.decoded_or(GATES, key, Gate, Gate(SUSPENDED))
-        reopens = gate is not None and gate.reopens
-        if status == APPROVED:
-            if reopens and not is_active:
-                await self._set_standing(member, account, Standing.ACTIVE, call)
-            await write_record(self._core, call, GATES, key, Gate(status))
+        old, is_active = self._gate(account), account.standing == Standing.ACTIVE
+        write = partial(write_record, self._core, call, GATES, str(account.account_id))
+        change = partial(self._change, member, name, call)
+        reopen = partial(change, standing=api_enum(Standing.ACTIVE))
+        if new.status == APPROVED:
+            if old.reduces and account.reduce_only:
+                await change(reduce_only=False)
+            if old.reopens and not is_active:
+                await reopen()
+            await write(Gate(APPROVED))
+        elif new.state == IN_REVIEW and self._can_reduce():
+            reduces = old.reduces or not account.reduce_only
+            await write(replace(new, reopens=old.reopens, reduces=reduces))
+            if not account.reduce_only:
+                await change(reduce_only=True)
+            if old.reopens and not is_active:
+                await reopen()
         else:
-            await write_record(self._core, call, GATES, key, Gate(status, reopens or is_active))
+            await write(replace(new, reopens=old.reopens or is_active, reduces=old.reduces))
             if is_active:
-                await self._set_standing(member, account, Standing.DISABLED, call)
+                await change(standing=api_enum(Standing.DISABLED))
 
-    async def _set_standing(self, member: str, account: Account, to: Standing, call: Call) -> None:
+    def _can_reduce(self) -> bool:
+        return self._directory.rules_version >= RULES_11
+
+    def _gate(self, account: Account) -> Gate:
+        """An absent or unreadable record has no state, and nothing to lift."""
+        gate = self._directory.records.decoded_or(GATES, str(account.account_id), Gate, None)
+        return gate or Gate(SUSPENDED)
+
+    async def _change(self, member: str, name: str, call: Call, **fields: Any) -> None:
         key = secrets.token_hex(12)
-        request = UpdateAccountRequest(
-            request_id=key, member=member, account=account.name, standing=api_enum(to)
-        )
+        request = UpdateAccountRequest(request_id=key, member=member, account=name, **fields)
         await self._update_account(request, call)
 
     async def _create(self, handler: Handler, request: Any, call: Call) -> Any:
@@ -132,31 +155,40 @@ class KycGate:
         return response
 
     async def _update(self, request: UpdateAccountRequest, call: Call) -> Any:
-        if not request.standing:
+        """A restriction that an operator repeats becomes theirs, so an approval leaves it."""
+        disables = int(request.standing) == Standing.DISABLED
+        enables = bool(request.standing) and not disables
+        lifts = request.HasField("reduce_only") and not request.reduce_only
+        if not (request.standing or request.HasField("reduce_only")):
             return await self._update_account(request, call)
         async with self._changing:
-            disables = int(request.standing) == Standing.DISABLED
             try:
                 status = self._blocking_status(request.member, request.account)
             except UnreadableRecord:
-                if not disables:
+                if enables or lifts:
                     raise
                 # Replace an unreadable status: a repair could bring back its `reopens`.
                 key = str(find_account(self._directory, request.member, request.account).account_id)
                 status = SUSPENDED if self._directory.records.version(GATES, key) else ""
-            if status:
-                if not disables:
-                    raise _blocked(request, status, "be enabled")
-                account = find_account(self._directory, request.member, request.account)
-                await write_record(self._core, call, GATES, str(account.account_id), Gate(status))
-                sets_more = request.HasField("reduce_only")
-                if account.standing == Standing.DISABLED and not sets_more:  # else NO_CHANGE
-                    response = UpdateAccountResponse(header=response_header(self._core))
-                    shown = response.account
-                    shown.account_id, shown.standing = account.account_id, request.standing
-                    shown.member, shown.name = request.member, account.name
-                    return response
-            return await self._update_account(request, call)
+            if not status:
+                return await self._update_account(request, call)
+            account = find_account(self._directory, request.member, request.account)
+            gate = replace(self._gate(account), status=status)
+            if enables and not (gate.state == IN_REVIEW and account.reduce_only):
+                raise _blocked(request, status, "be enabled")
+            if lifts and gate.state == IN_REVIEW:
+                raise _blocked(request, status, "open positions")
+            reduces = gate.reduces and not request.reduce_only
+            gate = replace(gate, reopens=gate.reopens and not disables, reduces=reduces)
+            await write_record(self._core, call, GATES, str(account.account_id), gate)
+            if enables or lifts or request.independent or _restricts(request, account):
+                return await self._update_account(request, call)
+            response = UpdateAccountResponse(header=response_header(self._core))  # not NO_CHANGE
+            shown = response.account
+            shown.account_id, shown.standing = account.account_id, api_enum(account.standing)
+            shown.member, shown.name = request.member, account.name
+            shown.reduce_only = bool(account.reduce_only)
+            return response
 
     async def _move(self, handler: Handler, request: Any, call: Call) -> Any:
         # Settlement and corporate actions go on for a blocked account.
@@ -176,6 +208,11 @@ class KycGate:
         account = self._directory.account_by_name(member.member_id, name) if member else None
         status = kyc_status(self._directory.records, account.account_id) if account else ""
         return status if status in BLOCKING else ""
+
+
+def _restricts(request: UpdateAccountRequest, account: Account) -> bool:
+    is_other = int(request.standing) not in {0, account.standing}
+    return is_other or (request.reduce_only and not account.reduce_only)
 
 
 def _withdraws(leg: Any) -> bool:

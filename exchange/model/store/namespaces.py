@@ -97,6 +97,8 @@ KEYS = _add("auth.key", "identity", REFUSED, _REVOCABLE)
 SESSIONS = _add("auth.session", "identity", REFUSED, _REVOCABLE)
 INVITATIONS = _add("auth.invitation", "identity", REFUSED, DISK_FULL_DELETE)
 APPROVALS = _add("auth.approval", "identity", REFUSED)
+CREDENTIAL_CHANGES = _add("auth.change", "identity", REFUSED, DISK_FULL_PUT | DISK_FULL_DELETE)
+"""Under `MEMBER/ACCOUNT` of a main account: the change of credentials that holds withdrawals."""
 INHERITED = _add("auth.inherited_stops", "node", REFUSED, DISK_FULL_PUT)
 """True under the key of a stop, restriction or runaway limit that came from the main account."""
 POLICIES = _add("auth.policy", "node", CLOSED, MIRRORED)

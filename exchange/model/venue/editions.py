@@ -39,6 +39,14 @@ DEFAULTS: Final = {
     "price_protection": Default(
         _FROM_04, "an incoming order trades within 10 % of the valuation price"
     ),
+    "credential_rule": Default(
+        _FROM_04,
+        "changing a customer's credentials needs a code or a second person, and holds withdrawals",
+        is_safeguard=True,
+    ),
+    "customer_lifecycle": Default(
+        _FROM_04, "a customer's approval needs valid details, and erasure needs a closed account"
+    ),
     "venue_wide_limits": Default(
         _FROM_04, "shards divide credit limits, order rates and runaway limits among them"
     ),

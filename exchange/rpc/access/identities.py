@@ -37,7 +37,10 @@ class User(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Credential(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An API key, session or invitation of a member, operator or user. Times are Unix seconds."""
+    """An API key, session or invitation of a member, operator or user. Times are Unix seconds.
+
+    `confirmed`: when a session last showed its second factor. An invitation's `operator` issued it.
+    """
 
     sha256: str
     created: float
@@ -55,6 +58,7 @@ class Credential(msgspec.Struct, frozen=True, omit_defaults=True):
     previous_expires: float = 0
     public_key: str = ""
     sub_account: str = ""
+    confirmed: float = 0
 
     def matches(self, secret: str) -> bool:
         """Whether this is its secret, or the one that a refresh has just replaced."""

@@ -9,12 +9,12 @@ from exchange.errors import ClientFault
 from exchange.rpc.access.principal import Principal, member_required, operator_of
 
 ADMIN, MARKET_OPERATOR, RISK = "admin", "market-operator", "risk"
-COMPLIANCE, AUDITOR, SERVICE = "compliance", "auditor", "service"
+COMPLIANCE, AUDITOR, SERVICE, SUPPORT = "compliance", "auditor", "service", "support"
 BROKER, TRADER, INVESTOR = "broker", "trader", "investor"
 OPERATOR = "operator"
 """The role of an operator who is not a user: from the token file, a certificate or open mode."""
 
-STAFF_ROLES = (ADMIN, MARKET_OPERATOR, RISK, COMPLIANCE, AUDITOR, SERVICE)
+STAFF_ROLES = (ADMIN, MARKET_OPERATOR, RISK, COMPLIANCE, AUDITOR, SERVICE, SUPPORT)
 MEMBER_ROLES = (BROKER, TRADER, INVESTOR)
 READ, TRADE, OPERATE = "read", "trade", "operate"
 
@@ -43,6 +43,8 @@ class Permission(StrEnum):
     COMPLIANCE_READ = auto()
     COMPLIANCE = auto()
     KYC_SUBMIT = auto()
+    CUSTOMER_READ = auto()
+    SUPPORT = auto()
     AUDIT_READ = auto()
     EVENTS_READ = auto()
     USER_READ = auto()
@@ -77,11 +79,13 @@ GRANTS: dict[Permission, tuple[str, set[str]]] = {
     Permission.COMPLIANCE_READ: (READ, {*_ADMINS, COMPLIANCE, AUDITOR}),
     Permission.COMPLIANCE: (OPERATE, {*_ADMINS, COMPLIANCE}),
     Permission.KYC_SUBMIT: (OPERATE, {*_ADMINS, COMPLIANCE, BROKER, INVESTOR}),
+    Permission.CUSTOMER_READ: (READ, {*_ADMINS, RISK, COMPLIANCE, AUDITOR, SUPPORT}),
+    Permission.SUPPORT: (OPERATE, {*_ADMINS, COMPLIANCE, SUPPORT}),
     Permission.AUDIT_READ: (READ, {*_ADMINS, COMPLIANCE, AUDITOR}),
     Permission.EVENTS_READ: (READ, {*_ADMINS, AUDITOR}),
     Permission.USER_READ: (READ, {*_ADMINS, COMPLIANCE, AUDITOR, BROKER}),
     Permission.USER_ADMIN: (OPERATE, {*_ADMINS, BROKER}),
-    Permission.APPROVE: (OPERATE, {*_ADMINS, MARKET_OPERATOR, RISK}),
+    Permission.APPROVE: (OPERATE, {*_ADMINS, MARKET_OPERATOR, RISK, COMPLIANCE, SUPPORT}),
     Permission.CLUSTER_ADMIN: (OPERATE, _ADMINS),
     Permission.SERVICE: (OPERATE, {OPERATOR, SERVICE}),
 }

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import time
+from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
 from exchange.rpc.access.account_stops import require_no_default
+from exchange.rpc.access.credential_rule import change_key, last_change
 from exchange.rpc.access.kyc_status import BLOCKING, find_account, kyc_status
 from exchange.rpc.access.own_accounts import own_accounts
 from exchange.rpc.access.sub_accounts import main_account
@@ -76,6 +79,24 @@ def require_no_kill_switch(ctx: Context[Any], name: str) -> None:
         raise refused(f"account {name} cannot withdraw until the venue releases its kill switch")
     if ctx.directory.is_killed(KillScope.MARKET, 0):
         raise refused("nobody can withdraw until the venue releases the market's kill switch")
+
+
+def credential_hold(ctx: Context[Any], name: str) -> tuple[datetime, str] | None:
+    """The end and the cause of the hold after a change of credentials, while it lasts."""
+    change = last_change(ctx.records, change_key(ctx.records, *name.split("/", 1)))
+    ends = change.held_since + ctx.config.hold_hours * 3600
+    is_held = ctx.config.hold_hours and ends > time.time()
+    return (datetime.fromtimestamp(ends, UTC), change.held_for) if is_held else None
+
+
+def require_no_hold(ctx: Context[Any], name: str) -> None:
+    """Refuse to pay out of an account whose credentials have just changed."""
+    if hold := credential_hold(ctx, name):
+        raise ClientFault(
+            "WITHDRAWALS_HELD",
+            f"withdrawals are held until {hold[0]:%Y-%m-%d %H:%M} UTC, after a change of the "
+            f"account's {hold[1]}",
+        )
 
 
 def venue_accounts(ctx: Context[Any]) -> set[int]:

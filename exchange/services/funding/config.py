@@ -37,6 +37,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         proofs_kept: customers can check their balances in this many of the newest proofs.
         reconcile: compare the ledger with each custodian's balance on a schedule.
         reconcile_s: how often.
+        hold_hours: under edition 0.4, how long a customer cannot withdraw after a change of its
+            credentials.
     """
 
     database: str = ""
@@ -47,6 +49,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     custodians: tuple[CustodianConfig, ...] = ()
     reconcile: bool = False
     reconcile_s: Annotated[float, msgspec.Meta(ge=0.05, le=604_800)] = 300.0
+    hold_hours: Annotated[int, msgspec.Meta(ge=0, le=720)] = 24
 
     def __post_init__(self) -> None:
         taken = {MANUAL, SANDBOX}

@@ -22,8 +22,11 @@ from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound
 from exchange.services.funding.accounts import (
     bring_home,
+    credential_hold,
+    named_owner,
     owner_of,
     refused,
+    require_no_hold,
     require_no_kill_switch,
     require_open,
     withdrawable,
@@ -51,11 +54,14 @@ from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import Terms, line, terms_of
 from exchange.services.runtime import Principal
 from exchange.services.runtime.lookups import timestamp
+from exchange.services.runtime.peers.credential_changes import hold_withdrawals
+from exchange.services.runtime.qr import qr_rows
 
 OPEN_MAX, DAILY_MAX = 20, 200
 """Requests of one kind that an account may have open, and may make in 24 hours."""
 
 ADDRESSES_MAX = 100
+ADDRESS_CHARS_SHOWN = 8
 
 
 class CustomerDesk:
@@ -76,7 +82,10 @@ class CustomerDesk:
         if custodian := self._payouts.custodians.get(terms.custodian):
             found = await custodian.address(owner.name, terms.asset, terms.network)
         return pb.GetDepositAddressResponse(
-            address=found.address, memo=found.memo, network=terms.network
+            address=found.address,
+            memo=found.memo,
+            network=terms.network,
+            qr_rows=qr_rows(found.address),
         )
 
     async def CreateDeposit(
@@ -170,6 +179,9 @@ class CustomerDesk:
         key = digest(owner.name, terms.asset, terms.network, address, memo)
         if not (await self._verify(caller, request.code, key) or caller.operator):
             raise refused("adding an address needs an authenticator; ask staff to add it")
+        is_new = not await self._store.rows(ADDRESSES.select().filter_by(id=key))
+        if is_new and caller.operator and self._is_customers(owner.account_id):
+            await hold_withdrawals(self._ctx, caller, owner.name, "withdrawal addresses")
         usable_ns = (
             terms.address_delay_hours and time.time_ns() + terms.address_delay_hours * DAY_NS // 24
         )
@@ -196,9 +208,13 @@ class CustomerDesk:
         """The whole allow-list."""
         owner = await owner_of(self._ctx, request, call.principal)
         query = ADDRESSES.select().filter_by(owner=owner.name).order_by("asset", "usable_ns", "id")
-        return pb.ListWithdrawalAddressesResponse(
+        answer = pb.ListWithdrawalAddressesResponse(
             addresses=map(_entry, await self._store.rows(query))
         )
+        if hold := credential_hold(self._ctx, owner.name):
+            answer.hold_end_time.FromDatetime(hold[0])
+            answer.hold_reason = hold[1]
+        return answer
 
     async def RemoveWithdrawalAddress(
         self, request: Any, call: Call
@@ -217,6 +233,26 @@ class CustomerDesk:
 
         await self._books.exclusively(remove)
         return pb.RemoveWithdrawalAddressResponse()
+
+    def concerns_customer(self, request: pb.AddWithdrawalAddressRequest) -> bool:
+        """Whether staff add the address for a customer."""
+        if not request.member:
+            raise invalid("member", "is required")
+        return self._is_customers(
+            named_owner(self._ctx, f"{request.member}/{request.account}").account_id
+        )
+
+    def _is_customers(self, account_id: int) -> bool:
+        account = self._ctx.directory.account(account_id)
+        return bool(account and account.independent)
+
+    def _address_sentence(self, request: pb.AddWithdrawalAddressRequest) -> str:
+        """It enters the log, so it has only the end of the address."""
+        terms, (address, memo) = terms_of(self._ctx.records, request.asset), _destination(request)
+        check_address(address, terms.network)
+        owner = named_owner(self._ctx, f"{request.member}/{request.account}").name
+        ends = f"{address[-ADDRESS_CHARS_SHOWN:]!r}" + (memo and f", memo ending in {memo[-4:]!r},")
+        return f"Add the {terms.asset} address ending in {ends} to the allow-list of {owner}."
 
     def _done(self, one: Payment, call: Call) -> pb.Payment:
         self._ctx.audit("action", call.principal, one.kind, f"{one.id} of {one.owner}: {one.state}")
@@ -257,6 +293,7 @@ class CustomerDesk:
         require_open(self._ctx, owner)
         if kind != DEPOSIT:
             require_no_kill_switch(self._ctx, owner)
+            require_no_hold(self._ctx, owner)
             require_no_stop(self._ctx.records, *owner.split("/", 1))
         if terms.deposits_paused if kind == DEPOSIT else terms.withdrawals_paused:
             raise refused(f"{kind}s of {terms.asset} are paused")

@@ -17,7 +17,7 @@ BATCH = 100
 REVERSAL_TEXT = (
     "The credit was taken back. Cover any debt, then ask the exchange to allow withdrawals."
 )
-WARNING = "If that was not you, change your password and contact the exchange at once."
+WARNING = "If that was not you, reset your password and contact support at once."
 
 
 async def send_notices(books: Books) -> None:
@@ -75,6 +75,7 @@ def _notice(one: Payment) -> SendNoticeRequest:
         member=one.member,
         account=one.account,
         topic="security" if is_request else "funding",
+        always_mail=one.kind == WITHDRAWAL,
         subject=f"{one.kind.capitalize()} of {amount} {one.asset} {step}",
         text="\n".join([*lines, *["", WARNING] * is_request]),
         data={"id": one.id, "state": one.state, "asset": one.asset, "amount": amount},

@@ -23,6 +23,7 @@ from exchange.rpc.access.account_stops import require_no_stop
 from exchange.rpc.access.ported_accounts import lineage
 from exchange.services.funding.accounts import (
     refused,
+    require_no_hold,
     require_no_kill_switch,
     require_open,
     withdrawable,
@@ -125,6 +126,7 @@ class Payouts:
         await self.pause.enforce()
         require_open(self._ctx, payment.owner)
         require_no_kill_switch(self._ctx, payment.owner)
+        require_no_hold(self._ctx, payment.owner)
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
         if payment.custodian in self.custodians and is_short(records, payment.asset):

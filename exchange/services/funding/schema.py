@@ -28,7 +28,7 @@ PAYMENTS = sa.Table(
     sa.Column("reference", sa.Text, index=True),
     sa.Column("confirmations", sa.BigInteger),
     sa.Column("note", PersonalText),
-    sa.Column("request_id", sa.Text),
+    sa.Column("request_id", sa.Text, index=True),
     sa.Column("requester", sa.Text),
     sa.Column("handler", sa.Text),
     sa.Column("last_request", sa.Text),
@@ -212,6 +212,7 @@ def _v3(op: Operations) -> None:
         sa.Column("is_address_removed", sa.Boolean, server_default=sa.false()),
     ):
         op.add_column("funding_payments", column)
+    op.create_index("ix_funding_payments_request_id", "funding_payments", ["request_id"])
     op.create_index("ix_funding_payments_updated_ns", "funding_payments", ["updated_ns"])
     op.create_table(
         "funding_reconciliations",

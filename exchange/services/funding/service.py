@@ -44,9 +44,19 @@ async def run(ctx: Context[Config]) -> None:
 
 def review(ctx: Context[Config]) -> Iterator[Finding]:
     """What `exctl doctor` lists."""
+    from exchange.services.funding.terms import Terms, untraded
+
     if ctx.config.sandbox:
         problem = "the sandbox custodian can give customers play money"
         yield Finding("sandbox", problem, "remove funding.sandbox from services.toml", serious=True)
+    for asset, _ in ctx.records.items(ASSETS):
+        terms = ctx.records.decoded_or(ASSETS, asset, Terms, None)
+        if terms and not terms.deposits_paused and (problem := untraded(ctx, asset)):
+            fix = f"list an instrument, or run `exctl funding set {asset} --deposits-paused`"
+            yield Finding("untraded", f"customers can deposit {asset}, but {problem}", fix)
+    if ctx.records.count(ASSETS) and not ctx.config.hold_hours:
+        problem = "a change of a customer's credentials holds no withdrawals"
+        yield Finding("hold", problem, "remove funding.hold_hours from services.toml")
     if ctx.records.count(ASSETS) and not ctx.config.proof_hours:
         problem = "no proof of liabilities is published regularly"
         yield Finding("liabilities", problem, "set funding.proof_hours = 24 in services.toml")
@@ -60,6 +70,6 @@ SERVICE = Service(
     spans=True,
     rereads_config=True,
     extra="web,sql",
-    needs=("aiohttp", "alembic", "sqlalchemy"),
+    needs=("aiohttp", "alembic", "segno", "sqlalchemy"),
     review=review,
 )

@@ -36,7 +36,14 @@ from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.reconciliation.reconciler import Reconciler
 from exchange.services.funding.removals import Removal
 from exchange.services.funding.schema import PAYMENTS
-from exchange.services.funding.terms import ASSETS_MAX, Terms, checked_terms, line, terms_of
+from exchange.services.funding.terms import (
+    ASSETS_MAX,
+    Terms,
+    checked_terms,
+    line,
+    terms_of,
+    untraded,
+)
 from exchange.services.runtime import lookups
 
 IDS_MAX = 100
@@ -69,7 +76,8 @@ class Servicer(CustomerDesk):
             self._payouts.pause.report()
 
         await self._books.exclusively(store)
-        return pb.SetFundingAssetResponse(terms=terms_of(ctx.records, terms.asset).message())
+        stored = terms_of(ctx.records, terms.asset).message()
+        return pb.SetFundingAssetResponse(terms=stored, warning=untraded(ctx, terms.asset))
 
     async def ListFundingAssets(self, request: Any, call: Call) -> pb.ListFundingAssetsResponse:
         """The terms of one asset, or of all."""
@@ -184,6 +192,8 @@ class Servicer(CustomerDesk):
             new = checked_terms(request.terms, self._custodians)
             old = self._ctx.records.decoded(ASSETS, new.asset, Terms)
             return f"Change the payment terms of {new.asset}: {new.changes(old)}." if old else ""
+        if isinstance(request, pb.AddWithdrawalAddressRequest):
+            return self._address_sentence(request)
         if isinstance(request, pb.ReleasePayoutsRequest):
             if not (found := stops.to_release(self._ctx.records, request)):
                 raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")

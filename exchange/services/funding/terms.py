@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from difflib import get_close_matches
+from typing import Any
 
 import msgspec
 
@@ -19,6 +21,7 @@ from exchange.model.units import CASH_DECIMALS
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.funding.config import MANUAL
+from exchange.services.runtime import Context
 
 ASSETS_MAX = 2000
 COIN_DECIMALS = 8
@@ -101,6 +104,18 @@ def terms_of(records: Records, asset: str) -> Terms:
         return terms
     known = ", ".join(key for key, _ in records.items(ASSETS)) or "none yet"
     raise invalid("asset", f"{asset[:40]!r} is not open for payments; these are: {known:.300}")
+
+
+def untraded(ctx: Context[Any], asset: str) -> str:
+    """A warning if no instrument is priced in an asset or delivers it; else ""."""
+    listed = (one for shard in ctx.shards for one in shard.directory.instruments())
+    traded = {name for one in listed for name in (one.currency, one.base_asset) if name}
+    if asset in traded:
+        return ""
+    close = get_close_matches(asset, sorted(traded), 2)
+    return f"no instrument trades {asset}" + (
+        f"; did you mean {' or '.join(close)}?" if close else ""
+    )
 
 
 def line(text: str, field: str, *, required: bool = False) -> str:

@@ -25,7 +25,7 @@ from exchange.model.store.namespaces import GATES, KEYS, SESSIONS, USERS
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
 from exchange.rpc.access.identities import Credential, User
-from exchange.rpc.access.kyc_status import BLOCKING, Gate, kyc_status
+from exchange.rpc.access.kyc_status import BLOCKING, Gate, kyc_state, kyc_status
 from exchange.services.identity.batches import chunks, insert_all
 from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import CHANGES
@@ -49,11 +49,18 @@ def changes_in(batches: list[EventBatch]) -> list[dict[str, Any]]:
             "seq": seq,
             "ts_ns": batch.head.ts_ns,
             "decision": decision,
+            "state": _state(event),
         }
         for batch in batches
         for seq, _, event in batch.of_kinds(_RECORDS)
         if isinstance(event, RecordChanged) and (decision := _decision(event))
     ]
+
+
+def _state(event: RecordChanged) -> str:
+    record = event.record
+    is_gate = record.namespace == GATES
+    return decode_record(GATES, record.key, record.value, Gate).state if is_gate else ""
 
 
 def _decision(event: RecordChanged) -> str:
@@ -111,7 +118,7 @@ async def decide_again(ctx: Context[Any], store: Store) -> None:
         try:
             if row.decision not in _RESTRICTIONS:
                 named.append(text)
-            elif await _restrict(ctx, row.namespace, row.key, row.decision):
+            elif await _restrict(ctx, row.namespace, row.key, row.decision, row.state):
                 repeated.append(text)
         except UnreadableRecord:
             waiting[row.namespace, row.key] = text
@@ -142,16 +149,17 @@ async def _decide_after_repair(
             return await decide_again(ctx, store)
 
 
-async def _restrict(ctx: Context[Any], namespace: str, key: str, decision: str) -> bool:
+async def _restrict(ctx: Context[Any], namespace: str, key: str, decision: str, state: str) -> bool:
     """Returns whether that changed anything."""
     records, version = ctx.records, ctx.records.version(namespace, key)
     changed: Credential | User
     if namespace == GATES:
         member, account = account_names(ctx.directory, int(key))
         with suppress(UnreadableRecord):  # the decision replaces it
-            if not member or kyc_status(records, int(key)) == decision:
+            is_same = kyc_status(records, int(key)) == decision
+            if not member or (is_same and state in {"", kyc_state(records, int(key))}):
                 return False
-        request = SetKycStatusRequest(member=member, account=account, status=decision)
+        request = SetKycStatusRequest(member=member, account=account, status=decision, state=state)
         await ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
         await ctx.sync()
         return True

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 from decimal import Decimal
 from typing import Annotated
+from urllib.parse import urlsplit
 
 import msgspec
 
@@ -13,6 +14,7 @@ from exchange.config.node_config import Positive
 from exchange.services.runtime.outbound.mail import Smtp
 
 Percent = Annotated[int, msgspec.Meta(ge=50, le=100)]
+TEMPLATE_ACCOUNT = "sign-up-template"
 USUAL_THRESHOLDS = dict.fromkeys(("USD", "EUR", "GBP", "CHF", "USDT", "USDC"), Decimal(10_000))
 
 
@@ -70,10 +72,13 @@ class SignUpConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Attributes:
         member: the member that holds these accounts.
         kyc: each starts as `pending`, even if the venue's other new accounts do not.
+        template: an account of that member. If it exists, each starts with a copy of its limits,
+            runaway limits and restrictions.
     """
 
     member: str
     kyc: bool = True
+    template: str = TEMPLATE_ACCOUNT
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -88,7 +93,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         match_score: similarity at which a name matches a sanctions list.
         hold_on_hit: a sanctions alert makes an active account `pending`, which blocks its
             withdrawals and new orders until a review.
-        venue_name: shown in mail and authenticator apps.
+        venue_name: shown in mail, the console and authenticator apps, if the brand has no name.
         console_url: the console's public address, for links in mail.
         hourly_links_max: mailed links of each kind per hour: sign-up, reset and new address.
         webhooks: whether users may have notices sent to a URL of their own.
@@ -96,6 +101,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         sub_accounts_max: how many sub-accounts an investor may open.
         member_accounts_max: beyond this many accounts of a member, only staff open more.
         smtp: the mail server for links and notices.
+        mailbox: for a trial without one. Anybody on this machine reads all mail in the console.
     """
 
     database: str = ""
@@ -113,6 +119,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     sub_accounts_max: Annotated[int, msgspec.Meta(ge=0, le=99)] = 0
     member_accounts_max: Positive = 10_000
     smtp: Smtp = Smtp()
+    mailbox: bool = False
     sign_up: SignUpConfig | None = None
     oidc: OidcConfig | None = None
     aml: AmlConfig = AmlConfig()
@@ -123,7 +130,15 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise ValueError("mail needs smtp.sender, and console_url such as https://HOST")
         if smtp.host and smtp.security == "none" and not is_loopback(smtp.host):
             raise ValueError(f"smtp.security must be starttls or tls for {smtp.host}")
-        if self.sign_up and not (smtp.host and self.passwords):
-            raise ValueError("sign_up needs smtp.host, and passwords = true")
+        is_local = is_loopback(urlsplit(self.console_url).hostname or "localhost")
+        if self.mailbox and (smtp.host or not is_local):
+            raise ValueError("mailbox is for a trial on one machine; remove it, and set smtp.host")
+        if self.sign_up and not (self.sends_mail and self.passwords):
+            raise ValueError("sign_up needs smtp.host or mailbox, and passwords = true")
         for network in self.webhook_networks:
             ipaddress.ip_network(network)
+
+    @property
+    def sends_mail(self) -> bool:
+        """Whether users can be reached by mail."""
+        return bool(self.smtp.host or self.mailbox)

@@ -17,13 +17,32 @@ from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.client import ClientError
 from exchange.feeds.refdata.records import Records, UnreadableRecord
 from exchange.model.enums import Standing
-from exchange.model.store.namespaces import APPROVALS, GATES, INVITATIONS, KEYS, SESSIONS, USERS
+from exchange.model.store.namespaces import (
+    APPROVALS,
+    CREDENTIAL_CHANGES,
+    GATES,
+    INVITATIONS,
+    KEYS,
+    SESSIONS,
+    USERS,
+)
+from exchange.model.units import NS_PER_S
+from exchange.rpc.access.credential_rule import HOLD_HOURS_MAX, Change
 from exchange.rpc.access.identities import Credential, Identities, User
-from exchange.rpc.access.kyc_status import BLOCKING, SUSPENDED, Gate, kyc_status
+from exchange.rpc.access.kyc_status import (
+    BLOCKING,
+    IN_REVIEW,
+    SUSPENDED,
+    Gate,
+    kyc_state,
+    kyc_status,
+)
 from exchange.rpc.held_requests import Held
 from exchange.services.identity.config import Config
-from exchange.services.identity.notices.outbox import erase_contact, save_contact
+from exchange.services.identity.customers.activity import SIGN_IN
+from exchange.services.identity.notices.outbox import NOTICES_KEPT_S, erase_contact, save_contact
 from exchange.services.identity.schema import (
+    ACTIVITY,
     CONTACTS,
     DELIVERIES,
     LINKS,
@@ -38,7 +57,7 @@ PERIOD_S = 300.0
 KEPT_S = 30 * 86_400
 """How long dead keys and decided approvals stay listed."""
 
-NOTICES_KEPT_S = 7 * 86_400
+SIGN_INS_KEPT_S = 365 * 86_400
 SLICE = 200
 T = TypeVar("T")
 
@@ -78,6 +97,8 @@ async def sweep(ctx: Context[Config], store: Store, now: float) -> None:
     async for account in _slowly(ctx.directory.accounts(0)):
         try:
             status, new_status = kyc_status(ctx.records, account.account_id), ""
+            if account.reduce_only and kyc_state(ctx.records, account.account_id) == IN_REVIEW:
+                continue
         except UnreadableRecord:
             # An unreadable status suspends its account. An unreadable policy must not suspend all.
             has_status = ctx.records.version(GATES, str(account.account_id))
@@ -112,6 +133,16 @@ async def sweep(ctx: Context[Config], store: Store, now: float) -> None:
                 await store.write(partial(erase_contact, uid=uid))
             elif (user := identities.user(name)) and place != [user.member, user.account]:
                 await store.write(partial(save_contact, name=name, user=user))
+    await _drop_expired(ctx, store, now)
+
+
+async def _drop_expired(ctx: Context[Config], store: Store, now: float) -> None:
+    async for key, record in _slowly(ctx.records.items(CREDENTIAL_CHANGES)):
+        change = ctx.records.decoded_or(CREDENTIAL_CHANGES, key, Change, None)
+        if change and change.held_since < now - HOLD_HOURS_MAX * 3600:
+            await ctx.client.delete_record(CREDENTIAL_CHANGES, key, expected_version=record.version)
+    is_old = ACTIVITY.c.ts_ns < int(now - SIGN_INS_KEPT_S) * NS_PER_S
+    await store.execute(ACTIVITY.delete().filter_by(kind=SIGN_IN).where(is_old))
     await store.execute(REFRESH_TOKENS.delete().where(REFRESH_TOKENS.c.ends < now))
     await store.execute(LINKS.delete().where(LINKS.c.expires < now))
     await store.execute(DELIVERIES.delete().where(DELIVERIES.c.created < now - NOTICES_KEPT_S))

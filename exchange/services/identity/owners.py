@@ -10,8 +10,10 @@ import sqlalchemy as sa
 from exchange.feeds.refdata.directory import Directory
 from exchange.services.identity.batches import chunks, insert_all
 from exchange.services.identity.schema import (
+    ACTIVITY,
     ALERTS,
     DECISIONS,
+    NAME_TERMS,
     OWNERS,
     PARTIES,
     PROFILES,
@@ -19,7 +21,7 @@ from exchange.services.identity.schema import (
 )
 from exchange.services.runtime.lookups import account_names
 
-_BY_ACCOUNT = (PROFILES, PARTIES, DECISIONS, ALERTS, TRANSFERS)
+_BY_ACCOUNT = (PROFILES, PARTIES, DECISIONS, ALERTS, TRANSFERS, NAME_TERMS, ACTIVITY)
 
 
 def claim(db: sa.Connection, directory: Directory, *account_ids: int) -> None:

@@ -32,6 +32,7 @@ REFRESH_TOKENS = sa.Table(
     sa.Column("family_hash", sa.Text, nullable=False),
     sa.Column("token_hash", sa.Text, nullable=False),
     sa.Column("ends", sa.Double, nullable=False),
+    sa.Column("address", PersonalText, nullable=False, default=""),
 )
 PROFILES = sa.Table(
     "identity_profiles",
@@ -57,6 +58,31 @@ DECISIONS = sa.Table(
     sa.Column("reviewer", sa.Text, nullable=False),
     sa.Column("note", PersonalText, nullable=False),
     sa.Column("callback_id", sa.Text, unique=True),
+    sa.Column("message", PersonalText, nullable=False, default=""),
+)
+NAME_TERMS = sa.Table(
+    "identity_name_terms",
+    TABLES,
+    sa.Column("id", sa.Integer, primary_key=True),
+    sa.Column("account_id", sa.BigInteger, nullable=False, index=True),
+    sa.Column("term", PersonalText, nullable=False),
+    sa.Index("identity_name_terms_by_term", "term", "account_id"),
+)
+ACTIVITY = sa.Table(
+    "identity_activity",
+    TABLES,
+    sa.Column("id", sa.Integer, primary_key=True),
+    sa.Column("account_id", sa.BigInteger, nullable=False),
+    sa.Column("uid", sa.Text, nullable=False, default=""),
+    sa.Column("kind", sa.Text, nullable=False),
+    sa.Column("ts_ns", sa.BigInteger, nullable=False, index=True),
+    sa.Column("actor", sa.Text, nullable=False),
+    sa.Column("text", PersonalText, nullable=False),
+    sa.Column("note", PersonalText, nullable=False, default=""),
+    sa.Column("address", PersonalText, nullable=False, default=""),
+    sa.Column("cause", sa.Text, unique=True),
+    sa.Index("identity_activity_by_customer", "account_id", "id"),
+    sa.Index("identity_activity_by_user", "uid", "kind", "address"),
 )
 SANCTIONS = sa.Table(
     "identity_sanctions",
@@ -94,6 +120,7 @@ CHANGES = sa.Table(
     sa.Column("ts_ns", sa.BigInteger, nullable=False, index=True),
     sa.Column("decision", sa.Text, nullable=False),
     sa.Column("is_lost", sa.Boolean, nullable=False, default=False),
+    sa.Column("state", sa.Text, nullable=False, default=""),
 )
 ALERTS = sa.Table(
     "identity_alerts",
@@ -289,5 +316,42 @@ def _add_self_service(op: Operations) -> None:
     )
 
 
+def _add_customer_record(op: Operations) -> None:
+    for table, name in (
+        ("identity_refresh_tokens", "address"),
+        ("identity_decisions", "message"),
+        ("identity_access_changes", "state"),
+    ):
+        op.add_column(table, sa.Column(name, sa.Text, nullable=False, server_default=""))
+    op.create_table(
+        "identity_name_terms",
+        sa.Column("id", sa.Integer, primary_key=True),
+        sa.Column("account_id", sa.BigInteger, nullable=False, index=True),
+        sa.Column("term", sa.Text, nullable=False),
+        sa.Index("identity_name_terms_by_term", "term", "account_id"),
+    )
+    op.create_table(
+        "identity_activity",
+        sa.Column("id", sa.Integer, primary_key=True),
+        sa.Column("account_id", sa.BigInteger, nullable=False),
+        sa.Column("uid", sa.Text, nullable=False),
+        sa.Column("kind", sa.Text, nullable=False),
+        sa.Column("ts_ns", sa.BigInteger, nullable=False, index=True),
+        *(
+            sa.Column(name, sa.Text, nullable=False)
+            for name in ("actor", "text", "note", "address")
+        ),
+        sa.Column("cause", sa.Text, unique=True),
+        sa.Index("identity_activity_by_customer", "account_id", "id"),
+        sa.Index("identity_activity_by_user", "uid", "kind", "address"),
+    )
+
+
 MIGRATIONS = [_v1]
-ADDITIONS = [_add_owners_and_changes, _add_sanctions_details, _add_parties, _add_self_service]
+ADDITIONS = [
+    _add_owners_and_changes,
+    _add_sanctions_details,
+    _add_parties,
+    _add_self_service,
+    _add_customer_record,
+]

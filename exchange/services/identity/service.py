@@ -13,9 +13,11 @@ from exchange.services.runtime import Context, Service
 
 async def run(ctx: Context[Config]) -> None:
     """Serve sign-in, self-service, KYC and party data, and monitor transfers."""
-    from exchange.api.v1 import customer_service_pb2, party_service_pb2
+    from exchange.api.v1 import customer_service_pb2, party_service_pb2, support_service_pb2
     from exchange.api.v1.identity_service_pb2 import DESCRIPTOR
     from exchange.services.identity.accounts.servicer import AccountServicer
+    from exchange.services.identity.customers.lifecycle import Lifecycle
+    from exchange.services.identity.customers.servicer import SupportServicer
     from exchange.services.identity.housekeeping import keep_house, watch_records
     from exchange.services.identity.kyc.screening import Screening
     from exchange.services.identity.kyc.servicer import KycServicer
@@ -37,7 +39,9 @@ async def run(ctx: Context[Config]) -> None:
     store = await open_identity_store(ctx)
     screening, apis = Screening(store, ctx.config.match_score), DESCRIPTOR.services_by_name
     outbox, own = Outbox(ctx, store), customer_service_pb2.DESCRIPTOR.services_by_name
-    kyc = KycServicer(ctx, store, screening, outbox)
+    lifecycle = Lifecycle(ctx, store, outbox)
+    kyc = KycServicer(ctx, store, screening, outbox, lifecycle)
+    support = SupportServicer(ctx, store, outbox, kyc.closure)
     parties = PartyServicer(ctx, store)
     await parties.start()
     await ctx.serve_grpc(
@@ -47,7 +51,9 @@ async def run(ctx: Context[Config]) -> None:
         (own["CustomerAccountService"], AccountServicer(ctx, store, outbox)),
         (apis["KycService"], kyc),
         (party_service_pb2.DESCRIPTOR.services_by_name["PartyService"], parties),
+        (support_service_pb2.DESCRIPTOR.services_by_name["SupportService"], support),
     )
+    ctx.spawn(lifecycle.index_older_profiles())
     ctx.spawn(screening.keep_screening(kyc.hold_flagged))
     ctx.spawn(kyc.follow_edition())
     ctx.spawn(keep_house(ctx, store))
@@ -64,6 +70,13 @@ def review(ctx: Context[Config]) -> Iterator[Finding]:
             "customers' personal data is stored unencrypted",
             "run `exctl encryption keygen FILE`, and give its absolute path as "
             "personal_data_key_file in services.toml",
+        )
+    if ctx.config.mailbox:
+        yield Finding(
+            "mailbox",
+            "mail is not sent, and anybody on this machine or behind a proxy on it can read it",
+            "replace identity.mailbox with [identity.smtp] in services.toml",
+            serious=True,
         )
     paid = {asset for asset, _ in ctx.records.items(ASSETS)}
     if unwatched := paid - ctx.config.aml.thresholds.keys():
@@ -89,10 +102,11 @@ SERVICE = Service(
         "cleanco",
         "jwt",
         "numpy",
+        "pycountry",
         "rapidfuzz",
         "segno",
         "sqlalchemy",
-        "tzdata",
+        "zxcvbn",
     ),
     rereads_config=True,
     review=review,

@@ -12,10 +12,12 @@ import time
 import msgspec
 from msgspec.structs import replace
 
+from exchange.api.v1.access_service_pb2 import RevokeApiKeyRequest
+from exchange.api.v1.customer_service_pb2 import LoginSession
 from exchange.api.v1.identity_service_pb2 import Session
 from exchange.client import ClientError
 from exchange.client.errors import ignoring
-from exchange.model.store.namespaces import SESSIONS
+from exchange.model.store.namespaces import KEYS, SESSIONS
 from exchange.rpc.access.identities import (
     SESSION_PREFIX,
     Credential,
@@ -28,6 +30,7 @@ from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.services.identity.config import Config
 from exchange.services.identity.schema import REFRESH_TOKENS as TOKENS
+from exchange.services.identity.throttle import client_address
 from exchange.services.runtime import Context, Principal
 from exchange.services.runtime.state.store import Store
 
@@ -56,7 +59,9 @@ class Sessions:
         self._ctx, self._store = ctx, store
         self._identities = Identities(ctx.records)
 
-    async def open(self, user: str, uid: str, sub_account: str = "", ends: float = 0) -> Session:
+    async def open(
+        self, user: str, uid: str, sub_account: str = "", ends: float = 0, created: float = 0
+    ) -> Session:
         """Start a session for an authenticated user."""
         self._identities.active_user(user, uid)
         await self.end_all(user, keep=USER_SESSIONS_MAX - 1)
@@ -69,9 +74,11 @@ class Sessions:
         ends = ends or now + self._ctx.config.session_s
         hashes = {"family_hash": hash_secret(family), "token_hash": hash_secret(token)}
         await self._store.execute(
-            TOKENS.insert().values(session=key, user=user, ends=ends, **hashes)
+            TOKENS.insert().values(
+                session=key, user=user, ends=ends, address=client_address(), **hashes
+            )
         )
-        new = Credential("", now, user=user, uid=uid, sub_account=sub_account)
+        new = Credential("", created or now, user=user, uid=uid, sub_account=sub_account)
         return await self._issue(key, new, token, ends)
 
     async def switch(self, who: Principal, uid: str, sub_account: str) -> Session:
@@ -79,7 +86,8 @@ class Sessions:
         rows = await self._store.rows(TOKENS.select().filter_by(session=who.credential))
         if not rows:
             raise invalid_token("the session has ended; sign in again")
-        session = await self.open(who.user, uid, sub_account, rows[0].ends)
+        created = self.record(who.credential).created
+        session = await self.open(who.user, uid, sub_account, rows[0].ends, created)
         await self.end(who.credential)
         return session
 
@@ -101,6 +109,47 @@ class Sessions:
         except ClientError:
             await self._swap(key, successor, token)  # the client can retry after the outage
             raise
+
+    def record(self, key: str) -> Credential:
+        """A session's replicated record."""
+        if session := self._ctx.records.decoded(SESSIONS, key, Credential):
+            return session
+        raise invalid_token("the session has ended; sign in again")
+
+    async def confirm(self, key: str) -> None:
+        """Note, where the nodes see it, that the second factor was just shown."""
+        value = msgspec.json.encode(replace(self.record(key), confirmed=time.time()))
+        await self._ctx.put_record(SESSIONS, key, value, self._ctx.records.version(SESSIONS, key))
+
+    async def listed(self, user: str, current: str = "") -> list[LoginSession]:
+        """A user's sessions, newest first."""
+        own = TOKENS.select().filter_by(user=user).where(TOKENS.c.ends > time.time())
+        found = []
+        for row in await self._store.rows(own.order_by(TOKENS.c.ends.desc())):
+            session = self._ctx.records.decoded(SESSIONS, row.session, Credential)
+            if session and not session.revoked:
+                one = LoginSession(
+                    id=row.session, address=row.address, current=row.session == current
+                )
+                one.create_time.FromSeconds(int(session.created))
+                one.expire_time.FromSeconds(int(row.ends))
+                found.append(one)
+        return found
+
+    def working_keys(self, user: str) -> list[str]:
+        """The ids of a user's API keys that are neither revoked nor expired."""
+        records, now = self._ctx.records, time.time()
+        keys = {
+            x: records.decoded_or(KEYS, x, Credential, None)
+            for x in records.keys_with(KEYS, user=user)
+        }
+        return [x for x, key in keys.items() if key and not (key.revoked or 0 < key.expires <= now)]
+
+    async def revoke_keys(self, user: str) -> None:
+        """Revoke a user's API keys. End the sessions first, which could make more."""
+        await self._ctx.sync()
+        for key in self.working_keys(user):
+            await self._ctx.client.call(RevokeApiKeyRequest(key=key))
 
     async def end(self, key: str) -> None:
         """End one session everywhere."""

@@ -12,8 +12,15 @@ from msgspec.structs import replace
 from exchange.api.v1 import access_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.ouch.logins import login_of
-from exchange.gateway.services.access.user_servicer import UserServicer, check_name, derived_id
+from exchange.gateway.policies.credentials import log_change
+from exchange.gateway.services.access.user_servicer import (
+    UserServicer,
+    check_name,
+    contains,
+    derived_id,
+)
 from exchange.model.store.namespaces import KEYS
+from exchange.rpc.access.credential_rule import require_confirmation
 from exchange.rpc.access.identities import (
     KEY_PREFIX,
     SESSION_PREFIX,
@@ -142,9 +149,17 @@ class AccessServicer(UserServicer):
             is_own = key == principal.credential or (owner.uid and found.user == principal.user)
             is_visible = reads_users and (principal.operator or owner.member == principal.member)
             is_wanted = (is_own or is_visible) and request.member in {"", owner.member}
-            return self._message(key, found) if is_wanted else None
+            texts = key, found.label, found.user, found.operator, owner.member
+            return (
+                self._message(key, found)
+                if is_wanted and contains(request.search, *texts)
+                else None
+            )
 
-        keys, token = await record_page(self._core, KEYS, request, row)
+        user = request.user or ("" if reads_users else principal.user)
+        keys, token = await record_page(
+            self._core, KEYS, request, row, **{"user": user} if user else {}
+        )
         header = response_header(self._core)
         return pb.ListApiKeysResponse(header=header, api_keys=keys, next_page_token=token)
 
@@ -159,7 +174,15 @@ class AccessServicer(UserServicer):
             if again != first or wanted.created - first.created > RETRY_S:
                 raise ClientFault("ALREADY_EXISTS", f"request id {request_id!r} made key {key}")
             wanted = first
+        require_confirmation(self._core.directory, call.principal, "create an API key")
         self._count_creation(call.principal)
+        if first is None:
+            held_for = "" if wanted.scopes == {READ} else "API keys"
+            await log_change(
+                self._core, call, self._owner(wanted), "An API key was created", held_for
+            )
+            if call.principal.account:  # a password reset may have ended the session meanwhile
+                self._identities.check(call.principal)
         # Nobody gets the secret of a key pair, but its listen keys derive from the hash.
         sealed = b"" if wanted.public_key else self._secret_box.seal(secret, key)
         made = replace(wanted, sha256=hash_secret(secret), sealed_secret=sealed)

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import access_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
+from exchange.gateway.policies.credentials import log_change, reaches_customers
 from exchange.gateway.policies.new_accounts import make_independent
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.store.namespaces import INVITATIONS, USERS
@@ -19,6 +20,7 @@ from exchange.rpc.access.permissions import (
     BROKER,
     INVESTOR,
     MEMBER_ROLES,
+    SERVICE,
     STAFF_ROLES,
     Permission,
     allows,
@@ -47,6 +49,11 @@ def check_name(name: str, field: str) -> None:
     """Raise ClientFault unless this can name a user or operator."""
     if not NAME_PATTERN.fullmatch(name):
         raise invalid(field, f"{name!r} must be 1 to 32 characters of A-Z a-z 0-9 . _ -")
+
+
+def contains(search: str, *texts: str) -> bool:
+    """Whether any text has the searched one, in any case."""
+    return not search or search.strip().casefold() in "\n".join(texts).casefold()
 
 
 class UserServicer:
@@ -80,6 +87,8 @@ class UserServicer:
         existing = self._identities.user(name)
         if existing is None:
             self._count_creation(call.principal)
+            if not call.principal.is_service and reaches_customers(self._core.directory, user):
+                await self._log_access(name, user, call)
             await self._attach(user, call)
             await write_record(self._core, call, USERS, name, user)
         elif existing != user:
@@ -99,6 +108,8 @@ class UserServicer:
         if request.HasField("disabled"):
             user = replace(user, disabled=request.disabled)
         if user != old:
+            if request.role or not user.disabled:
+                await self._log_access(name, user, call)
             await write_record(self._core, call, USERS, name, user)
         return pb.UpdateUserResponse(header=response_header(self._core), user=_message(name, user))
 
@@ -114,7 +125,10 @@ class UserServicer:
 
         def row(name: str) -> pb.User | None:
             user = self._identities.user(name)
-            return _message(name, user) if user and member in {"", user.member} else None
+            if user is None or member not in {"", user.member}:
+                return None
+            is_wanted = contains(request.search, name, user.role, user.member, user.account)
+            return _message(name, user) if is_wanted else None
 
         users, token = await record_page(self._core, USERS, request, row)
         header = response_header(self._core)
@@ -123,12 +137,28 @@ class UserServicer:
     async def InviteUser(self, request: pb.InviteUserRequest, call: Call) -> pb.InviteUserResponse:
         """Issue an invitation, which replaces any earlier one."""
         name, secret, now = request.user, secrets.token_hex(32), time.time()
-        uid = self._managed(name, call.principal).uid
-        made = Credential(hash_secret(secret), now, user=name, uid=uid, expires=now + INVITATION_S)
+        caller, user = call.principal, self._managed(name, call.principal)
+        made = Credential(
+            hash_secret(secret),
+            now,
+            operator="" if caller.is_service or caller.role == SERVICE else caller.operator,
+            user=name,
+            uid=user.uid,
+            expires=now + INVITATION_S,
+        )
+        await log_change(
+            self._core, call, user, "An invitation to your account was issued", "login"
+        )
         await write_record(self._core, call, INVITATIONS, name, made)
         return pb.InviteUserResponse(
             header=response_header(self._core), invitation=f"{name}:{secret}"
         )
+
+    async def _log_access(self, name: str, user: User, call: Call) -> None:
+        before = self._identities.user(name)
+        await log_change(self._core, call, user, f"User {name} got access to your account", "users")
+        if self._identities.user(name) != before:
+            raise ClientFault("VERSION_MISMATCH", f"user {name} was changed meanwhile; try again")
 
     async def _attach(self, user: User, call: Call) -> None:
         if user.account:

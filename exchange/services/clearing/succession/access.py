@@ -91,11 +91,14 @@ async def _copy_stops(keeper: Bookkeeper, old: int, new: int, reason: str) -> No
     is_current = not ctx.records.version(PORTED_TO, name_of(keeper.market, old))
     if is_current and (gate or kyc_status(ctx.records, new)):
         status = gate.status if gate else kyc_status(ctx.records, old) or APPROVED
-        await ctx.client.call(SetKycStatusRequest(member=member, account=name, status=status))
+        state = gate.state if gate else ""
+        await ctx.client.call(
+            SetKycStatusRequest(member=member, account=name, status=status, state=state)
+        )
     if is_current and account.standing == Standing.DISABLED and not (gate and gate.reopens):
         with ignoring("NO_CHANGE"):
             await ctx.client.update_account(member, name, Standing.DISABLED)
-    if account.reduce_only:
+    if account.reduce_only and not (gate and gate.reduces):
         with ignoring("NO_CHANGE"):
             await ctx.client.call(
                 UpdateAccountRequest(
@@ -117,7 +120,9 @@ async def link_accounts(keeper: Bookkeeper, old: int, new: int) -> None:
     await ctx.put_record(PORTED_TO, former, msgspec.json.encode(name))
     gate = ctx.records.decoded_or(GATES, str(old), Gate, Gate(SUSPENDED))
     if gate and gate.status in BLOCKING and kyc_status(ctx.records, new) not in BLOCKING:
-        await ctx.client.call(SetKycStatusRequest(status=gate.status, **owner(keeper.market, new)))
+        await ctx.client.call(
+            SetKycStatusRequest(status=gate.status, state=gate.state, **owner(keeper.market, new))
+        )
     if stop := ctx.records.get(ACCOUNT_STOPS, former):
         await ctx.client.put_record(ACCOUNT_STOPS, name, stop.value)
         await ctx.client.delete_record(ACCOUNT_STOPS, former)

@@ -5,13 +5,16 @@ from __future__ import annotations
 from exchange.api.v1.access_service_pb2 import CreateUserRequest
 from exchange.api.v1.access_service_pb2 import User as NewUser
 from exchange.api.v1.policy_service_pb2 import GetAccountPolicyRequest, SetKycStatusRequest
+from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_CASH
+from exchange.client.errors import ignoring
 from exchange.errors import ClientFault
 from exchange.model.store.namespaces import USERS
+from exchange.older_rules.new_sub_accounts import inherit_controls
 from exchange.rpc.access.identities import Identities, User, hash_secret
-from exchange.rpc.access.kyc_status import PENDING
+from exchange.rpc.access.kyc_status import PENDING, find_account
 from exchange.rpc.access.permissions import INVESTOR
 from exchange.rpc.translate.named import named_member
-from exchange.services.identity.config import Config, SignUpConfig
+from exchange.services.identity.config import TEMPLATE_ACCOUNT, Config, SignUpConfig
 from exchange.services.runtime import Context
 
 
@@ -36,6 +39,8 @@ async def sign_up_rules(ctx: Context[Config]) -> SignUpConfig:
     await ctx.sync()
     try:
         await _require_room(ctx, rules.member)
+        if rules.template not in {"", TEMPLATE_ACCOUNT}:
+            find_account(ctx.directory, rules.member, rules.template)
     except ClientFault as fault:
         ctx.alarm("sign-up", f"sign-ups are refused: {fault.message}")
         raise ClientFault("FAILED_PRECONDITION", closed) from fault
@@ -50,6 +55,8 @@ async def admit_customer(ctx: Context[Config], name: str) -> User:
     if ctx.directory.account_by_name(member.member_id, name) is None:
         await open_account(ctx, member.name, name, name)
     if not ctx.records.version(USERS, name):
+        if rules.template and ctx.directory.account_by_name(member.member_id, rules.template):
+            await _copy_template(ctx, member.name, rules.template, name)
         if rules.kyc:
             await ctx.client.call(
                 SetKycStatusRequest(member=member.name, account=name, status=PENDING)
@@ -61,6 +68,14 @@ async def admit_customer(ctx: Context[Config], name: str) -> User:
     if user is None or (user.role, user.member, user.account) != (INVESTOR, member.name, name):
         raise ClientFault("FAILED_PRECONDITION", f"the name {name} is taken; sign up again")
     return user
+
+
+async def _copy_template(ctx: Context[Config], member: str, template: str, name: str) -> None:
+    limits = (await ctx.home.client.portfolios(member, template))[0].limits
+    limits.account, limits.account_type = name, limits.account_type or ACCOUNT_TYPE_CASH
+    with ignoring("NO_CHANGE"):
+        await ctx.client.set_account_limits(member, name, limits)
+    await inherit_controls(ctx, member, template, name)
 
 
 async def _require_room(ctx: Context[Config], member: str) -> None:

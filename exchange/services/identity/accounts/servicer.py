@@ -19,7 +19,14 @@ from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.versions.rules_version import RULES_11
 from exchange.older_rules.new_sub_accounts import inherit_controls, inherit_limits
 from exchange.rpc.access.account_stops import require_no_default, require_no_stop, stop_key
-from exchange.rpc.access.kyc_status import APPROVED, BLOCKING, find_account, kyc_status
+from exchange.rpc.access.kyc_status import (
+    APPROVED,
+    BLOCKING,
+    IN_REVIEW,
+    find_account,
+    kyc_state,
+    kyc_status,
+)
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.access.ported_accounts import lineage_ids
 from exchange.rpc.access.sub_accounts import main_account, sub_accounts
@@ -33,6 +40,7 @@ from exchange.services.identity.accounts.limits import (
 )
 from exchange.services.identity.accounts.opening import open_account, request_id
 from exchange.services.identity.config import Config
+from exchange.services.identity.customers.record import Customers
 from exchange.services.identity.notices.outbox import ACCOUNT, Notice, Outbox
 from exchange.services.identity.schema import PROFILES
 from exchange.services.identity.sessions import Sessions, session_user, signed_in_user
@@ -119,9 +127,10 @@ class AccountServicer:
                 raise invalid(field, "is required")
         if not (units := cash_bound(request.amount, "amount")):
             raise invalid("amount", "must be above 0")
-        self._require_unblocked(who.member, source)
         records = self._ctx.records
-        if stop_key(records, who.member, source) != stop_key(records, who.member, target):
+        leaves = stop_key(records, who.member, source) != stop_key(records, who.member, target)
+        self._require_unblocked(who.member, source, allows_review=not leaves)
+        if leaves:
             require_no_stop(records, who.member, source)
             require_no_default(records, who.member)
         legs = [
@@ -174,13 +183,16 @@ class AccountServicer:
             raise invalid(field, f"{name[:40]!r} is not one of your accounts")
         return name
 
-    def _require_unblocked(self, member_name: str, name: str) -> None:
+    def _require_unblocked(
+        self, member_name: str, name: str, *, allows_review: bool = False
+    ) -> None:
         """The node does not apply KYC to a service's transfers, so it is applied here."""
         directory, records = self._ctx.directory, self._ctx.records
         member = named_member(directory, member_name)
         for each in (main_account(records, member_name, name), name):
             account = find_account(directory, member_name, each)
-            if (status := kyc_status(records, account.account_id)) in BLOCKING:
+            is_spared = allows_review and kyc_state(records, account.account_id) == IN_REVIEW
+            if (status := kyc_status(records, account.account_id)) in BLOCKING and not is_spared:
                 message = f"the identity check of account {each} is {status}; it must be approved"
                 raise ClientFault("KYC_REQUIRED", message)
             if (
@@ -236,6 +248,7 @@ class AccountServicer:
             active=self._ctx.directory.standing_of(account) == Standing.ACTIVE,
             reduce_only=portfolio.reduce_only,
             kyc_status=kyc_status(self._ctx.records, account.account_id),
+            state=Customers(self._ctx).shown_state(first),
             has_profile=bool(await self._store.rows(profile)),
             cash={balance.currency: balance.cash for balance in portfolio.balances},
             **{field: text for field, text in limits.items() if cash_bound(text, field)},

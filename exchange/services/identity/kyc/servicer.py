@@ -1,54 +1,55 @@
-"""KycService. The status is the node's replicated record; everything personal is stored here.
-
-The rows of a ported customer stay under its first account's id, and govern its present account.
-"""
+"""KycService. The status is the node's replicated record; everything personal is stored here."""
 
 from __future__ import annotations
 
-import asyncio
-import time
 from bisect import bisect_right
+from collections.abc import Sequence
 from itertools import islice
-from typing import Any
 
 import msgspec
 import sqlalchemy as sa
 
 from exchange.api.v1 import identity_service_pb2 as pb
-from exchange.api.v1.funding_service_pb2 import ErasePaymentDetailsRequest
-from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
-from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.errors import ClientFault, invalid
 from exchange.files.text import read_text
-from exchange.model.store.namespaces import ASSETS
+from exchange.model.store.namespaces import GATES
 from exchange.rpc.access.kyc_status import (
+    APPLIED,
     APPROVED,
+    CLOSED,
+    ERASED,
+    IN_REVIEW,
     PENDING,
     REJECTED,
+    RESTRICTED,
     SUSPENDED,
     checked_status,
     find_account,
-    kyc_status,
 )
-from exchange.rpc.access.ported_accounts import lineage_ids
-from exchange.rpc.access.principal import readable_member_id
-from exchange.rpc.access.sub_accounts import main_account
+from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.call import Call
-from exchange.rpc.translate.named import named_account
 from exchange.rpc.translate.page_token import decode_page_token, encode_page_token, page_size
 from exchange.services.identity import owners
+from exchange.services.identity.batches import chunks
 from exchange.services.identity.config import Config
-from exchange.services.identity.kyc.checks import checked_note, checked_profile
+from exchange.services.identity.customers.closure import Closure
+from exchange.services.identity.customers.details import profile_of
+from exchange.services.identity.customers.lifecycle import Decision, Lifecycle, last_message
+from exchange.services.identity.customers.name_search import index_name
+from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.kyc.checks import check_holder, checked_note, checked_profile
 from exchange.services.identity.kyc.list_servicer import ListServicer
 from exchange.services.identity.kyc.screening import KIND, Screening
-from exchange.services.identity.notices.outbox import ACCOUNT, Notice, Outbox, erase_contact
-from exchange.services.identity.schema import ALERTS, CONTACTS, DECISIONS, PARTIES, PROFILES
+from exchange.services.identity.notices.outbox import Outbox
+from exchange.services.identity.schema import ALERTS, DECISIONS, PROFILES
+from exchange.services.identity.sessions import session_user
+from exchange.services.identity.throttle import HOUR_S, Throttle
 from exchange.services.runtime import Context
-from exchange.services.runtime.lookups import account_names
 from exchange.services.runtime.outbound.webhooks import Signer
 from exchange.services.runtime.state.store import Store
 
-_UNKNOWN = ("NOT_FOUND", "UNKNOWN_")
+HOURLY_PROFILES_MAX = 20
+NEW_DETAILS = "new details"
 
 
 class ProviderResult(msgspec.Struct):
@@ -64,13 +65,20 @@ class KycServicer(ListServicer):
     """Answers KycService."""
 
     def __init__(
-        self, ctx: Context[Config], store: Store, screening: Screening, outbox: Outbox
+        self,
+        ctx: Context[Config],
+        store: Store,
+        screening: Screening,
+        outbox: Outbox,
+        lifecycle: Lifecycle,
     ) -> None:
         super().__init__(screening)
-        self._ctx, self._store, self._outbox = ctx, store, outbox
+        self._ctx, self._store, self._lifecycle = ctx, store, lifecycle
+        self._customers, self.closure = Customers(ctx), Closure(ctx, store, outbox, lifecycle)
         file = ctx.config.provider_secret_file
         self._provider = Signer(read_text(ctx.path(file))) if file else None
-        self._deciding = asyncio.Lock()
+        self._deciding, self._decide = lifecycle.deciding, lifecycle.decide
+        self._submissions = Throttle("changes of your details", HOUR_S)
 
     async def hold_flagged(self) -> None:
         """With `hold_on_hit`, make each active account with an open sanctions alert pending."""
@@ -79,8 +87,14 @@ class KycServicer(ListServicer):
             async with self._deciding:
                 await self._ctx.sync()
                 for (account_id,) in await self._store.rows(flagged):
-                    if self._names(account_id) and self._status(account_id) in {"", APPROVED}:
-                        await self._decide(account_id, PENDING, "screening", "sanctions alert")
+                    await self._hold(account_id)
+
+    async def _hold(self, customer: int) -> None:
+        customers = self._customers
+        if customers.names(customer) and customers.state(customer) in {APPROVED, IN_REVIEW}:
+            await self._decide(
+                customer, Decision(PENDING, "screening", "sanctions alert", RESTRICTED)
+            )
 
     async def follow_edition(self) -> None:
         """An edition that turns `hold_on_hit` on also holds for the alerts that are open."""
@@ -93,8 +107,14 @@ class KycServicer(ListServicer):
         self, request: pb.SubmitProfileRequest, call: Call
     ) -> pb.SubmitProfileResponse:
         """Store and screen a profile. New details need a new review, but lift no block."""
-        account_id = await self._account_id(request, call)
-        raw = checked_profile(request.profile).SerializeToString(deterministic=True)
+        account_id = await self._customers.requested(request, call)
+        profile = checked_profile(request.profile)
+        as_typed = profile.SerializeToString(deterministic=True)
+        if self._lifecycle.is_strict:
+            check_holder(profile)
+        if call.principal.account:
+            self._submissions.count({account_id: HOURLY_PROFILES_MAX})
+        raw = profile.SerializeToString(deterministic=True)
         await self._screening.lists()
 
         def save(db: sa.Connection) -> None:
@@ -103,22 +123,43 @@ class KycServicer(ListServicer):
             db.execute(
                 PROFILES.insert().values(account_id=account_id, profile=raw, is_screened=True)
             )
+            index_name(db, account_id, profile.full_name)
             self._screening.screen(db, account_id)
 
         async with self._deciding:
-            if not await self._store.rows(
-                PROFILES.select().filter_by(account_id=account_id, profile=raw)
-            ):
-                if self._status(account_id) in {"", APPROVED}:
-                    await self._decide(account_id, PENDING, call.principal.name, "new details")
+            self._require_open(account_id, CLOSED, ERASED)
+            own = PROFILES.select().filter_by(account_id=account_id)
+            if not await self._store.rows(own.where(PROFILES.c.profile.in_([raw, as_typed]))):
+                if self._customers.status(account_id) in {"", APPROVED, REJECTED}:
+                    state = self._customers.state(account_id)
+                    state = IN_REVIEW if state == APPROVED else state
+                    await self._decide(
+                        account_id, Decision(PENDING, call.principal.name, NEW_DETAILS, state)
+                    )
                 await self._store.write(save)
-        return pb.SubmitProfileResponse(status=self._status(account_id))
+            elif self._lifecycle.is_strict and self._customers.status(account_id) == REJECTED:
+                raise invalid(
+                    "profile", "these details were rejected; correct them, or ask support"
+                )
+            if self._ctx.config.hold_on_hit and await self._screening.is_flagged(account_id):
+                await self._hold(account_id)
+        return pb.SubmitProfileResponse(status=self._customers.status(account_id))
 
     async def GetKycStatus(
         self, request: pb.GetKycStatusRequest, call: Call
     ) -> pb.GetKycStatusResponse:
-        """The status alone; customers learn nothing of alerts."""
-        return pb.GetKycStatusResponse(status=self._status(await self._account_id(request, call)))
+        """Customers learn nothing of alerts, and a leaked API key shows no personal data."""
+        customer, who = await self._customers.requested(request, call), call.principal
+        answer = pb.GetKycStatusResponse(
+            status=self._customers.status(customer), state=self._customers.shown_state(customer)
+        )
+        if who.member and allows(who, Permission.KYC_SUBMIT) and session_user(self._ctx, who):
+            profile, answer.message = await self._store.read(
+                lambda db: (profile_of(db, customer), last_message(db, customer))
+            )
+            if profile is not None:
+                answer.profile.CopyFrom(profile)
+        return answer
 
     async def ListReviews(
         self, request: pb.ListReviewsRequest, call: Call
@@ -131,10 +172,17 @@ class KycServicer(ListServicer):
         after = decode_page_token(request.page_token, wanted)
         await self._ctx.sync()
         ids = self._ctx.directory.account_ids(0)
-        statuses = ((one, self._status(one)) for one in ids[bisect_right(ids, after) :])
+        if request.awaiting_decision:
+            ids = [one for one in await self._awaiting() if self._customers.status(one) == PENDING]
+        statuses = ((one, self._customers.status(one)) for one in ids[bisect_right(ids, after) :])
         matching = (row for row in statuses if row[1] and wanted in {"", row[1]})
-        found = islice((row for row in matching if self._main_id(row[0]) == row[0]), size)
-        reviews = {one: pb.Review(status=status, **self._names(one)) for one, status in found}
+        found = islice((row for row in matching if self._customers.holder(row[0]) == row[0]), size)
+        reviews = {
+            one: pb.Review(
+                status=status, state=self._customers.shown_state(one), **self._customers.names(one)
+            )
+            for one, status in found
+        }
 
         def complete(db: sa.Connection) -> None:
             for row in db.execute(PROFILES.select().where(PROFILES.c.account_id.in_(reviews))):
@@ -154,12 +202,27 @@ class KycServicer(ListServicer):
         self, request: pb.DecideReviewRequest, call: Call
     ) -> pb.DecideReviewResponse:
         """Set a status."""
-        account_id, status = await self._account_id(request, call), checked_status(request.status)
+        account_id, status = (
+            await self._customers.requested(request, call),
+            checked_status(request.status),
+        )
+        note = checked_note(request.note)
+        message = request.message.strip() and checked_note(request.message, "message")
         async with self._deciding:
-            if status == APPROVED and await self._screening.is_flagged(account_id):
-                message = "the account has an open sanctions alert; review and close it first"
-                raise ClientFault("FAILED_PRECONDITION", message)
-            await self._decide(account_id, status, call.principal.name, checked_note(request.note))
+            self._require_open(account_id, ERASED)
+            is_flagged = await self._screening.is_flagged(account_id)
+            if status == APPROVED and is_flagged:
+                why = "the account has an open sanctions alert; review and close it first"
+                raise ClientFault("FAILED_PRECONDITION", why)
+            if status == APPROVED and await self._lacks_details(account_id):
+                why = "the customer has sent no details; wait for them, or submit them first"
+                raise ClientFault("FAILED_PRECONDITION", why)
+            state = (
+                RESTRICTED if is_flagged and self._customers.state(account_id) != APPLIED else ""
+            )
+            await self._decide(
+                account_id, Decision(status, call.principal.name, note, state, message)
+            )
         return pb.DecideReviewResponse()
 
     async def ApplyProviderResult(
@@ -178,50 +241,28 @@ class KycServicer(ListServicer):
         note = checked_note(f"provider says {status}. {result.note}")
         await self._ctx.sync()
         account_id = find_account(self._ctx.directory, result.member, result.account).account_id
-        account_id = self._lineage(account_id)[0]
+        account_id = self._customers.lineage(account_id)[0]
         async with self._deciding:
             if not await self._store.rows(DECISIONS.select().filter_by(callback_id=callback_id)):
-                current = self._status(account_id)
+                new = Decision(status, "provider", note, callback_id=callback_id)
                 is_held = status == APPROVED and await self._screening.is_flagged(account_id)
-                if is_held or current in {REJECTED, SUSPENDED}:
-                    status = current
-                await self._decide(account_id, status, "provider", note, callback_id)
-        return pb.ApplyProviderResultResponse(status=self._status(account_id))
+                current, state = (
+                    self._customers.status(account_id),
+                    self._customers.state(account_id),
+                )
+                if is_held or await self._was_refused(account_id):
+                    message = await self._store.read(lambda db: last_message(db, account_id))
+                    new = new._replace(status=current, state=state, message=message)
+                elif state == RESTRICTED and status != APPROVED:
+                    new = new._replace(state=RESTRICTED)
+                await self._decide(account_id, new._replace(note="") if state == ERASED else new)
+        return pb.ApplyProviderResultResponse(status=self._customers.status(account_id))
 
     async def EraseProfile(
         self, request: pb.EraseProfileRequest, call: Call
     ) -> pb.EraseProfileResponse:
-        """Remove profile, party data and addresses, and every text that may quote them."""
-        lost = [
-            account_id
-            for account_id, names in (await self._store.read(owners.detached)).items()
-            if names["member"] == request.member and request.account in {"", names["account"]}
-        ]
-        try:
-            ids = self._lineage(await self._account_id(request, call))
-        except ClientFault as fault:
-            if not (lost and call.principal.operator and fault.reason.startswith(_UNKNOWN)):
-                raise
-            ids = []
-        places = [account_names(self._ctx.directory, one) for one in ids]
-        for member, account in places if self._ctx.records.count(ASSETS) else ():
-            await self._ctx.client.call(ErasePaymentDetailsRequest(member=member, account=account))
-
-        def erase(db: sa.Connection) -> None:
-            for member, account in {(request.member, request.account or request.member), *places}:
-                investors = sa.select(CONTACTS.c.uid).filter_by(member=member, account=account)
-                for uid in db.scalars(investors).all():
-                    erase_contact(db, uid)
-            for account_id in ids + lost:
-                for table in (PROFILES, PARTIES):
-                    db.execute(table.delete().filter_by(account_id=account_id))
-                hits = ALERTS.update().filter_by(kind=KIND, account_id=account_id)
-                db.execute(hits.values(subject="", detail="erased"))
-                for table in (ALERTS, DECISIONS):
-                    db.execute(table.update().filter_by(account_id=account_id).values(note=""))
-
-        await self._store.write(erase)
-        await self._store.purge()
+        """Erase a customer's personal data."""
+        await self.closure.erase(request, call)
         return pb.EraseProfileResponse()
 
     async def ListAmlAlerts(
@@ -242,7 +283,7 @@ class KycServicer(ListServicer):
                 key: getattr(row, key) for key in ("id", "kind", "detail", "closed_by", "note")
             }
             alert = response.alerts.add(
-                **fields, **lost.get(row.account_id, self._names(row.account_id))
+                **fields, **lost.get(row.account_id, self._customers.names(row.account_id))
             )
             alert.create_time.FromSeconds(row.ts_ns // 10**9)
         return response
@@ -260,48 +301,38 @@ class KycServicer(ListServicer):
         )
         return pb.CloseAmlAlertResponse()
 
-    async def _account_id(self, request: Any, call: Call) -> int:
-        await self._ctx.sync()
-        member_id = readable_member_id(call.principal, request.member, self._ctx.directory)
-        if not member_id:
-            raise invalid("member", "is required")
-        account = named_account(self._ctx.directory, member_id, request.account)
-        if not (
-            call.principal.operator or self._lineage(account.account_id)[-1] == account.account_id
-        ):
-            raise ClientFault("NOT_YOURS", f"account {account.name} has moved to another member")
-        return self._main_id(account.account_id)
+    def _require_open(self, customer: int, *ended: str) -> None:
+        if (state := self._customers.state(customer)) in ended:
+            raise ClientFault(
+                "FAILED_PRECONDITION", f"{self._customers.label(customer)} is {state}"
+            )
 
-    def _main_id(self, account_id: int) -> int:
-        """A sub-account has no review of its own."""
-        member, name = account_names(self._ctx.directory, account_id)
-        main = main_account(self._ctx.records, member, name)
-        return self._lineage(find_account(self._ctx.directory, member, main).account_id)[0]
+    async def _lacks_details(self, customer: int) -> bool:
+        """A member's own accounts are vetted with the member."""
+        account = self._ctx.directory.account(customer)
+        is_due = self._lifecycle.is_strict and account and account.independent
+        return bool(is_due) and await self._store.read(lambda db: profile_of(db, customer)) is None
 
-    def _lineage(self, account_id: int) -> list[int]:
-        return lineage_ids(self._ctx.directory, account_id)
+    async def _was_refused(self, customer: int) -> bool:
+        """Whether it is rejected or suspended, or pending only for new details since then."""
+        column = DECISIONS.c
+        own = sa.select(column.status).filter_by(account_id=customer).order_by(column.id.desc())
+        is_verdict = (column.status != PENDING) | (
+            (column.note != NEW_DETAILS) & column.callback_id.is_(None)
+        )
+        last = [row.status for row in await self._store.rows(own.where(is_verdict).limit(1))]
+        status = self._customers.status(customer)
+        return status in {REJECTED, SUSPENDED} or (status == PENDING and last == [REJECTED])
 
-    def _status(self, account_id: int) -> str:
-        return kyc_status(self._ctx.records, self._lineage(account_id)[-1])
-
-    def _names(self, account_id: int) -> dict[str, Any]:
-        account = self._ctx.directory.account(self._lineage(account_id)[-1])
-        member = self._ctx.directory.member(account.member_id) if account else None
-        return {"member": member.name, "account": account.name} if account and member else {}
-
-    async def _decide(
-        self, account_id: int, status: str, reviewer: str, note: str, callback_id: str | None = None
-    ) -> None:
-        is_news = status not in {PENDING, self._status(account_id)}
-        names: dict[str, Any] = {}
-        while names != (present := self._names(account_id)):  # again if it was ported meanwhile
-            names, request = present, SetKycStatusRequest(status=status, **present)
-            await self._ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
-            await self._ctx.sync()
-        await self._store.write(lambda db: owners.claim(db, self._ctx.directory, account_id))
-        row = DECISIONS.insert().values(account_id=account_id, status=status, ts_ns=time.time_ns())
-        await self._store.execute(row.values(reviewer=reviewer, note=note, callback_id=callback_id))
-        if is_news:
-            text = f"The identity check of account {names['account']} is now {status}."
-            notice = Notice(ACCOUNT, f"Identity check {status}", text, {"status": status})
-            await self._outbox.to_account(names["member"], names["account"], notice)
+    async def _awaiting(self) -> Sequence[int]:
+        """The pending customers that have sent their details, by id."""
+        keys = self._ctx.records.keys_with(GATES, status=PENDING)
+        pending = list({self._customers.lineage(int(key))[0] for key in keys if key.isdecimal()})
+        whose = PROFILES.c.account_id
+        return await self._store.read(
+            lambda db: sorted(
+                one
+                for some in chunks(pending)
+                for one in db.scalars(sa.select(whose).where(whose.in_(some)))
+            )
+        )

@@ -32,6 +32,7 @@ from exchange.services.identity.notices.margin_calls import report_margin_calls
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import ALERTS, TRANSFERS
+from exchange.services.identity.sign_in.changes import Changes
 from exchange.services.runtime import Context, Page, Position, Shard
 from exchange.services.runtime.link.consumer import STEP_EVENTS
 from exchange.services.runtime.state.store import Store
@@ -52,6 +53,7 @@ async def monitor_transfers(ctx: Context[Config], store: Store, outbox: Outbox) 
 
 async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Outbox) -> None:
     number, stored = shard.number, store.positions
+    credentials = Changes(ctx, store, outbox)
     kinds = kinds_of(
         CashAdjusted,
         MarginCall,
@@ -70,6 +72,8 @@ async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Out
             async for page in shard.events(stored[number], kinds=kinds, linger_ms=LINGER_MS):
                 for batch in page.batches:
                     await report_margin_calls(ctx, shard, outbox, batch)
+                    if not number:
+                        await credentials.report_logged(batch)
                 changes = [] if number else changes_in(page.batches)
                 has_cash = any(batch.kinds & CASH.mask for batch in page.batches)
                 if changes or has_cash or page.position.seq >= stored[number].seq + STEP_EVENTS:

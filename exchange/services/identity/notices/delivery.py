@@ -16,10 +16,12 @@ import aiohttp
 import msgspec
 import sqlalchemy as sa
 
+from exchange.api.v1.customer_service_pb2 import LocalMail
 from exchange.errors import OperatorFault
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import MAIL, WEBHOOK, Notice, Outbox
 from exchange.services.identity.schema import DELIVERIES
+from exchange.services.identity.venue import mail_footer, venue_name
 from exchange.services.runtime import Context
 from exchange.services.runtime.outbound.mail import Mail, send_mail
 from exchange.services.runtime.outbound.webhooks import TIMEOUT_S, Signer, post
@@ -53,7 +55,7 @@ class Courier:
 
     def start(self) -> None:
         """Deliver on the configured channels until the service stops."""
-        if self._ctx.config.smtp.host:
+        if self._ctx.config.sends_mail:
             self._ctx.spawn(self._deliver(MAIL, self._mail))
         if self._ctx.config.webhooks:
             self._ctx.spawn(self._deliver(WEBHOOK, self._post))
@@ -87,7 +89,13 @@ class Courier:
     async def _mail(self, row: sa.Row[Any]) -> str:
         """Why it must be tried again. A server's text may quote the address, so it is left out."""
         ctx, notice, problem = self._ctx, msgspec.json.decode(row.body, type=Notice), ""
-        mail = Mail(row.id, row.target, f"{ctx.config.venue_name}: {notice.subject}", notice.text)
+        subject, text = f"{venue_name(ctx)}: {notice.subject}", notice.text + mail_footer(ctx)
+        if ctx.config.mailbox:
+            kept = LocalMail(recipient=row.target, subject=subject, text=text)
+            kept.time.FromDatetime(notice.timestamp)
+            self._outbox.mailbox.appendleft(kept)
+            return ""
+        mail = Mail(row.id, row.target, subject, text)
         try:
             await asyncio.get_running_loop().run_in_executor(
                 self._mailers, send_mail, ctx.config.smtp, ctx.path, mail

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 import time
+from collections import deque
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
@@ -12,6 +13,8 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from exchange.api.v1.customer_service_pb2 import LocalMail
+from exchange.feeds.refdata.brand import brand_of
 from exchange.model.store.namespaces import USERS
 from exchange.rpc.access.identities import User, hash_secret
 from exchange.rpc.access.kyc_status import find_account
@@ -19,11 +22,14 @@ from exchange.rpc.access.ported_accounts import lineage
 from exchange.rpc.access.sub_accounts import main_account
 from exchange.services.identity.config import Config
 from exchange.services.identity.schema import CONTACTS, DELIVERIES, LINKS
+from exchange.services.identity.venue import venue_name
 from exchange.services.runtime import Context
 from exchange.services.runtime.state.store import Store
 
 TOPICS = SECURITY, FUNDING, ACCOUNT, MARGIN = "security", "funding", "account", "margin"
 CHANNELS = MAIL, WEBHOOK = "mail", "webhook"
+NOTICES_KEPT_S = 7 * 86_400
+MAILBOX_MAX = 100
 
 
 class Notice(msgspec.Struct, frozen=True):
@@ -57,11 +63,13 @@ class Outbox:
 
     Attributes:
         queued: set when a channel has something new.
+        mailbox: the mail of a trial venue, newest first.
     """
 
     def __init__(self, ctx: Context[Config], store: Store) -> None:
         self._ctx, self._store = ctx, store
         self.queued = {channel: asyncio.Event() for channel in CHANNELS}
+        self.mailbox: deque[LocalMail] = deque(maxlen=MAILBOX_MAX)
 
     async def contact(self, **match: str) -> sa.Row[Any] | None:
         """The contact with this `uid` or `email`."""
@@ -76,13 +84,20 @@ class Outbox:
         """Mail an address that need not be confirmed."""
         await self._queue(notice, [(MAIL, uid, email)])
 
-    async def warn(self, uid: str, subject: str) -> None:
-        """Report a change of a user's login to them."""
-        text = f"{subject}. If this was not you, contact {self._ctx.config.venue_name} at once."
-        if contact := await self.contact(uid=uid):
-            await self._queue(Notice(SECURITY, subject, text), self._routes(contact, SECURITY))
+    def warning(self, subject: str, detail: str = "") -> Notice:
+        """The notice of a change that only the user should have asked for."""
+        desk = brand_of(self._ctx.records).support_email or venue_name(self._ctx)
+        advice = f"If you did not ask for this, contact {desk} at once."
+        return Notice(SECURITY, subject, " ".join(filter(None, (f"{subject}.", detail, advice))))
 
-    async def to_account(self, member: str, account: str, notice: Notice) -> None:
+    async def warn(self, uid: str, subject: str, detail: str = "") -> None:
+        """Report a change of a user's login to them."""
+        if contact := await self.contact(uid=uid):
+            await self._queue(self.warning(subject, detail), self._routes(contact, SECURITY))
+
+    async def to_account(
+        self, member: str, account: str, notice: Notice, *, always_mail: bool = False
+    ) -> None:
         """Notify its investors, and the member's own users unless it is a customer's account."""
         found = find_account(self._ctx.directory, member, account)
         names = [main_account(self._ctx.records, member, found.name)]
@@ -96,14 +111,18 @@ class Outbox:
         for contact in await self._store.rows(query):
             user = self._ctx.records.decoded_or(USERS, contact.user, User, nobody) or nobody
             is_current = (user.uid, user.member) == (contact.uid, member) and user.account in names
-            if is_current and not user.disabled:
-                routes += self._routes(contact, notice.type)
+            is_vital = bool(user.account) and (always_mail or notice.type == SECURITY)
+            if is_current and (is_vital or not user.disabled):
+                routes += self._routes(contact, notice.type, always_mail=always_mail)
         data = {"member": member, "account": found.name, **notice.data}
         await self._queue(msgspec.structs.replace(notice, data=data), routes)
 
-    def _routes(self, contact: sa.Row[Any], topic: str) -> list[tuple[str, str, str]]:
+    def _routes(
+        self, contact: sa.Row[Any], topic: str, *, always_mail: bool = False
+    ) -> list[tuple[str, str, str]]:
         config, routes = self._ctx.config, []
-        if config.smtp.host and contact.email and topic in {SECURITY, *contact.mail_topics.split()}:
+        is_wanted = always_mail or topic in {SECURITY, *contact.mail_topics.split()}
+        if config.sends_mail and contact.email and is_wanted:
             routes.append((MAIL, contact.uid, contact.email))
         if config.webhooks and contact.webhook_url and topic in contact.webhook_topics.split():
             routes.append((WEBHOOK, contact.uid, contact.webhook_url))

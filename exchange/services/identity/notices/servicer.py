@@ -9,8 +9,10 @@ from contextlib import suppress
 from urllib.parse import urlsplit
 
 from exchange.api.v1 import customer_service_pb2 as pb
-from exchange.errors import OperatorFault, invalid
+from exchange.config.address import is_loopback
+from exchange.errors import ClientFault, OperatorFault, invalid
 from exchange.model.notation.spelling import one_of
+from exchange.rpc.access.credential_rule import require_confirmation
 from exchange.rpc.call import Call
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.delivery import is_allowed
@@ -24,7 +26,7 @@ from exchange.services.identity.notices.outbox import (
 )
 from exchange.services.identity.schema import DELIVERIES
 from exchange.services.identity.sessions import signed_in_user
-from exchange.services.identity.throttle import HOUR_S, Throttle
+from exchange.services.identity.throttle import HOUR_S, Throttle, client_address
 from exchange.services.runtime import Context
 from exchange.services.runtime.outbound.webhooks import check_url
 from exchange.services.runtime.state.store import Store
@@ -40,6 +42,7 @@ class NoticeServicer:
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox
         self._changes = Throttle("changes of the webhook", HOUR_S)
+        self._mutings = Throttle("changes of mail topics", HOUR_S)
 
     async def GetNoticeSettings(
         self, request: pb.GetNoticeSettingsRequest, call: Call
@@ -53,7 +56,7 @@ class NoticeServicer:
             mail_topics=contact.mail_topics.split() if contact else TOPICS,
             webhook_topics=contact.webhook_topics.split() if contact else (),
             webhook_url=contact.webhook_url if contact else "",
-            offers_mail=bool(config.smtp.host),
+            offers_mail=config.sends_mail,
             offers_webhooks=config.webhooks,
             webhook_problem=failed[0].problem if failed else "",
         )
@@ -69,15 +72,33 @@ class NoticeServicer:
             "webhook_url": url,
         }
         contact = await self._outbox.contact(uid=user.uid)
-        if url and not (contact and contact.webhook_url == url):
+        before = contact.mail_topics.split() if contact else TOPICS
+        dropped = [topic for topic in before if topic not in changes["mail_topics"].split()]
+        is_new_url = url and not (contact and contact.webhook_url == url)
+        if is_new_url:
             self._check_url(url)
+        if dropped or is_new_url:
+            require_confirmation(self._ctx.directory, call.principal, "change your notices")
+        if dropped:
+            self._mutings.count({user.uid: HOURLY_URLS_MAX})
+        if is_new_url:
             self._changes.count({user.uid: HOURLY_URLS_MAX})
             secret = f"whsec_{base64.b64encode(secrets.token_bytes(24)).decode()}"
             changes["webhook_secret"] = secret
         await self._store.write(lambda db: save_contact(db, call.principal.user, user, **changes))
+        if dropped:
+            await self._outbox.warn(user.uid, f"Mail about {', '.join(dropped)} was switched off")
         if secret:
             await self._outbox.warn(user.uid, "Your webhook was changed")
         return pb.SetNoticeSettingsResponse(webhook_secret=secret)
+
+    async def ListMailbox(
+        self, request: pb.ListMailboxRequest, call: Call
+    ) -> pb.ListMailboxResponse:
+        """Its links open accounts, so it is shown on this machine only."""
+        if not (self._ctx.config.mailbox and is_loopback(client_address())):
+            raise ClientFault("NOT_FOUND", "there is no mailbox here; look in your own mail")
+        return pb.ListMailboxResponse(mails=self._outbox.mailbox)
 
     async def SendNotice(self, request: pb.SendNoticeRequest, call: Call) -> pb.SendNoticeResponse:
         """Queue a notice."""
@@ -89,7 +110,9 @@ class NoticeServicer:
         topic = one_of(request.topic, TOPICS, "topic")
         notice = Notice(topic, request.subject, request.text, dict(request.data), request.id)
         await self._ctx.sync()
-        await self._outbox.to_account(request.member, request.account, notice)
+        await self._outbox.to_account(
+            request.member, request.account, notice, always_mail=request.always_mail
+        )
         return pb.SendNoticeResponse()
 
     def _check_url(self, url: str) -> None:

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from datetime import date
 from functools import cache, partial
-from importlib.resources import files
+
+import pycountry
 
 from exchange.api.v1.party_service_pb2 import Party
 from exchange.model.notation.identifiers import is_lei
@@ -55,8 +56,7 @@ def _conflicts(party: Party) -> list[str]:
 
 @cache
 def _countries() -> frozenset[str]:
-    table = files("tzdata").joinpath("zoneinfo/iso3166.tab").read_text(encoding="utf-8")
-    return frozenset(re.findall(r"^([A-Z]{2})\t", table, re.MULTILINE))
+    return frozenset({"XK", *(one.alpha_2 for one in pycountry.countries)})  # XK is Kosovo
 
 
 def _text(most: int, value: str) -> str:
@@ -93,7 +93,7 @@ def _lei(value: str) -> str:
 
 def _bic(value: str) -> str:
     found = re.fullmatch(r"[A-Z0-9]{4}([A-Z]{2})[A-Z0-9]{2}([A-Z0-9]{3})?", code := _code(value))
-    if not found or found[1] not in {*_countries(), "XK"}:  # banks in Kosovo have that code
+    if not found or found[1] not in _countries():
         raise ValueError(f"{value[:40]!r} is not 8 or 11 characters with a country at places 5-6")
     return code
 

@@ -19,10 +19,12 @@ from exchange.services.identity.parties.checks import merged
 from exchange.services.identity.schema import PARTIES
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import party_name
+from exchange.services.runtime.peers.credential_changes import hold_withdrawals
 from exchange.services.runtime.peers.parties import HOUSE, IN_USE, PARTIES_MAX
 from exchange.services.runtime.state.store import Store
 
-PROBLEMS_SHOWN = 20
+PROBLEMS_SHOWN, CHANGES_SHOWN = 20, 50
+_DESTINATION = "bic", "depository_bic", "safekeeping_account", "cash_account"
 _KEY = sa.tuple_(PARTIES.c.account_id, PARTIES.c.role)
 
 
@@ -71,6 +73,9 @@ class PartyServicer:
         parties = await self._store.read(change)
         if parties and not request.validate_only:
             await self._announce()
+            for owner in self._redirected(request):
+                news = "Your settlement account was set"
+                await hold_withdrawals(self._ctx, call.principal, owner, "settlement account", news)
             parties = await self._store.write(save)
             for one in request.parties:
                 fields = " ".join(field.name for field, _ in one.ListFields()[1:])
@@ -119,6 +124,34 @@ class PartyServicer:
         await self._store.purge()
         self._ctx.audit("action", call.principal, "EraseParty", request.party)
         return pb.ErasePartyResponse(erased=bool(count))
+
+    def concerns_customer(self, request: pb.SetPartiesRequest) -> bool:
+        """Whether it says where a customer is paid."""
+        return bool(self._redirected(request))
+
+    async def summarize(self, request: pb.SetPartiesRequest) -> str:
+        """The sentence enters the log, so it has only the ends of the account numbers."""
+        await self._keys([one.party for one in request.parties])
+        changes = []
+        for owner, party in self._redirected(request).items():
+            given = (name for name in _DESTINATION if party.HasField(name))
+            ends = (f"{x.replace('_', ' ')} ending in {getattr(party, x)[-4:]!r}" for x in given)
+            changes.append(f"{owner} ({', '.join(ends)})")
+        if len(changes) > CHANGES_SHOWN:
+            raise invalid(
+                "parties", f"an approval covers {CHANGES_SHOWN} customers; split the file"
+            )
+        return f"Set the settlement accounts of {'; '.join(changes)}."
+
+    def _redirected(self, request: pb.SetPartiesRequest) -> dict[str, pb.Party]:
+        directory, found = self._ctx.directory, {}
+        for party in request.parties:
+            firm, _, name = party.party.strip().partition("/")
+            member = directory.member_by_name(firm)
+            account = directory.account_by_name(member.member_id, name) if member else None
+            if account and account.independent and any(map(party.HasField, _DESTINATION)):
+                found[f"{firm}/{account.name}"] = party
+        return found
 
     async def _announce(self) -> None:
         if self._ctx.records.get(NAMESPACE, IN_USE) is None:

@@ -13,6 +13,8 @@ from cryptography.hazmat.primitives.hashes import SHA1
 from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
 from cryptography.hazmat.primitives.twofactor.totp import TOTP
 
+from exchange.services.runtime.qr import qr_rows
+
 STEP_S = 30
 
 
@@ -41,10 +43,8 @@ def totp(secret: bytes) -> TOTP:
 
 def setup(secret: bytes, user: str, issuer: str) -> dict[str, Any]:
     """The response fields from which an authenticator app is set up."""
-    import segno
-
     uri = totp(secret).get_provisioning_uri(user, issuer)
-    rows = ["".join(map(str, row)) for row in segno.make_qr(uri).matrix]
+    rows = qr_rows(uri)
     return {"totp_secret": base64.b32encode(secret).decode(), "totp_uri": uri, "qr_rows": rows}
 
 

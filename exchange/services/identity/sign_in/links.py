@@ -10,19 +10,25 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
 from exchange.rpc.access.identities import hash_secret, invalid_token
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import SECURITY, Notice, Outbox
 from exchange.services.identity.schema import CONTACTS, LINKS
 from exchange.services.identity.throttle import HOUR_S, Throttle, client_address
+from exchange.services.identity.venue import console_url
 from exchange.services.runtime import Context
 from exchange.services.runtime.state.store import Store
 
 SIGN_UP, RESET, EMAIL = "invitation", "reset", "email"
 """The purposes, named as in the console's address."""
 
+RECOVERY = "recovery"
+"""From the support desk. The console opens it as an invitation."""
+
 SUBJECTS = {
+    RECOVERY: "Set up your login again",
     SIGN_UP: "Finish opening your account",
     RESET: "Reset your password",
     EMAIL: "Confirm your mail address",
@@ -57,7 +63,7 @@ class Links:
 
     def checked(self, text: str) -> str:
         """The address to which a link is to go. The refusal is audited, so it does not quote it."""
-        if not self._ctx.config.smtp.host:
+        if not self._ctx.config.sends_mail:
             message = "this venue sends no mail; ask your broker or the venue for an invitation"
             raise ClientFault("FAILED_PRECONDITION", message)
         if not (email := normal_email(text)):
@@ -80,11 +86,11 @@ class Links:
         rows = await self._store.rows(LINKS.select().filter_by(token_hash=hash_secret(token)))
         if not (rows and token.startswith(f"@{purpose}:") and time.time() < rows[0].expires):
             raise _dead_link()
-        if purpose != RESET and await self._owner(rows[0].email):
+        if purpose not in {RESET, RECOVERY} and await self.owner(rows[0].email):
             raise _dead_link()
         return rows[0]
 
-    async def _owner(self, email: str) -> sa.Row[Any] | None:
+    async def owner(self, email: str) -> sa.Row[Any] | None:
         """The contact with an address. That of a removed user is deleted, which frees it."""
         contact = await self._outbox.contact(email=email)
         if contact and self._outbox.user_of(contact) is None:
@@ -93,26 +99,34 @@ class Links:
         return contact
 
     async def _send(self, purpose: str, email: str, user: str, uid: str) -> None:
-        url = self._ctx.config.console_url.rstrip("/")
         try:
-            owner = await self._owner(email)
-        except ClientFault as fault:
+            await self.send(purpose, email, user, uid)
+        except (ClientFault, ClientError) as fault:
             self._ctx.log.warning("a link was not sent: %s", fault)
-            return
+
+    async def send(
+        self, purpose: str, email: str, user: str, uid: str, *, by_staff: bool = False
+    ) -> None:
+        """Queue the mail with a link. Nobody waits for one from staff, so that lasts longer."""
+        url, owner = await console_url(self._ctx), await self.owner(email)
         if purpose == RESET:
             if owner is None:
                 return
             user, uid = owner.user, owner.uid
-        elif owner:
+        elif owner and purpose != RECOVERY:
             text = f"This address already has an account. Sign in or reset your password at {url}/"
             notice = Notice(SECURITY, "You already have an account", text)
             await self._outbox.to_address(email, notice, owner.uid)
             return
+        hours, within = (24, "a day") if by_staff else (1, "an hour")
+        page = SIGN_UP if purpose == RECOVERY else purpose
         token = f"@{purpose}:{secrets.token_hex(32)}"
-        row = LINKS.insert().values(token_hash=hash_secret(token), expires=time.time() + HOUR_S)
+        row = LINKS.insert().values(
+            token_hash=hash_secret(token), expires=time.time() + hours * HOUR_S
+        )
         await self._store.execute(row.values(email=email, user=user, uid=uid))
         text = (
-            f"{SUBJECTS[purpose]} within an hour:\n\n{url}/#{purpose}={token}\n\n"
+            f"{SUBJECTS[purpose]} within {within}:\n\n{url}/#{page}={token}\n\n"
             "If you did not ask for this, ignore this mail."
         )
         await self._outbox.to_address(email, Notice(SECURITY, SUBJECTS[purpose], text), uid)

@@ -10,33 +10,33 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import customer_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.rpc.access.identities import Identities
+from exchange.rpc.access.credential_rule import is_in_force, require_confirmation
+from exchange.rpc.access.identities import Identities, User
 from exchange.rpc.call import Call
 from exchange.services.identity.accounts.opening import sign_up_rules
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import Outbox, save_contact
-from exchange.services.identity.schema import LINKS, LOGINS, RECOVERY_CODES
-from exchange.services.identity.sessions import Sessions, signed_in_user
+from exchange.services.identity.schema import LINKS, LOGINS
+from exchange.services.identity.sessions import signed_in_user
 from exchange.services.identity.sign_in import factors
 from exchange.services.identity.sign_in.links import EMAIL, RESET, SIGN_UP, Links, use_link
-from exchange.services.identity.sign_in.logins import Logins, check_password
-from exchange.services.identity.throttle import Throttle, client_address
+from exchange.services.identity.sign_in.logins import WRONG_CODE
+from exchange.services.identity.sign_in.passwords import check_password, refuse_common
+from exchange.services.identity.sign_in.session_servicer import SessionServicer
+from exchange.services.identity.throttle import client_address
+from exchange.services.identity.venue import venue_name
 from exchange.services.runtime import Context, Principal
 from exchange.services.runtime.state.store import Store
 
 AUTHENTICATOR_S = 600
-WRONG_CODE = "is wrong or has been used; wait for the next one"
 
 
-class LoginServicer:
+class LoginServicer(SessionServicer):
     """Answers LoginService."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
-        self._ctx, self._store, self._outbox = ctx, store, outbox
-        self._identities, self._sessions = Identities(ctx.records), Sessions(ctx, store)
-        self._logins, self._links = Logins(store, outbox), Links(ctx, store, outbox)
-        # Apart from sign-in's, so that an outsider's guesses cannot block a user's withdrawals.
-        self._throttle = Throttle("wrong passwords or codes")
+        super().__init__(ctx, store, outbox)
+        self._identities, self._links = Identities(ctx.records), Links(ctx, store, outbox)
         self._new_secrets: dict[str, tuple[bytes, float]] = {}
 
     async def SignUp(self, request: pb.SignUpRequest, call: Call) -> pb.SignUpResponse:
@@ -59,44 +59,47 @@ class LoginServicer:
         check_password(request.new_password, "new_password")
         with self._throttle.attempt():
             link = await self._links.find(RESET, request.link)
-        self._identities.active_user(link.user, link.uid)
+        user = self._identities.active_user(link.user, link.uid)
+        await refuse_common(self._ctx, request.new_password, "new_password", link.user, link.email)
         login = await self._login(link.user)
         with self._throttle.attempt(link.user):
             if not await self._logins.use_code(login, request.code):
                 raise invalid("code", WRONG_CODE)
         who = Principal(user=link.user, address=client_address())
         hashed = await self._logins.hashed(request.new_password)
-        await self._replace(who, link.uid, "password", password_hash=hashed)
+        is_usual = bool(user.account) and is_in_force(self._ctx.directory)
+        ends_keys = request.revoke_api_keys if request.HasField("revoke_api_keys") else is_usual
+        await self._replace(who, user, "password", ends_keys=ends_keys, password_hash=hashed)
         return pb.ResetPasswordResponse()
 
     async def GetLogin(self, request: pb.GetLoginRequest, call: Call) -> pb.GetLoginResponse:
         """What the caller has set up."""
         uid = signed_in_user(self._ctx, call).uid
-        contact = await self._outbox.contact(uid=uid)
-        codes = await self._store.rows(RECOVERY_CODES.select().filter_by(uid=uid))
-        return pb.GetLoginResponse(
-            email=contact.email if contact else "",
-            has_password=bool(await self._logins.find(call.principal.user, uid)),
-            recovery_codes_left=len(codes),
-        )
+        return pb.GetLoginResponse(**await self._logins.described(call.principal.user, uid))
 
     async def ChangePassword(
         self, request: pb.ChangePasswordRequest, call: Call
     ) -> pb.ChangePasswordResponse:
         """Set a password, given both factors."""
         check_password(request.new_password, "new_password")
-        uid = await self._confirmed(request, call)
+        contact = await self._outbox.contact(uid=signed_in_user(self._ctx, call).uid)
+        names = call.principal.user, (contact.email if contact else "") or ""
+        await refuse_common(self._ctx, request.new_password, "new_password", *names)
+        user, ends_keys = await self._confirmed(request, call), request.revoke_api_keys
         hashed = await self._logins.hashed(request.new_password)
-        await self._replace(call.principal, uid, "password", password_hash=hashed)
+        await self._replace(
+            call.principal, user, "password", ends_keys=ends_keys, password_hash=hashed
+        )
         return pb.ChangePasswordResponse()
 
     async def RenewRecoveryCodes(
         self, request: pb.RenewRecoveryCodesRequest, call: Call
     ) -> pb.RenewRecoveryCodesResponse:
         """Issue new codes, given both factors."""
-        uid = await self._confirmed(request, call)
-        codes = await self._logins.renew_recovery_codes(uid)
-        await self._report(call.principal, uid, "list of recovery codes")
+        user, what = await self._confirmed(request, call), "list of recovery codes"
+        await self._changes.hold(call.principal, user, what)
+        codes = await self._logins.renew_recovery_codes(user.uid)
+        await self._report(call.principal, user, what)
         return pb.RenewRecoveryCodesResponse(recovery_codes=codes)
 
     async def BeginAuthenticator(
@@ -107,21 +110,21 @@ class LoginServicer:
         secret, now = secrets.token_bytes(20), time.monotonic()
         self._new_secrets = {key: one for key, one in self._new_secrets.items() if one[1] > now}
         self._new_secrets[call.principal.credential] = secret, now + AUTHENTICATOR_S
-        setup = factors.setup(secret, call.principal.user, self._ctx.config.venue_name)
+        setup = factors.setup(secret, call.principal.user, venue_name(self._ctx))
         return pb.BeginAuthenticatorResponse(**setup)
 
     async def ConfirmAuthenticator(
         self, request: pb.ConfirmAuthenticatorRequest, call: Call
     ) -> pb.ConfirmAuthenticatorResponse:
         """Put the new authenticator in force."""
-        uid, who = signed_in_user(self._ctx, call).uid, call.principal
+        user, who = signed_in_user(self._ctx, call), call.principal
         secret, expires = self._new_secrets.get(who.credential, (b"", 0))
         if expires < time.monotonic():
             raise ClientFault("FAILED_PRECONDITION", "the new secret has expired; start again")
         with self._throttle.attempt(who.user):
             if not (step := factors.code_step(secret, request.code, time.time())):
                 raise invalid("code", "does not match; check the device's clock")
-        await self._replace(who, uid, "authenticator", totp_secret=secret, totp_step=step)
+        await self._replace(who, user, "authenticator", totp_secret=secret, totp_step=step)
         self._new_secrets.pop(who.credential, None)
         return pb.ConfirmAuthenticatorResponse()
 
@@ -133,6 +136,8 @@ class LoginServicer:
         email = self._links.checked(request.email)
         if await self._logins.find(name, uid):
             await self._confirmed(request, call)
+        else:
+            require_confirmation(self._ctx.directory, call.principal, "change your mail address")
         self._links.request(EMAIL, email, name, uid)
         return pb.ChangeEmailResponse()
 
@@ -150,7 +155,8 @@ class LoginServicer:
             save_contact(db, link.user, user, email=link.email)
 
         who = Principal(user=link.user, address=client_address())
-        await self._report(who, link.uid, "mail address")
+        await self._changes.hold(who, user, "mail address")
+        await self._report(who, user, "mail address")
         await self._store.write(save)
         return pb.ConfirmEmailResponse()
 
@@ -171,30 +177,38 @@ class LoginServicer:
         message = f"user {name[:40]!r} has no password and authenticator; ask for an invitation"
         raise ClientFault("FAILED_PRECONDITION", message)
 
-    async def _confirmed(self, request: Any, call: Call) -> str:
-        """The uid of a signed-in caller who has shown both factors again."""
-        uid = signed_in_user(self._ctx, call).uid
+    async def _confirmed(self, request: Any, call: Call) -> User:
+        """A signed-in caller who has shown both factors again."""
+        user = signed_in_user(self._ctx, call)
         login = await self._login(call.principal.user)
         with self._throttle.attempt(login.user):
             if not await self._logins.has_password(login, request.password):
                 raise invalid("password", "is not your current password")
             if not await self._logins.use_code(login, request.code):
                 raise invalid("code", WRONG_CODE)
-        return uid
+        return user
 
-    async def _replace(self, who: Principal, uid: str, what: str, **factor: object) -> None:
+    async def _replace(
+        self, who: Principal, user: User, what: str, *, ends_keys: bool = False, **factor: object
+    ) -> None:
         """Store a factor, and void the links and other sessions that the old one allowed."""
 
         def save(db: sa.Connection) -> None:
-            db.execute(LOGINS.update().filter_by(user=who.user, uid=uid).values(**factor))
-            db.execute(LINKS.delete().filter_by(uid=uid))
+            db.execute(LOGINS.update().filter_by(user=who.user, uid=user.uid).values(**factor))
+            db.execute(LINKS.delete().filter_by(uid=user.uid))
 
-        # Sessions end first, so that an outage leaves the old factor for a retry.
-        await self._sessions.end_all(who.user, spare=who.credential)
+        async def end_access() -> None:
+            await self._sessions.end_all(who.user, spare=who.credential)
+            if ends_keys:
+                await self._sessions.revoke_keys(who.user)
+
+        # Access ends first, so that an outage leaves the old factor for a retry.
+        await self._changes.hold(who, user, what)
+        await end_access()
         await self._store.write(save)
-        await self._report(who, uid, what)
-        await self._sessions.end_all(who.user, spare=who.credential)
+        await self._report(who, user, what)
+        await end_access()
 
-    async def _report(self, who: Principal, uid: str, what: str) -> None:
+    async def _report(self, who: Principal, user: User, what: str) -> None:
         self._ctx.audit("action", who, "change login", what)
-        await self._outbox.warn(uid, f"Your {what} was changed")
+        await self._changes.report(who, user, f"Your {what} was changed", is_held=True)

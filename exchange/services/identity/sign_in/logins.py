@@ -10,23 +10,17 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from exchange.errors import invalid
 from exchange.rpc.access.identities import hash_secret
+from exchange.services.identity.customers.activity import accepted_terms
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.schema import LOGINS, RECOVERY_CODES
 from exchange.services.identity.sign_in import factors
 from exchange.services.runtime.state.store import Store
 
-PASSWORD_CHARS = range(12, 201)
+WRONG_CODE = "is wrong or has been used; wait for the next one"
 HASHES_AT_ONCE = 2
 RECOVERY_CODE_COUNT = 10
 RETRY_STEPS = 600 // factors.STEP_S
-
-
-def check_password(password: str, field: str) -> None:
-    """Raise ClientFault unless it can be a new password."""
-    if len(password) not in PASSWORD_CHARS:
-        raise invalid(field, f"needs {PASSWORD_CHARS[0]} to {PASSWORD_CHARS[-1]} characters")
 
 
 class Logins:
@@ -40,6 +34,17 @@ class Logins:
         """A user's login, if it has a password."""
         rows = await self._store.rows(LOGINS.select().filter_by(user=user, uid=uid))
         return rows[0] if rows and rows[0].password_hash else None
+
+    async def described(self, user: str, uid: str) -> dict[str, Any]:
+        """The response fields that say what a user has set up."""
+        contact = await self._outbox.contact(uid=uid)
+        codes = await self._store.rows(RECOVERY_CODES.select().filter_by(uid=uid))
+        return {
+            "email": contact.email if contact else "",
+            "has_password": bool(await self.find(user, uid)),
+            "recovery_codes_left": len(codes),
+            "accepted_terms": await self._store.read(lambda db: accepted_terms(db, uid)),
+        }
 
     async def hashed(self, password: str) -> str:
         """The stored form of a password."""

@@ -15,6 +15,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.files.text import read_secret
 from exchange.model.store.namespaces import INVITATIONS
 from exchange.rpc.access.access_log import ORIGIN
+from exchange.rpc.access.credential_rule import is_in_force
 from exchange.rpc.access.identities import (
     SESSION_PREFIX,
     Credential,
@@ -27,14 +28,24 @@ from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.services.identity.accounts.opening import admit_customer
 from exchange.services.identity.config import Config
+from exchange.services.identity.customers import activity
 from exchange.services.identity.notices.outbox import Outbox, save_contact
 from exchange.services.identity.schema import LINKS, LOGINS, RECOVERY_CODES
 from exchange.services.identity.sessions import Sessions
 from exchange.services.identity.sign_in import factors
-from exchange.services.identity.sign_in.links import SIGN_UP, Links, normal_email, use_link
-from exchange.services.identity.sign_in.logins import Logins, check_password
+from exchange.services.identity.sign_in.changes import Changes
+from exchange.services.identity.sign_in.links import (
+    RECOVERY,
+    SIGN_UP,
+    Links,
+    normal_email,
+    use_link,
+)
+from exchange.services.identity.sign_in.logins import Logins
 from exchange.services.identity.sign_in.oidc import Provider
+from exchange.services.identity.sign_in.passwords import check_password, refuse_common
 from exchange.services.identity.throttle import Throttle, client_address
+from exchange.services.identity.venue import check_terms, venue_name
 from exchange.services.runtime import Context, Principal
 from exchange.services.runtime.state.store import Store
 
@@ -45,7 +56,7 @@ class SignInServicer:
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox
         self._identities = Identities(ctx.records)
-        self._sessions = Sessions(ctx, store)
+        self._sessions, self._changes = Sessions(ctx, store), Changes(ctx, store, outbox)
         self._attempt = Throttle().attempt
         self._logins, self._links = Logins(store, outbox), Links(ctx, store, outbox)
         self._signing_up = asyncio.Lock()
@@ -65,7 +76,9 @@ class SignInServicer:
             passwords=config.passwords,
             oidc_name=name,
             sign_up=config.sign_up is not None,
-            password_reset=config.passwords and bool(config.smtp.host),
+            password_reset=config.passwords and config.sends_mail,
+            mailbox=config.mailbox,
+            venue_name=venue_name(self._ctx),
         )
 
     async def BeginEnrolment(
@@ -73,25 +86,29 @@ class SignInServicer:
     ) -> pb.BeginEnrolmentResponse:
         """The TOTP secret for an invitation."""
         user = await self._invitee(request.invitation)
-        secret, issuer = self._totp_secret(request.invitation), self._ctx.config.venue_name
+        secret, issuer = self._totp_secret(request.invitation), venue_name(self._ctx)
         return pb.BeginEnrolmentResponse(user=user, **factors.setup(secret, user, issuer))
 
     async def Enrol(self, request: pb.EnrolRequest, call: Call) -> pb.EnrolResponse:
         """Store password and TOTP secret, once the user shows a code."""
         self._require_passwords()
         check_password(request.password, "password")
-        await self._invitee(request.invitation)
-        secret = self._totp_secret(request.invitation)
+        token, purpose = request.invitation, _purpose(request.invitation)
+        await refuse_common(self._ctx, request.password, "password", await self._invitee(token))
+        accepts = purpose == SIGN_UP or request.accept_terms
+        terms = check_terms(self._ctx, request.accept_terms) if accepts else ""
+        secret = self._totp_secret(token)
         step = factors.code_step(secret, request.code, time.time())
         if not step:
             raise invalid(
                 "code", "does not match; check the device's clock, or reload and scan again"
             )
         hashed = await self._logins.hashed(request.password)
-        redeem = self._sign_up if request.invitation.startswith("@") else self._redeem
-        name, uid = await redeem(
-            request.invitation, password_hash=hashed, totp_secret=secret, totp_step=step
-        )
+        redeem = {SIGN_UP: self._sign_up, RECOVERY: self._recover, "": self._redeem}[purpose]
+        name, uid = await redeem(token, password_hash=hashed, totp_secret=secret, totp_step=step)
+        if terms:
+            user = self._identities.active_user(name, uid)
+            await self._changes.record(_caller(name), user, activity.TERMS, terms)
         return pb.EnrolResponse(
             session=await self._open(name, uid, "enrolment"),
             recovery_codes=await self._logins.renew_recovery_codes(uid),
@@ -106,7 +123,7 @@ class SignInServicer:
             name = contact.user
         user, logins = self._identities.user(name), self._logins
         if user and (origin := ORIGIN.get()):  # name the targeted user in the audited refusal
-            ORIGIN.set(origin._replace(principal=Principal(user=name, address=client_address())))
+            ORIGIN.set(origin._replace(principal=_caller(name)))
         with self._attempt(email or name):
             login = await logins.find(name if user else "", user.uid if user else "")
             matches = await logins.has_password(login, request.password)
@@ -181,8 +198,8 @@ class SignInServicer:
     async def _invitee(self, token: str) -> str:
         """The name under which the holder of an invitation or sign-up link will sign in."""
         with self._attempt():
-            if token.startswith("@"):
-                return str((await self._links.find(SIGN_UP, token)).email)
+            if purpose := _purpose(token):
+                return str((await self._links.find(purpose, token)).email)
             return (await self._invitation(token))[0].user
 
     async def _sign_up(self, token: str, **login: object) -> tuple[str, str]:
@@ -205,26 +222,56 @@ class SignInServicer:
         found = self._ctx.records.decoded(INVITATIONS, name, Credential)
         if found is None or not found.matches(secret) or found.expires < time.time():
             raise invalid_token("the invitation is unknown, used or expired; ask for a new one")
-        self._identities.active_user(name, found.uid)
-        return found, self._ctx.records.version(INVITATIONS, name)
+        version = self._ctx.records.version(INVITATIONS, name)
+        user = self._identities.active_user(name, found.uid)
+        if found.operator and user.account and is_in_force(self._ctx.directory):
+            config, contact = self._ctx.config, await self._outbox.contact(uid=user.uid)
+            if contact and contact.email and config.sends_mail and config.passwords:
+                raise denied(
+                    "staff have seen this link, so it cannot replace a customer's login; ask "
+                    "support to reset the login, which mails a link to the customer"
+                )
+        return found, version
 
     async def _redeem(self, token: str, **login: object) -> tuple[str, str]:
         """Use up an invitation, and replace the user's way of signing in."""
         invited, version = await self._invitation(token)
         await self._ctx.client.delete_record(INVITATIONS, invited.user, expected_version=version)
+        await self._replace_login(invited.user, invited.uid, login)
+        return invited.user, invited.uid
 
+    async def _recover(self, token: str, **login: object) -> tuple[str, str]:
+        """As `_redeem`, for a link from the support desk."""
+        link = await self._links.find(RECOVERY, token)
+        await self._replace_login(link.user, link.uid, login, link)
+        return link.user, link.uid
+
+    async def _replace_login(
+        self, name: str, uid: str, login: dict[str, object], link: sa.Row[Any] | None = None
+    ) -> None:
         def save(db: sa.Connection) -> None:
-            db.execute(LOGINS.delete().filter_by(user=invited.user))
+            if link:
+                use_link(db, link)
+            db.execute(LOGINS.delete().filter_by(user=name))
             for table in (RECOVERY_CODES, LINKS):
-                db.execute(table.delete().filter_by(uid=invited.uid))
+                db.execute(table.delete().filter_by(uid=uid))
             if "oidc_subject" in login:
                 db.execute(LOGINS.delete().filter_by(**login))
-            db.execute(LOGINS.insert().values(user=invited.user, uid=invited.uid, **login))
+            db.execute(LOGINS.insert().values(user=name, uid=uid, **login))
 
+        async def end_access() -> None:
+            await self._sessions.end_all(name)
+            if link:
+                await self._sessions.revoke_keys(name)
+
+        user, who = self._identities.active_user(name, uid), _caller(name)
+        await self._changes.hold(who, user, "login")
+        if link:  # it is still valid, so an outage here leaves it for a retry
+            await end_access()
         await self._store.write(save)
-        await self._sessions.end_all(invited.user)
-        await self._outbox.warn(invited.uid, "Your login was replaced through an invitation")
-        return invited.user, invited.uid
+        news = f"Your login was replaced through {'support' if link else 'an invitation'}"
+        await self._changes.report(who, user, news, is_held=True)
+        await end_access()
 
     async def _open_for(self, claims: dict[str, Any]) -> pb.Session:
         await self._ctx.sync()
@@ -240,10 +287,21 @@ class SignInServicer:
     async def _open(self, user: str, uid: str, method: str) -> pb.Session:
         session = await self._sessions.open(user, uid)
         key = session.access_token.partition(":")[0]
-        self._ctx.audit(
-            "login", Principal(user=user, credential=key, address=client_address()), method
-        )
+        who = _caller(user)._replace(credential=key)
+        self._ctx.audit("login", who, method)
+        await self._changes.signed_in(who, self._identities.active_user(user, uid), method)
         return session
+
+
+def _caller(user: str) -> Principal:
+    return Principal(user=user, address=client_address())
+
+
+def _purpose(token: str) -> str:
+    """That of a mailed link; "" for an invitation."""
+    if token.startswith(f"@{RECOVERY}:"):
+        return RECOVERY
+    return SIGN_UP if token.startswith("@") else ""
 
 
 def _subject(claims: dict[str, Any]) -> str:

@@ -15,7 +15,15 @@ from exchange.errors import NotServing, OutcomeUnknown, Overloaded
 from exchange.model.store.namespaces import APPROVALS
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
-from exchange.rpc.held_requests import Held, carry_out, hold, is_repeated, is_staff_request, waits
+from exchange.rpc.held_requests import (
+    Held,
+    carry_out,
+    credential_waits,
+    hold,
+    is_repeated,
+    is_staff_request,
+    waits,
+)
 from exchange.services.runtime.link.cluster_link import log
 from exchange.services.runtime.shard import Shard
 
@@ -27,7 +35,8 @@ class ServiceApprovals:
 
     A servicer with such RPCs has `async summarize(request)`. It refuses an invalid request, and
     returns a sentence for the approver, or "" if the request says it all. One that it calls
-    `is_urgent(request)`, if it has that method, never waits.
+    `is_urgent(request)`, if it has that method, never waits. A request that declares a `credential`
+    waits only if the servicer finds that it `concerns_customer(request)`.
     """
 
     def __init__(self, home: Shard, is_open: Callable[[], bool] = bool) -> None:
@@ -52,6 +61,9 @@ class ServiceApprovals:
             if is_staff_request(request, call.principal):
                 await self._home.sync()
                 is_held = waits(self._records, kind, call.principal) and not is_urgent(request)
+                if describe(method).rules.credential:
+                    is_due = credential_waits(self._home.directory, kind, call.principal)
+                    is_held = is_due and servicer.concerns_customer(request)
                 if is_held or (is_always and not self._is_open()):
                     await held(request, call.principal)
             return await handler(request, call)
