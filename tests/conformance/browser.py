@@ -44,11 +44,19 @@ async def console(url, token="", name="", **options):
             page.on("pageerror", lambda error: errors.append(error.stack or error.message))
             await page.goto(f"{url}/#token={token}")
             if name:
+                await show_menu(page)
                 await page.locator(f"nav a[href='#/{name}']").click()
             yield page
         finally:
             await browser.close()
             assert not errors, errors
+
+
+async def show_menu(page):
+    """A narrow screen keeps the side menu behind a button."""
+    await page.locator(".top .badge").wait_for()
+    if await (button := page.get_by_role("button", name="Menu", expanded=False)).is_visible():
+        await button.click()
 
 
 async def check_accessible(page):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from tests.conformance.browser import show_menu
 from tests.conformance.forms import click, fill
 from tests.customer_rig import PASSWORD, code_of
 
@@ -9,6 +10,7 @@ PASSWORDS = dict.fromkeys(("New password", "Repeat password"), PASSWORD)
 
 
 async def go(page, title):
+    await show_menu(page)
     await page.get_by_role("navigation").get_by_role("link", name=title, exact=True).click()
 
 

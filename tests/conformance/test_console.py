@@ -15,6 +15,7 @@ from playwright.async_api import expect
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
 from tests.conformance.browser import check_accessible, console, rows
+from tests.conformance.customer_steps import go
 from tests.waiting import eventually
 from tests.web_rig import web_venue
 
@@ -88,7 +89,7 @@ async def test_the_page_recovers_from_a_failover_with_the_right_book_and_each_fi
         statuses = rows(page, "Order history").locator("td:nth-child(9)")
         await expect(statuses).to_have_text(["Filled", "Partially filled"])
         await check_accessible(page)
-        await page.get_by_role("link", name="Operations").click()
+        await go(page, "Operations")
         leader = (await bob.status()).nodes[0]
         assert leader.epoch > primary.epoch
         await expect(page.locator("[data-role=primary] h3")).to_contain_text(leader.name)
@@ -128,7 +129,7 @@ async def test_orders_controls_and_stale_data_at_phone_width(tmp_path):
         await expect(page.get_by_text("No open orders")).to_be_visible()
 
         await alice.order("BUY", 1, 20, symbol="XYZ")
-        await page.get_by_role("link", name="Operations").click()
+        await go(page, "Operations")
         for table, action, canceled in (
             ("Trading states", "Halt", 0),
             ("Exposure by account", "Kill", 1),
@@ -140,6 +141,6 @@ async def test_orders_controls_and_stale_data_at_phone_width(tmp_path):
             assert len((await alice.get("/orders?open=true"))["orders"]) == 1
             await press(dialog, "Confirm")
         await expect(rows(page, "Engaged kill switches")).to_contain_text("<b>drill</b>")
-        await page.get_by_role("link", name="Trade", exact=True).click()
+        await go(page, "Trade")
         await expect(page.get_by_text("Trading is halted")).to_be_visible()
         await check_accessible(page)

@@ -78,7 +78,7 @@ async def use_a_sub_account(page, name):
 
 
 async def replace_both_factors(v, page, codes):
-    await go(page, "Profile")
+    await go(page, "Security")
     await click(page, "Replace authenticator")
     await fill(page, {"Current password": PASSWORD, "Authenticator code": codes[0]})
     await click(page, "Confirm")
@@ -86,6 +86,7 @@ async def replace_both_factors(v, page, codes):
     await complete(page, {"Authenticator code": code_of(secret)}, "Replace")
     await fill(page, {"Mail me about margin calls": False})
     await click(page, "Save notices")
+    await complete(page, {"Authenticator code": code_of(secret, 30)}, "Verify")
     await page.get_by_text("Saved.").wait_for()
     await click(page, "Sign out")
     await ask_for_link(page, "Forgot password", EMAIL)
@@ -95,11 +96,12 @@ async def replace_both_factors(v, page, codes):
     await click(page, "Reset password")
     await click(page, "Continue")
     login = {"User name": EMAIL, "Password": PASSWORD * 2}
-    await fill(page, login | {"Authenticator code": code_of(secret, 30)})
+    await fill(page, login | {"Authenticator code": codes[2]})
     await click(page, "Sign in")
-    await go(page, "Profile")
+    await go(page, "Account")
+    await page.goto(f"{v.url}/#/profile")
     await expect(page.get_by_label("Mail me about margin calls")).not_to_be_checked()
-    await expect(page.get_by_text("8 left")).to_be_visible()
+    await expect(page.get_by_text("7 left")).to_be_visible()
     await check_accessible(page)
 
 
@@ -108,7 +110,7 @@ async def test_a_visitor_becomes_a_customer_and_a_broker_takes_on_another(v):
         await announce_and_visit(v, page)
         await ask_for_link(page, "Open an account", EMAIL)
         _, codes = await enrol(page, await v.mail.link(EMAIL, "Finish"))
-        await go(page, "Accounts")
+        await go(page, "Account")
         await page.get_by_label("Full name").wait_for()
         await check_accessible(page)
         await click(page, "I have saved them")

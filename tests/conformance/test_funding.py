@@ -105,6 +105,7 @@ async def test_a_customer_and_staff_make_payments_in_the_console(tmp_path):
             await complete(staff, {"Asset": "eth", "Custodian": "sandbox"}, "Save")
             await click(rows(staff, "Assets").filter(has_text="USD"), "Edit")
             await complete(staff, {"Withdrawal fee": "2.50"}, "Save")
+            await page.reload()  # for the new terms
             await click(page, "Deposit USD")
             await expect(page.get_by_role("dialog")).to_contain_text("Example Bank 1234")
             await complete(page, {"Amount": "1,500"}, "Announce deposit")
@@ -122,8 +123,7 @@ async def test_a_customer_and_staff_make_payments_in_the_console(tmp_path):
             await click(page, "Deposit ETH")
             await complete(page, {"Amount": "3"}, "Deposit")
 
-            await expect(rows(page, "Assets").last).to_contain_text("2.5")
-            await expect(rows(page, "Assets").last.locator("td").nth(3)).to_have_text("1,500")
+            await expect(rows(page, "Assets").last.locator("td").nth(2)).to_have_text("1,500")
             await click(page, "Withdraw USD")
             to = {"To": "Another address", "Address or bank account": markup}
             await fill(page, {"Amount": "400", **to, "Authenticator code": await ann.code()})
@@ -145,7 +145,7 @@ async def test_a_customer_and_staff_make_payments_in_the_console(tmp_path):
 
             await d.admin.require_approval(["cash"])
             assert await refusal(d.terms(withdrawal_fee="0.2")) == "APPROVAL_REQUIRED"
-            await staff.evaluate("location.hash = '#/access'")
+            await staff.evaluate("location.hash = '#/approvals'")
             await expect(rows(staff, "Approvals")).to_contain_text("fee from 0.1 BTC to 0.2 BTC")
             await inspect(staff, tmp_path / "approvals")
 

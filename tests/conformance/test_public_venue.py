@@ -20,7 +20,7 @@ from cli.local.local_auth import local_token
 from cli.local.local_exchange import is_alive, running
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
-from tests.conformance.browser import check_accessible, console, rows
+from tests.conformance.browser import check_accessible, console, rows, show_menu
 from tests.conformance.customer_steps import ask_for_link, enrol, go, send_details
 from tests.conformance.forms import click, complete, fill
 from tests.customer_rig import code_of, mail_server
@@ -142,7 +142,8 @@ async def kill_and_await_successor(find_pid, pages):
 async def check_every_page(page):
     for width in (390, 1440):
         await page.set_viewport_size({"width": width, "height": 860})
-        for link in await page.get_by_role("navigation").get_by_role("link").all():
+        for link in await page.locator("nav[aria-label=Pages] a").all():
+            await show_menu(page)
             await link.click()
             await expect(link).to_have_attribute("aria-current", "page")
             await expect(page.get_by_text("Loading…")).to_have_count(0)
@@ -150,15 +151,14 @@ async def check_every_page(page):
             assert await page.evaluate("document.documentElement.scrollWidth") <= width, page.url
 
 
-async def erase_the_buyer(staff, buyer):
+async def fail_to_close_the_buyer(staff):
     await go(staff, "KYC")
-    await click(staff, "approved")
-    await click(review := rows(staff, "Reviews").filter(has_text="USD Holdings"), "Erase")
-    await complete(staff, {}, "Erase personal data")
-    await expect(review).to_have_count(0)
-    await go(buyer, "Wallet")
-    await expect(rows(buyer, "Withdrawals")).to_contain_text("Completed")
-    await expect(rows(buyer, "Withdrawals")).not_to_contain_text("own-SOL")
+    await click(staff, "Approved")
+    await rows(staff, "Reviews").filter(has_text="USD Holdings").get_by_role("link").click()
+    await click(staff, "Close account")
+    await fill(staff, {"Reason": "asked for"})
+    await click(staff, "Confirm")
+    await expect(staff.get_by_role("alert")).to_contain_text("USD")
 
 
 async def test_two_visitors_sign_up_deposit_trade_and_withdraw(venue):
@@ -201,4 +201,4 @@ async def test_two_visitors_sign_up_deposit_trade_and_withdraw(venue):
         assert held == [{}, {"SOL": "98"}, {"USD": "9700"}]
         for page in (buyer, staff):
             await check_every_page(page)
-        await erase_the_buyer(staff, buyer)
+        await fail_to_close_the_buyer(staff)

@@ -129,13 +129,13 @@ async def test_an_admin_signs_in_with_oidc_and_approves_a_request(tmp_path, prov
 
         await v.admin.require_approval(["roles"])
         assert await refusal(v.admin.create_user("rita", "risk")) == "APPROVAL_REQUIRED"
-        await page.get_by_role("link", name="Access").click()
+        await page.get_by_role("link", name="Approvals").click()
         await expect(rows(page, "Approvals")).to_contain_text("rita")
         await check_accessible(page)
         await submit(page, "Approve")
         await submit(page, "Confirm")
-        # Both tables change height, which would move the next button during the click.
         await expect(rows(page, "Approvals")).to_have_count(0)
+        await page.get_by_role("link", name="Access").click()
         await expect(rows(page, "Users")).to_have_count(2)
         await submit(page, "Create key")
         await submit(page, "Confirm", {"Named": "ada"})

@@ -100,15 +100,16 @@ function Enrolment({ invited }) {
     [invited],
   );
   const shown = brand.use();
-  // Staff and member firms are invited by name; an invited investor is asked after signing in.
-  const terms = invited.startsWith("@") ? shown : {};
+  const isRecovery = invited.startsWith("@recovery:");
+  // Only a sign-up is known to be a new customer's. Others are asked after signing in.
+  const terms = invited.startsWith("@") && !isRecovery ? shown : {};
   const enrol = (values) =>
     withTerms(terms, matched(values), (body) =>
       auth("enrol", { invitation: invited, ...body }),
     ).then(signedIn);
   if (!setup) return null;
   return html`<p>Welcome, <b>${setup.user}</b>.</p>
-    ${invited.startsWith("@recovery:") && html`<p class="notice info">This replaces your password and authenticator. ${HOLD}</p>`}
+    ${isRecovery && html`<p class="notice info">This replaces your password and authenticator. ${HOLD}</p>`}
     <${Authenticator} setup=${setup} />
     <${Form} fields=${[...ENROLMENT, ...termsFields(terms)]} submit="Set password" onSubmit=${enrol}
       onCancel=${() => invitation.set("")} />`;
