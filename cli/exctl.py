@@ -26,6 +26,7 @@ TABLE = {
     "version": Lazy(HERE + "local.version", "version", "Version, engine and codec in use."),
     "service": Lazy(HERE + "operations.service", "service", "Running services: list, forget."),
     "approval": Lazy(HERE + "access.approval", "approval", "Requests that need a second person."),
+    "customer": Lazy(HERE + "access.customer", "customer", "Customers: search, show, close."),
     "kyc": Lazy(HERE + "access.kyc", "kyc", "Customer reviews, sanctions lists, AML alerts."),
     "audit": Lazy(HERE + "compliance.audit", "audit", "The audit trail: search, prove, verify."),
     "surveillance": Lazy(HERE + "compliance.surveillance", "surveillance", "Alerts and cases."),

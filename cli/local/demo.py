@@ -13,7 +13,7 @@ from cli.local.demo_market import run_market
 from cli.local.demo_perpetual import trade_perpetual
 from cli.local.demo_scenes import stage_scenes
 from cli.local.demo_venue import furnish
-from exchange.client import AsyncClient
+from cli.local.own_clients import own_client
 
 BUDGET_MB = 1000
 CHECK_S = 10.0
@@ -21,7 +21,7 @@ CHECK_S = 10.0
 
 async def simulate(endpoints: str, data: Path, seed: int, say: Callable[[str], None]) -> None:
     """The log and the audit trail drop nothing, so only an end of trading bounds them."""
-    async with AsyncClient(endpoints, operator="local", timeout=60, units="raw") as client:
+    async with own_client(endpoints, timeout=60, units="raw") as client:
         if not await furnish(client):
             say("no demo market: this exchange has instruments or members of its own")
             return

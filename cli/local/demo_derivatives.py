@@ -11,6 +11,7 @@ from functools import partial
 
 from cli.local.demo_market import SIDES, log
 from cli.local.demo_setup import MIC
+from cli.local.own_clients import own_client
 from exchange.client import AsyncClient, ClientError, Command, cancel_order, instrument, new_order
 from exchange.client.messages import AccountLimits, Instrument
 from exchange.model.enums import OptionType
@@ -82,8 +83,8 @@ async def list_derivatives(client: AsyncClient) -> None:
 async def quote_derivatives(endpoints: str) -> None:
     """Quote around model prices, with a trade now and then, until cancelled."""
     async with (
-        AsyncClient(endpoints, member=DEALER) as dealer,
-        AsyncClient(endpoints, member=CUSTOMER) as customer,
+        own_client(endpoints, DEALER) as dealer,
+        own_client(endpoints, CUSTOMER) as customer,
     ):
         while True:
             try:

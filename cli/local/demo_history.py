@@ -21,7 +21,8 @@ import click
 
 from cli.local.demo_market import SIDES, TAKE_DOLLARS, Prices
 from cli.local.demo_venue import MAKERS, TAKERS
-from exchange.client import AsyncClient, Command, new_order
+from cli.local.own_clients import own_client
+from exchange.client import Command, new_order
 from exchange.client.messages import Instrument
 from exchange.config.node_config import BACKDATE_VARIABLE
 from exchange.model.units import NS_PER_S
@@ -70,9 +71,7 @@ async def trade_the_past(endpoints: str, instruments: list[Instrument]) -> None:
     async with AsyncExitStack() as stack:
         sessions = []
         for member in (MAKERS[0], TAKERS[0], MAKERS[1], TAKERS[1]):
-            client = await stack.enter_async_context(
-                AsyncClient(endpoints, member=member, timeout=60)
-            )
+            client = await stack.enter_async_context(own_client(endpoints, member, timeout=60))
             sessions.append(await stack.enter_async_context(client.order_session()))
         # In one round trip, a member takes what the one before has posted, and posts for the next.
         turns, takes = cycle(sessions), list[Command]()

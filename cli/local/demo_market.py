@@ -19,8 +19,8 @@ from decimal import Decimal
 from functools import partial
 
 from cli.local.demo_venue import DEPOSITS, MAKERS, TAKERS, furnish
+from cli.local.own_clients import own_client
 from exchange.client import (
-    AsyncClient,
     ClientError,
     Command,
     cancel_order,
@@ -163,7 +163,7 @@ class Taker:
 
 async def run_market(endpoint: str, seed: int, say: Callable[[str], None]) -> None:
     """Trade until canceled; a summary goes to `say` every REPORT_S seconds."""
-    async with AsyncClient(endpoint, operator="local") as client:
+    async with own_client(endpoint) as client:
         instruments = await furnish(client)
     prices = Prices(instruments, random.Random(seed))
     async with asyncio.TaskGroup() as group:
@@ -195,7 +195,7 @@ async def _make_market(endpoint: str, member: str, prices: Prices) -> None:
         if problem:
             log.info("%s: %s", member, problem)
 
-    async with AsyncClient(endpoint, member=member) as client:
+    async with own_client(endpoint, member) as client:
         await LiveMaker(client, quoters, warn).run(refresh, STEP_S)
 
 
@@ -203,7 +203,7 @@ async def _trade(
     endpoint: str, member: str, start: Callable[[], Strategy], chance: random.Random
 ) -> None:
     """Run a strategy. A lost session takes its orders with it, so the next starts from nothing."""
-    async with AsyncClient(endpoint, member=member) as client:
+    async with own_client(endpoint, member) as client:
         while True:
             try:
                 async with client.order_session(cancel_on_disconnect=True) as session:
@@ -217,7 +217,7 @@ async def _trade(
 
 
 async def _report(endpoint: str, instruments: list[Instrument], say: Callable[[str], None]) -> None:
-    async with AsyncClient(endpoint) as client:
+    async with own_client(endpoint) as client:
         while True:
             await asyncio.sleep(REPORT_S)
             try:

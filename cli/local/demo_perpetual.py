@@ -8,6 +8,7 @@ import random
 from cli.local.demo_market import Depth, Prices, Taker, log
 from cli.local.demo_setup import MIC
 from cli.local.demo_venue import REASON
+from cli.local.own_clients import own_client
 from exchange.client import AsyncClient, ClientError, decimal_price, instrument
 from exchange.client.messages import Instrument, MarginTier, Mark, PerpetualTerms
 from exchange.model.units import NS_PER_S, PRICE_SCALE
@@ -53,7 +54,7 @@ async def list_perpetual(client: AsyncClient) -> None:
 
 async def trade_perpetual(endpoints: str, seed: int) -> None:
     """Once the demo has listed it, supply its index and trade it until canceled."""
-    async with AsyncClient(endpoints, operator="local") as client:
+    async with own_client(endpoints) as client:
         while True:
             try:
                 if await _is_staged(client):
@@ -74,8 +75,8 @@ async def _trade(endpoints: str, operator: AsyncClient, row: Instrument, seed: i
     prices = Prices([row], chance)
     depth, taker = Depth(prices, chance), Taker(prices, chance)
     async with (
-        AsyncClient(endpoints, member=DEALER) as dealer,
-        AsyncClient(endpoints, member=CUSTOMER) as customer,
+        own_client(endpoints, DEALER) as dealer,
+        own_client(endpoints, CUSTOMER) as customer,
         dealer.order_session(cancel_on_disconnect=True) as quoting,
         customer.order_session() as taking,
     ):

@@ -10,6 +10,7 @@ from cli.local.demo_derivatives import list_derivatives, mid_month
 from cli.local.demo_market import log
 from cli.local.demo_perpetual import list_perpetual
 from cli.local.demo_venue import ROBOT_FUNDS, TAKERS, fund
+from cli.local.own_clients import own_client
 from exchange.client import AsyncClient, ClientError
 from exchange.client.cluster_view import rules_of
 from exchange.model.store.namespaces import STAGED
@@ -26,7 +27,7 @@ PARENTS = (
 
 async def stage_scenes(endpoints: str) -> None:
     """Stage each scene when its service runs. Returns when all are staged."""
-    async with AsyncClient(endpoints, operator="local", timeout=60) as client:
+    async with own_client(endpoints, timeout=60) as client:
         while True:
             try:
                 if not await _stage(client):
@@ -55,7 +56,7 @@ async def _call(client: AsyncClient, rpc: str, **fields: Any) -> Any:
 
 
 async def _algorithms(client: AsyncClient) -> None:
-    async with AsyncClient(client.endpoints, member="alice", timeout=60) as alice:
+    async with own_client(client.endpoints, "alice", timeout=60) as alice:
         for terms in PARENTS:
             await _call(
                 alice, "SubmitParent", account="margin", duration="3h", interval="20s", **terms
@@ -118,7 +119,7 @@ async def _case(client: AsyncClient) -> None:
     await client.create_member(SUSPECT)
     await fund(client, SUSPECT, [await client.get_instrument("RST")], ROBOT_FUNDS)
     async with (
-        AsyncClient(client.endpoints, member=SUSPECT, timeout=60) as suspect,
+        own_client(client.endpoints, SUSPECT, timeout=60) as suspect,
         asyncio.timeout(ALERT_S),
     ):
         while not (alerts := (await _call(client, "ListAlerts", pattern="wash_trade")).alerts):
@@ -134,11 +135,11 @@ async def _case(client: AsyncClient) -> None:
 
 
 SCENES: dict[str, tuple[str, Callable[[AsyncClient], Awaitable[None]]]] = {
+    "payments": ("funding", _payments),
     "derivatives": ("", list_derivatives),
     "perpetual": ("", list_perpetual),
     "customers": ("identity", _customers),
     "index": ("marketdata", _index),
-    "payments": ("funding", _payments),
     "dividend": ("clearing", _dividend),
     "algorithms": ("algos", _algorithms),
     "case": ("surveillance", _case),

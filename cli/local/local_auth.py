@@ -40,20 +40,48 @@ def local_token(data: Path) -> str | None:
     return read_secret(token_path(data)) if has_auth(data) else None
 
 
-def turn_on_auth(data: Path, port: int, *, single: bool) -> None:
-    """Prepare a new or stopped venue. Raises ClickException."""
+def token_source(data: Path) -> Path | None:
+    """Whose tokens a directory takes at a start.
+
+    A shard takes its venue's. A restored venue has none yet, and takes those of its first shard.
+    """
+    from cli.local.shard_files import is_sharded, local_shards, venue_of
+
+    if venue := venue_of(data):
+        return venue if has_auth(venue) else None
+    shards = local_shards(data) if is_sharded(data) and not has_auth(data) else []
+    return next((one.data for one in shards if has_auth(one.data)), None)
+
+
+def _copy_tokens(source: Path, data: Path) -> None:
+    (data / TOKENS_FILE).parent.mkdir(0o700, exist_ok=True)
+    for name in (*(token_path(Path(), operator) for operator in OPERATORS), TOKENS_FILE):
+        write_durably(data / name, (source / name).read_bytes(), PRIVATE)
+
+
+def turn_on_auth(data: Path, port: int, *, single: bool, shards: int = 0) -> None:
+    """Prepare a new or stopped venue or shard. Raises ClickException."""
     from cli.local.cluster_files import Misplaced, PortTaken, is_cluster, lay_out, read_nodes
+    from cli.local.shard_files import lay_out_shards
+    from exchange.config.node_config import NodeConfig
     from exchange.errors import OperatorFault
-    from storage.data_directory import DataDirectory
+    from exchange.node.data.open_data import open_data
     from storage.errors import StorageError
+    from storage.marker import MARKER_FILE
 
     try:
-        if single:
-            DataDirectory.open(data, create=True).close()
+        if shards:
+            lay_out_shards(data, shards, port, single=single)
+        elif single:
+            if not (data / MARKER_FILE).exists():
+                open_data(NodeConfig(data_dir=str(data))).close()
         else:
             for node in read_nodes(data) if is_cluster(data) else lay_out(data, port):
                 _require_tokens(node.config)
-        _create_tokens(data)  # last: until then the nodes do not start
+        if source := token_source(data):  # last: until then the nodes do not start
+            _copy_tokens(source, data)
+        else:
+            _create_tokens(data)
     except (OperatorFault, Misplaced, PortTaken, StorageError, OSError) as error:
         raise click.ClickException(str(error)) from error
 
@@ -97,7 +125,7 @@ async def invite_first_admin(data: Path, endpoints: str) -> list[str]:
     from exchange.api.v1.policy_service_pb2 import SetAccountPolicyRequest
     from exchange.client import AsyncClient, RefusedError
 
-    if not has_auth(data):
+    if not has_auth(data) or token_source(data):  # the venue invites, not each of its shards
         return []
     lines = [f"authentication is on; exctl needs --token-file {token_path(data)}"]
     async with AsyncClient(endpoints, token=local_token(data), timeout=SETUP_S) as client:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import click
 
-from cli.local.demo_settings import DEMO_SERVICES
+from cli.local.demo_settings import write_demo_settings
 from cli.local.local_auth import SERVICES, has_auth, token_path
 from cli.local.local_exchange import CONFIG_FILE
 
@@ -110,7 +110,7 @@ class ServiceProcess:
         command += ["--token-file", str(token_path(data, SERVICES))] if has_auth(data) else []
         command += ["--per-shard"] if self._per_shard else []
         if self._is_demo and not any((data / name).exists() for name in (CONFIG_FILE, DATA_DIR)):
-            (data / CONFIG_FILE).write_text(DEMO_SERVICES, "utf-8")
+            write_demo_settings(data, sign_up=has_auth(data) and not self._per_shard)
         if self._config.exists():
             command += ["--config", str(self._config)]
         with log.open("ab") as errors:

@@ -14,8 +14,10 @@ import click
 from cli.framework import exit_codes
 from cli.local.cluster_files import PortTaken
 from cli.local.detached import environment, move_in
+from cli.local.local_auth import invite_first_admin, local_token
 from cli.local.local_edition import not_settled, settle_edition
 from cli.local.local_exchange import forget_endpoint, running, write_endpoint
+from cli.local.own_clients import own_client
 from cli.local.service_process import ServiceProcess, services_notice
 from cli.local.shard_files import (
     SHARDS_DIR,
@@ -133,7 +135,7 @@ class LocalVenue:
 
     async def _serve(self, demo_seed: int | None, edition: str | None, *, bare: bool) -> None:
         """Returns only if the venue cannot start."""
-        from exchange.client import AsyncClient, ClientError
+        from exchange.client import ClientError
         from exchange.services.mirror.copier import run_mirror
         from exchange.services.shards.courier import run_courier
 
@@ -151,7 +153,7 @@ class LocalVenue:
             click.echo(f"exchange: the shards' ports cannot change: {error.message}", err=True)
             return
         first = next(iter(up.values()))
-        async with AsyncClient(first, operator="local", timeout=SERVING_S) as client:
+        async with own_client(first, timeout=SERVING_S) as client:
             known = {row.name: ",".join(row.endpoints) for row in await client.shards()}
             if unjoined := [name for name in stopped if name not in known]:
                 click.echo(f"exchange: shard {', '.join(unjoined)} did not start", err=True)
@@ -193,11 +195,17 @@ class LocalVenue:
     ) -> None:
         data, everywhere = self._data, ",".join(shards.values())
         if not stopped:
-            await give_demo(everywhere, bare=bare, full=demo_seed is not None, timeout_s=SERVING_S)
+            await give_demo(
+                everywhere,
+                bare=bare,
+                full=demo_seed is not None,
+                timeout_s=SERVING_S,
+                token=local_token(data),
+            )
         if (home := self._shards[0].shard.name) in stopped:
             notice = not_settled(edition, f"the home shard {home} is not running")
         else:
-            notice = await settle_edition(shards[home], edition)
+            notice = await settle_edition(shards[home], edition, local_token(data))
         await asyncio.gather(
             *(
                 each.start(endpoints, wait=name not in stopped)
@@ -205,6 +213,8 @@ class LocalVenue:
             )
         )
         self._services[0].announce([notice], once=True)
+        if not stopped:
+            self._services[0].announce(await invite_first_admin(data, shards[home]))
         write_endpoint(data, everywhere, shards=shards)
         click.echo(f"{len(shards)} shards serve (data {data}, pid {os.getpid()})")
         for one in self._shards:
@@ -238,9 +248,8 @@ async def _enter_endpoints(home: str, up: dict[str, str]) -> bool:
     Nothing may follow the old entries first: in a copy of a venue, they lead to the original.
     """
     from exchange.api.v1.shard_service_pb2 import SetShardRequest, Shard
-    from exchange.client import AsyncClient
 
-    async with AsyncClient(home, operator="local", timeout=SERVING_S) as client:
+    async with own_client(home, timeout=SERVING_S) as client:
         direct = client.with_routing(routed=False)
         moved = [
             Shard(name=row.name, number=row.number, endpoints=up[row.name].split(","))

@@ -14,10 +14,12 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.logs import start_logging
+from cli.local.demo_settings import RETAIL
 from cli.local.detached import environment, move_in
 from cli.local.local_auth import TOKENS_FILE, has_auth, invite_first_admin, local_token, token_path
 from cli.local.local_edition import settle_edition
 from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, write_endpoint
+from cli.local.own_clients import own_client
 from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import ServiceProcess, services_notice
 
@@ -129,15 +131,21 @@ async def give_demo(
     from cli.local.demo_history import end_backdating, trade_the_past
     from cli.local.demo_setup import set_up
     from cli.local.demo_venue import furnish
-    from exchange.client import AsyncClient
 
     if bare:
         return
-    async with AsyncClient(endpoints, operator="local", token=token, timeout=timeout_s) as client:
+    async with own_client(endpoints, timeout=timeout_s) as client:
         added = await set_up(client)
         if full:
             try:
-                await trade_the_past(endpoints, await furnish(client))
+                instruments = await furnish(client)
+                if (
+                    token
+                    and instruments
+                    and RETAIL not in {x.name for x in await client.list_members()}
+                ):
+                    await client.create_member(RETAIL)
+                await trade_the_past(endpoints, instruments)
             finally:
                 end_backdating()
     if added:

@@ -14,6 +14,7 @@ from exchange.files.tables import refuse
 from exchange.model.money.margin import ROWS_MAX
 from exchange.model.venue.findings import some_of
 from exchange.model.versions.rules_version import RULES_9
+from exchange.venue.approvals import plan_approvals
 from exchange.venue.brand import plan_brand
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.clearing import plan_clearing
@@ -84,6 +85,8 @@ async def plan(
     await asyncio.to_thread(_plan_entries, changes, source, shard)  # seconds for a large file
     if venue.brand:
         await plan_brand(changes, source, reader or client)
+    if venue.approvals:
+        await plan_approvals(changes, source)
     refuse(source.path, source.first_errors())
     if venue.clearing:
         await plan_clearing(changes, venue.clearing)

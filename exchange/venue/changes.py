@@ -34,6 +34,7 @@ class Stage(IntEnum):
     FUNDING = auto()
     SCHEDULES = auto()
     RETIRE = auto()
+    APPROVALS = auto()
 
 
 @dataclass(slots=True)

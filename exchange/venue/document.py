@@ -92,6 +92,7 @@ class Venue(msgspec.Struct, omit_defaults=True):
     edition: Any = None
     as_exported: dict[str, str] = {}
     brand: Values = {}
+    approvals: list[str] | str = ""
 
 
 @dataclass

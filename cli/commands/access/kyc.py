@@ -48,7 +48,7 @@ def require(app: App, setting: str) -> None:
 @click.option("--document", help="Reference of an identity document.")
 @with_app
 def submit(app: App, /, member: str, account: str | None, **profile: str | None) -> None:
-    """Store an account holder's details. The account is blocked until they are approved.
+    """Store an account holder's details. Until their approval, it can only reduce risk.
 
     \b
     Examples:
@@ -59,16 +59,17 @@ def submit(app: App, /, member: str, account: str | None, **profile: str | None)
 
 
 @kyc.command("list", cls=Verb)
-@click.option("--status", type=STATUS, help="Only this status; `pending` is the review queue.")
+@click.option("--status", type=STATUS, help="Only this status.")
+@click.option("--queue", is_flag=True, help="Only those with details that await a decision.")
 @with_app
-def list_reviews(app: App, status: str | None) -> None:
+def list_reviews(app: App, status: str | None, queue: bool) -> None:
     """List the accounts that have a KYC status.
 
     \b
     Examples:
-      exctl kyc list --status pending
+      exctl kyc list --queue
     """
-    rows = app.rows("ListReviews", status=status)
+    rows = app.rows("ListReviews", status=status, awaiting_decision=queue)
     columns = _columns("member account status profile.full_name open_alerts reviewer note")
     app.output.rows("reviews", rows, columns)
 
@@ -78,15 +79,20 @@ def list_reviews(app: App, status: str | None) -> None:
 @click.argument("status", type=STATUS)
 @account_option
 @note_option
+@click.option("--message", help="For the customer, such as what to correct.")
 @with_app
-def decide(app: App, member: str, status: str, account: str | None, note: str) -> None:
-    """Set a status. Any but `approved` blocks new orders and withdrawals; open orders stay.
+def decide(
+    app: App, member: str, status: str, account: str | None, note: str, message: str | None
+) -> None:
+    """Set a status. Any but `approved` blocks withdrawals, and orders that add risk or all.
 
     \b
     Examples:
       exctl kyc decide alice approved --account ivy --note "documents checked"
     """
-    app.call("DecideReview", member=member, account=account, status=status, note=note)
+    app.call(
+        "DecideReview", member=member, account=account, status=status, note=note, message=message
+    )
     _show(app, member=member, account=account or member, status=status)
 
 
@@ -96,7 +102,7 @@ def decide(app: App, member: str, status: str, account: str | None, note: str) -
 @yes_option
 @with_app
 def erase(app: App, member: str, account: str | None, yes: bool) -> None:
-    """Erase an account's personal data and review notes. Earlier backups still hold them.
+    """Erase a closed account's personal data and review notes. Earlier backups still hold them.
 
     \b
     Examples:

@@ -12,6 +12,7 @@ import click
 from cli.commands.accounts.payments import show
 from cli.framework.confirm import confirm
 from cli.framework.exit_codes import UNHEALTHY
+from cli.framework.output import warn
 from cli.framework.params import CODE, NUMBER
 from cli.framework.tables import column_options
 from cli.framework.times import date_order_option
@@ -69,8 +70,10 @@ def set_terms(app: App, /, request_id: str | None, **given: Any) -> None:
     for row in app.call("ListFundingAssets", asset=given["asset"]).assets:
         if row.asset == given["asset"]:
             terms = {field.name: value for field, value in row.ListFields()} | terms
-    stored = app.call("SetFundingAsset", terms=terms, request_id=request_id).terms
-    show(app, stored, _columns(*stored.DESCRIPTOR.fields_by_name))
+    answer = app.call("SetFundingAsset", terms=terms, request_id=request_id)
+    show(app, answer.terms, _columns(*answer.terms.DESCRIPTOR.fields_by_name))
+    if answer.warning:
+        warn(answer.warning)
 
 
 @funding.command("assets", cls=Verb)

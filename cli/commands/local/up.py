@@ -13,9 +13,10 @@ from click.core import ParameterSource
 
 from cli.framework import exit_codes
 from cli.framework.params import EDITION, NUMBER, Whole
-from cli.local.local_auth import has_auth, local_token, turn_on_auth
+from cli.local.local_auth import has_auth, local_token, token_source, turn_on_auth
 from cli.local.local_edition import settle_edition
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, Running, running
+from cli.local.own_clients import TOKEN
 from cli.local.paper_venue import PaperVenue
 from cli.local.ports import FREE_PORTS_FILE
 from cli.local.service_process import services_notice
@@ -56,7 +57,7 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
 @click.option(
     "--auth",
     is_flag=True,
-    help="Require credentials from now on, and invite an admin. Not with --shards or --demo.",
+    help="Require credentials from now on, and invite an admin. A new --demo takes sign-ups.",
 )
 @click.option("--detach", is_flag=True, help="Run in the background; return when ready.")
 @click.option("--demo", is_flag=True, help="Run simulated traders.")
@@ -101,6 +102,7 @@ def up_command(
       exchange up --edition 0.4
       exchange up --detach --port 0 --data /tmp/exchange
       exchange up --demo
+      exchange up --auth --demo
       exchange up --shards 2 --single
     """
     already = running(data)
@@ -115,11 +117,9 @@ def up_command(
     if not shards:
         _refuse_the_other_form(data, single=single)
         _refuse_lost_shard(data)
-    auth = auth or has_auth(data)
+    is_new = not _is_made(data)
     if paper := PaperVenue(**paper_options):
-        paper.check(data, is_new=not _is_made(data), is_plain=not (demo or shards or auth))
-    if auth:
-        _prepare_auth(data, port, single=single, is_plain=not (demo or shards))
+        paper.check(data, is_new=is_new, is_plain=not (demo or shards))
     warn_without_native_engine()
     warn_of_other_context(port)
     if detach:
@@ -128,8 +128,9 @@ def up_command(
         options += ["--demo", "--seed", str(seed)] if demo else []
         options += ["--edition", edition] if edition else []
         options += ["--no-demo-setup"] if no_demo_setup else []
+        options += ["--auth"] if auth else []
         options += ["--no-services"] if no_services else []
-        code = run_detached(data, options + paper.arguments(), is_new=not _is_made(data))
+        code = run_detached(data, options + paper.arguments(), is_new=is_new)
         if code == exit_codes.OK:
             _report_started(data, shards, single=single)
         sys.exit(code)
@@ -137,10 +138,13 @@ def up_command(
     from cli.local.up_shards import run_shards
     from cli.local.up_single import run_single
 
+    if token_source(data) or (auth and not has_auth(data)):
+        turn_on_auth(data, port, single=single, shards=shards)
+    TOKEN.set(local_token(data))
     run = partial(run_single if single else run_cluster, with_services=not no_services, paper=paper)
     if shards:
         run = partial(run_shards, count=shards, single=single, with_services=not no_services)
-    if demo and not _is_made(data):
+    if demo and is_new:
         from cli.local.demo_history import backdate
         from exchange.model.venue.editions import NEWEST_EDITION
 
@@ -182,13 +186,6 @@ def _report_started(data: Path, shards: int, *, single: bool) -> None:
         started = running(data)
         if started is not None:
             tell_pause(started.endpoint, local_token(data))
-
-
-def _prepare_auth(data: Path, port: int, *, single: bool, is_plain: bool) -> None:
-    if not is_plain:
-        raise click.UsageError("a local venue with --auth has no simulated traders and no shards")
-    if not has_auth(data):
-        turn_on_auth(data, port, single=single)
 
 
 def _start_stopped(data: Path) -> int:

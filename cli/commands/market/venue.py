@@ -69,7 +69,9 @@ def apply(app: App, file: Path, dry_run: bool, yes: bool) -> None:
 
 @click.command("export", cls=Verb)
 @click.option(
-    "--template", type=click.Choice(["equity", "crypto"]), help="Write an example instead."
+    "--template",
+    type=click.Choice(["equity", "crypto", "public", "public-services"]),
+    help="Write an example instead. public-services is the services.toml that goes with public.",
 )
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), help="Default: stdout.")
 @with_app

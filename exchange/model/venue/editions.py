@@ -92,6 +92,9 @@ DEFAULTS: Final = {
         "a sanctions alert blocks withdrawals and orders until a review",
         is_safeguard=True,
     ),
+    "itch_skips_unfit": Default(
+        _FROM_04, "without itch.symbols, an instrument that ITCH cannot hold is a notice, no alarm"
+    ),
     "itch.messages": Default(("basic", "basic", "full"), "ITCH has day events, pauses and IPOs"),
     "itch.references": Default(
         ("anonymous", "anonymous", "order_id"), "ITCH numbers orders as the other protocols do"

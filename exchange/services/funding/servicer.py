@@ -191,7 +191,11 @@ class Servicer(CustomerDesk):
         if isinstance(request, pb.SetFundingAssetRequest):
             new = checked_terms(request.terms, self._custodians)
             old = self._ctx.records.decoded(ASSETS, new.asset, Terms)
-            return f"Change the payment terms of {new.asset}: {new.changes(old)}." if old else ""
+            if old:
+                return f"Change the payment terms of {new.asset}: {new.changes(old)}."
+            warning, shown = untraded(self._ctx, new.asset), new.message().ListFields()[1:]
+            listed = ", ".join(f"{x.name.replace('_', ' ')} {new.shown(x.name)}" for x, _ in shown)
+            return warning and f"Open {new.asset} for payments ({listed}). Warning: {warning}"
         if isinstance(request, pb.AddWithdrawalAddressRequest):
             return self._address_sentence(request)
         if isinstance(request, pb.ReleasePayoutsRequest):

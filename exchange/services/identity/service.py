@@ -58,6 +58,8 @@ async def run(ctx: Context[Config]) -> None:
     ctx.spawn(kyc.follow_edition())
     ctx.spawn(keep_house(ctx, store))
     Courier(ctx, store, outbox).start()
+    if ctx.config.mailbox:
+        ctx.announce("mail to customers is not sent; read it on the console's Mailbox page")
     ctx.ready()
     await monitor_transfers(ctx, store, outbox)
 

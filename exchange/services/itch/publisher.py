@@ -14,6 +14,7 @@ from prometheus_client import Counter, Gauge
 from exchange.errors import ClientFault, OperatorFault
 from exchange.feeds.market.public_market import MarketImage, PublicMarket
 from exchange.feeds.readers import soupbintcp as soup
+from exchange.model.venue.editions import default_of
 from exchange.services.itch.config import OLD_SESSION, Config, Content
 from exchange.services.itch.fec import GROUP, Fec
 from exchange.services.itch.feed import ItchFeed
@@ -212,8 +213,12 @@ class _Line:
         text = "; ".join((problems := feed.problems())[:PROBLEMS_SHOWN])
         if problems:
             text = f"{len(problems)} not on the feed (itch.exclude accepts that): {text}"
-        ctx.alarm("format", text)
+        is_expected = ctx.config.symbols or not default_of(
+            ctx.directory.edition, "itch_skips_unfit"
+        )
+        ctx.alarm("format", text if is_expected else "")
         notices = [OLD_SESSION] if isinstance(feed, SuspendingFeed) else []
+        notices += [text] if text and not is_expected else []
         notices += (
             f"{feed.listed[number].symbol} had an order or trade that ITCH cannot hold; "
             "it was left out"

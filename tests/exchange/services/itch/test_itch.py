@@ -108,7 +108,13 @@ async def test_a_default_listing_is_carried_and_what_is_missing_is_reported(tmp_
         async with aclosing(Receiver([Line.of(v.endpoints)]).messages()) as stream:
             [added] = [one for one in map(decode, await anext(stream)) if one["type"] == "A"]
         assert (added["symbol"], added["shares"], added["reference"]) == ("DEF", 37, reference)
-        [notice] = await eventually(ctx.notices.current)
-        assert notice.startswith("DEF had an order")
+        await eventually(lambda: len(ctx.notices.current()) == 2)
+        unfit, omitted = sorted(ctx.notices.current())
+        assert omitted.startswith("DEF had an order")
+        assert "NINECHARS is refused" in unfit
+        assert not ctx.alarms
+        await v.admin.set_edition("0.3")
+        await eventually(lambda: "format" in v.context("itch").alarms)
+        ctx = v.context("itch")
         assert ctx.alarms["format"].startswith("1 not on the feed")
         assert "NINECHARS is refused: its symbol has more than 8" in ctx.alarms["format"]
