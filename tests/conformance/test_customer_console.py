@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import re
+import secrets
 
 import pytest
 from playwright.async_api import expect
@@ -46,6 +47,8 @@ async def v(tmp_path):
     web = {"listen": f"127.0.0.1:{free_port()}"}
     identity = {"mailbox": True, "console_url": f"http://{web['listen']}"}
     config = {"identity": identity | {"sign_up": {"member": "alice"}}, "funding": {"sandbox": True}}
+    config["personal_data_key_file"] = "personal.key"
+    (tmp_path / "personal.key").write_text(secrets.token_hex(32))
     services = "identity", "funding", "clearing"
     async with web_venue(tmp_path, *services, secure=True, web=web, config=config) as v:
         v.root = await v.http(token="root-token")
