@@ -320,5 +320,5 @@ async def test_search_and_pages_cover_the_whole_list(v):
         for start, turn in ((0, "Next"), (25, "Next"), (50, "Previous"), (25, "Previous")):
             await expect(amounts).to_have_text(expected[::-1][start : start + 25])
             await click(page, turn)
-        await v.stop("funding")
+        await page.route("**/deposits?*", lambda route: route.abort())
         await expect(page.get_by_text("Deposits may be missing")).to_be_visible()

@@ -95,7 +95,7 @@ async def replace_both_factors(v, page, codes):
     await check_accessible(page)
     await click(page, "Reset password")
     await click(page, "Continue")
-    login = {"User name": EMAIL, "Password": PASSWORD * 2}
+    login = {"Mail address or user name": EMAIL, "Password": PASSWORD * 2}
     await fill(page, login | {"Authenticator code": codes[2]})
     await click(page, "Sign in")
     await go(page, "Account")

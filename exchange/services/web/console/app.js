@@ -126,7 +126,7 @@ function Shell({ me, pages }) {
       <${Wordmark} title=${page.title} />
       ${isCustomer && html`<${CustomerMenu} pages=${listed} current=${page} />`}
       <${Badge} tone=${problem ? "warn" : "up"}>${problem ? "Stale" : "Live"}<//>
-      <span class="who">${shownName(me)}</span>
+      <span class="who ${me.account?.includes(".") ? "sub-account" : ""}">${shownName(me)}</span>
       ${session}
     </header>
     <${Messages} me=${me} />

@@ -24,6 +24,7 @@ const PASSWORD = [
   { name: "password", label: "Password", type: "password", autocomplete: "current-password" },
   ANY_CODE,
 ];
+const BY_MAIL = { label: "Mail address or user name", placeholder: "" };
 const ENDED = "Your session has ended. Please sign in again.";
 const ENROLMENT = [...newPasswordFields("password"), CODE];
 const MAIL_REQUESTS = {
@@ -150,7 +151,7 @@ function Credentials({ passwords, ...offered }) {
     .map(([, one]) => html`<button onClick=${() => setRequest(one)}>${one.title}</button>`);
   const password = html`<${Form}
       key="password"
-      fields=${PASSWORD}
+      fields=${offered.signUp ? PASSWORD.with(0, { ...PASSWORD[0], ...BY_MAIL }) : PASSWORD}
       submit="Sign in"
       onSubmit=${(values) => auth("sign-in", values).then(signedIn)}
     />

@@ -89,12 +89,14 @@ const LISTS = {
   ],
   "Journal entries": [
     "entries",
-    [text("Date"), ...OWNER, KIND, number("Amount"), text("Asset"), text("Detail")],
-    { newestFirst: true },
-  ],
-  Bookings: [
-    "entries",
-    [text("Date"), KIND, number("Amount"), text("Asset"), text("Detail")],
+    [
+      text("Date"),
+      ...OWNER,
+      KIND,
+      number("Amount"),
+      text("Asset"),
+      { ...text("Detail"), tone: () => "wrap" },
+    ],
     { newestFirst: true },
   ],
   Exposures: [
@@ -150,8 +152,9 @@ const LISTS = {
 };
 const REPLAYED = ["performance", "lots"]; // these read an account's whole history, so do not poll
 
-export function Listing({ name, query, rowActions }) {
-  const [path, columns, fixed] = LISTS[name];
+export function Listing({ name, query, rowActions, empty }) {
+  const [path, all, fixed] = LISTS[name];
+  const columns = all.filter((column) => !(query?.account && OWNER.includes(column)));
   const isPaged = path !== "performance";
   const search = new URLSearchParams({ ...query, ...fixed, ...(isPaged && { pageSize: 100 }) });
   const pages = usePages(
@@ -160,11 +163,12 @@ export function Listing({ name, query, rowActions }) {
   );
   return html`${pages.error && html`<p class="notice warn" role="status">${pages.error.message}</p>`}
     <${List}
+      cards
       label=${name}
       columns=${rowActions ? [...columns, { title: "Actions", value: rowActions }] : columns}
       pages=${pages}
       hint=${isPaged ? undefined : false}
-      empty="No ${name.toLowerCase()}."
+      empty=${empty ?? `No ${name.toLowerCase()}.`}
     />`;
 }
 

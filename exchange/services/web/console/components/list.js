@@ -1,9 +1,10 @@
 // A table with search and pages.
 import { useLocalPages } from "../lib/pages.js";
-import { html, useEffect, useState } from "../lib/ui.js";
+import { html, useEffect, useRef, useState } from "../lib/ui.js";
 import { Table } from "./table.js";
 
 const TYPING_MS = 300;
+const SHORT_ROWS = 8;
 
 function SearchBox({ label, hint, onSearch }) {
   const [text, setText] = useState("");
@@ -17,16 +18,16 @@ function SearchBox({ label, hint, onSearch }) {
 
 /**
  * As `Table`, with either all the `rows` or the `pages` of `usePages`. `hint` says what the search
- * takes, and keeps the box while the list is empty; false leaves the search out.
+ * takes, and keeps the box while the list is short; false leaves the search out.
  */
 export function List({ pages: given, rows: all, hint, empty, ...table }) {
   const local = useLocalPages(all);
   const { rows, error, search, setSearch, number, previous, next } = given ?? local;
-  const [wasFilled, setFilled] = useState(false);
-  useEffect(() => void (rows?.length && setFilled(true)), [rows?.length]);
+  const isLong = useRef(false); // it stays so, or the box would vanish under the user's typing
+  isLong.current ||= rows?.length > SHORT_ROWS || Boolean(next);
   let nothing = previous ? "There are no more." : (search && "Nothing matches.") || empty;
   if (next) nothing = "No match so far. Next searches on.";
-  const isSearchable = hint ?? (wasFilled || rows?.length > 0);
+  const isSearchable = hint ?? isLong.current;
   return html`${isSearchable && html`<${SearchBox} label=${table.label} hint=${hint ?? "Search"} onSearch=${setSearch} />`}
     ${(rows || !error) && html`<${Table} ...${table} rows=${rows} empty=${nothing} />`}
     ${

@@ -4,10 +4,13 @@ import { LIVE, long } from "./payments.js";
 
 export function Stops({ mayAct }) {
   const pages = usePages("/funding/stops?pageSize=1000", LIVE);
-  const { rows, error, search, previous } = pages;
+  const { data, rows, error, search, previous } = pages;
   if (!(error || rows?.length || search || previous)) return null;
   function release({ target }) {
-    const stops = rows.filter((stop) => stop.target === target);
+    // A release also lifts the target's stops that a search has hidden.
+    const stops = [...new Set([...rows, ...data.stops])]
+      .filter((stop) => stop.target === target)
+      .sort((a, b) => b.version - a.version);
     const [{ version }] = stops;
     return action("Release", {
       text: `Resume the payouts of ${target}, although ${stops.map((x) => x.reason).join(" and ")}.`,

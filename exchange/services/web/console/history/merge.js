@@ -2,6 +2,7 @@
 import { api } from "../kit.js";
 
 const PAGE_ROWS = 25;
+const UNAVAILABLE = "a part of the venue does not answer.";
 const READS_MAX = 20;
 
 const isSpent = ({ rows, pageToken }) => !rows.length && pageToken !== undefined;
@@ -13,12 +14,15 @@ async function read(cursor) {
     cursor.rows = page[source.field].flatMap(source.entry);
     cursor.pageToken = page.nextPageToken || undefined;
     cursor.since ??= page.completeSince;
-    if (page.unavailableShards) cursor.problem = "a part of the venue does not answer";
+    if (page.unavailableShards) cursor.problem = UNAVAILABLE;
   } catch (error) {
     if (error.oldestNs && error.oldestNs !== query.startNs) {
       cursor.query = { ...query, startNs: error.oldestNs };
       cursor.since = error.oldestNs / 1e6;
-    } else Object.assign(cursor, { pageToken: undefined, problem: error.message });
+    } else {
+      cursor.pageToken = undefined;
+      cursor.problem = error.status >= 500 ? UNAVAILABLE : error.message;
+    }
   }
 }
 

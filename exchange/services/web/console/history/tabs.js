@@ -13,7 +13,7 @@ export function History({ owner, chooser }) {
     Orders: { actions, content: html`<${OrderHistory} ...${owner} hint="Search" />` },
     "Transfers and income": {
       actions,
-      content: html`<${Listing} name="Bookings" query=${owner} />`,
+      content: html`<${Listing} name="Journal entries" empty="Transfers, dividends and charges appear here." query=${owner} />`,
     },
   };
   return html`<${Tabs} title="History" name="wide whole" tabs=${tabs} />`;

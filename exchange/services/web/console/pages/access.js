@@ -13,10 +13,10 @@ const reveal = (title, secret) =>
     submit: "Done",
   });
 
-function Listing({ title, path, columns, empty, add }) {
+function Listing({ title, path, columns, empty, add, hint }) {
   const pages = usePages(path, { every: 5000, searchBy: (search) => ({ search }) });
   return html`<${Panel} title=${title} wide actions=${add} error=${pages.error}>
-    <${List} cards label=${title} columns=${columns.filter(Boolean)} ...${{ pages, empty }} />
+    <${List} cards label=${title} columns=${columns.filter(Boolean)} ...${{ pages, empty, hint }} />
   <//>`;
 }
 
@@ -53,7 +53,7 @@ function Users({ may }) {
     fields: [{ name: "name", label: "User name" }, ...roleFields],
     run: (user, requestId) => api("POST", "/users", { user, requestId }),
   });
-  return html`<${Listing} title="Users" path="/users" columns=${columns} empty="There are no users yet."
+  return html`<${Listing} title="Users" path="/users" hint="Name, role or account" columns=${columns} empty="There are no users yet."
     add=${may("USER_ADMIN") && add} />`;
 }
 

@@ -68,7 +68,7 @@ const OBLIGATIONS = [
 
 const listing = (title, columns, rows, more) =>
   html`<${Panel} title=${title} ...${more}
-    ><${List} label="${title} table" columns=${columns} rows=${rows} empty="None yet."
+    ><${List} cards=${more?.wide} label="${title} table" columns=${columns} rows=${rows} empty="None yet."
   /><//>`;
 
 function Detail({ id }) {

@@ -68,6 +68,7 @@ function Trail({ shard, control }) {
     <${Panel} title="Audit trail" wide actions=${control} error=${trail.error}>
       <${Form} fields=${FILTERS} submit="Search" onSubmit=${search} />
       <${List}
+        cards
         label="Records"
         columns=${RECORDS}
         pages=${trail}

@@ -17,7 +17,7 @@ const COLUMNS = [
     tone: () => "wrap",
   },
   { title: "Mail address", value: (row) => row.email || undefined, tone: () => "wrap" },
-  { title: "Account", value: ownerOf },
+  { title: "Account", value: ownerOf, tone: () => "wrap" },
   { title: "State", value: (row) => html`<${ReviewStatus} status=${row.state} />` },
   { title: "Found by", value: (row) => row.matched || undefined },
 ];

@@ -71,7 +71,7 @@ function Page({ me }) {
   const filter = html`<${Choice} label="Status" options=${Object.keys(VIEWS)} value=${view} onChange=${setView} />`;
   return html`<div class="page">
     <${Panel} title="Review queue" wide actions=${filter} error=${reviews.error}>
-      <${List} cards label="Reviews" columns=${withAction(REVIEWS, decideOpen)} pages=${reviews} rowKey=${ownerOf}
+      <${List} cards label="Reviews" hint="Name, account or document" columns=${withAction(REVIEWS, decideOpen)} pages=${reviews} rowKey=${ownerOf}
         empty="There are none. The Policies page sets whether new accounts are reviewed." />
     <//>
     <${Panel} title="Sanctions and transfer alerts" wide error=${alerts.error}>

@@ -26,7 +26,7 @@ import { hasSession } from "../lib/session.js";
 
 const FACTORS = [{ name: "password", label: "Current password", type: "password" }, ANY_CODE];
 const TOPICS = {
-  funding: "deposits and withdrawals",
+  funding: "payments",
   account: "identity checks and transfers",
   margin: "margin calls",
   security: "security events",

@@ -20,7 +20,7 @@ const LOTS = [
 
 function Page({ me }) {
   const can = (permission) => me.permissions.includes(permission);
-  const [account] = useChosenAccount(me);
+  const [account = me.account] = useChosenAccount(me);
   const [query, setQuery] = useState({ member: me.member, ...(account && { account }) });
   const [breaks, setBreaks] = useState();
   const [button, version] = useChanges(can("TRADE") && query.member === me.member);
@@ -74,7 +74,7 @@ function Page({ me }) {
     ${panel(me.account ? "Your results" : `Results of ${Object.values(query).join(" / ")}`, ["Results"], choose, unit, download)}
     <${Breaks} rows=${breaks} />
     ${panel("Holdings", ["Balances", "Open lots", "Closed lots"], select, exercise)}
-    ${me.account ? panel("Activity", ["Trades", "Bookings", "Entitlements", "Obligations"]) : panel("Activity", ["Obligations", "Trades", "Journal entries", "Entitlements"], reconcile)}
+    ${me.account ? panel("Activity", ["Trades", "Entitlements", "Obligations"]) : panel("Activity", ["Obligations", "Trades", "Journal entries", "Entitlements"], reconcile)}
     ${can("MEMBER_READ") && html`<${Listings} title="Clearing margin" names=${["Exposures"]} query=${{ member: query.member }} />`}
     <${Listings} title="Corporate actions" names=${["Corporate actions"]} />
   </div>`;

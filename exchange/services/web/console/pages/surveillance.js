@@ -63,6 +63,7 @@ function Queue() {
     />`;
   return html`<${Panel} title="Alerts" wide actions=${actions} error=${alerts.error}>
       <${List}
+        cards
         label="Alert queue"
         columns=${ALERTS}
         pages=${alerts}

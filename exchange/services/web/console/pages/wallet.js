@@ -62,7 +62,7 @@ function Worth({ me, portfolio }) {
 }
 
 function Wallet({ me, portfolio, chooser }) {
-  const { account, balances } = portfolio;
+  const { account, balances, positions } = portfolio;
   const { data, error } = useApi("/funding/assets", { every: 5000 });
   const query = `account=${account}`;
   const list = useApi(`/withdrawal-addresses?${query}`, { every: 10_000 });
@@ -73,7 +73,9 @@ function Wallet({ me, portfolio, chooser }) {
     ...balances.find((row) => row.currency === terms.asset),
     ...terms,
   }));
-  const unlisted = balances
+  const unlisted = positions
+    .map(({ symbol, quantity }) => ({ currency: symbol, cash: quantity }))
+    .concat(balances)
     .filter(({ currency, cash }) => Number(cash) && !rows?.some(({ asset }) => asset === currency))
     .map((row) => ({ ...row, asset: row.currency }));
   const button = (verb, { asset }, isPaused, onClick) =>

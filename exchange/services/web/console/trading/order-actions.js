@@ -1,5 +1,5 @@
 // Amend and cancel orders, and close positions.
-import { api, ask, format, toast } from "../kit.js";
+import { api, ask, confirmed, format, toast } from "../kit.js";
 import { units } from "../lib/decimal.js";
 import { announce } from "./notices.js";
 import { AMENDABLE_TERMS } from "./order-terms.js";
@@ -19,11 +19,18 @@ function canChange(order, name) {
 /** The ticket's checks, with the present prices of the order's own instrument. */
 async function passesChecks(order, desk, { isSized = true } = {}) {
   const symbol = encodeURIComponent(order.symbol);
-  const [quote, book] = await Promise.all([
+  const [quote, book] = await Promise.allSettled([
     api("GET", `/market-data/quote/${symbol}`),
     api("GET", `/market-data/order-book/${symbol}?depth=1000`),
   ]);
-  const now = { ...desk, quote, book };
+  const failure = quote.reason ?? book.reason;
+  if (failure)
+    return confirmed({
+      title: "Send it without a price check?",
+      text: failure.message,
+      submit: "Send order",
+    });
+  const now = { ...desk, quote: quote.value, book: book.value };
   return mayPlace(order, isSized ? estimate(order, now).value : 0, now);
 }
 
@@ -73,13 +80,16 @@ export function close(desk, instrument, holding) {
   const side = holding > 0 ? "SELL" : "BUY";
   const quantity = wholeLots(units(holding.replace("-", "")), instrument);
   const order = { account, symbol, side, quantity, orderType: "MARKET", reduceOnly: !baseAsset };
+  let sent; // a retry only asks for the outcome
   ask({
     title: `${format.words(side)} ${format.number(quantity)} ${symbol} at the market?`,
     text: `This closes the holding of account ${account}, as far as the book allows.`,
     submit: "Close position",
     tone: side.toLowerCase(),
     async onSubmit(_, clientOrderId) {
-      if (!(await passesChecks(order, { ...desk, instrument }))) return false;
+      if (sent !== clientOrderId && !(await passesChecks(order, { ...desk, instrument })))
+        return false;
+      sent = clientOrderId;
       announce(await api("POST", "/orders", { ...order, clientOrderId }));
     },
   });
