@@ -43,6 +43,7 @@ async def console(url, token="", name="", **options):
             page.on("console", on_console)
             page.on("pageerror", lambda error: errors.append(error.stack or error.message))
             await page.goto(f"{url}/#token={token}")
+            await page.locator("main").wait_for()
             if name:
                 await show_menu(page)
                 await page.locator(f"nav a[href='#/{name}']").click()

@@ -145,3 +145,6 @@ async def test_the_console_recovers_from_a_script_that_did_not_arrive(tmp_path):
         await page.route("**/pages/news.js", lambda route: route.abort(), times=1)
         await page.goto(f"{v.url}/#token=root-token")
         await expect(page.get_by_role("link", name="News")).to_be_visible()
+        await page.route("**/lib/format.js", lambda route: route.abort(), times=1)
+        await page.reload(wait_until="commit")
+        await expect(page.get_by_role("link", name="News")).to_be_visible()

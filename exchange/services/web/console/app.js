@@ -27,6 +27,7 @@ import { LegalLinks, useBrandUpdates, Wordmark } from "./shell/brand.js";
 import { Mailbox } from "./shell/mailbox.js";
 import { CUSTOMER_PAGES, CustomerMenu, SideMenu } from "./shell/menus.js";
 import { followSignInLink, mailed, SignIn } from "./sign-in.js";
+import { loadOrReload } from "./start.js";
 import { useOrderNotices } from "./trading/notices.js";
 
 const SHORTCUTS = {
@@ -36,7 +37,6 @@ const SHORTCUTS = {
 };
 const GROUPS = ["Trading", "Account", "Support", "Back office", "Compliance", "Administration"];
 const VISITOR = { name: "", member: "", operator: "", permissions: ["PUBLIC"] };
-const RELOADS_MAX = 3;
 const address = store(location.hash);
 
 async function loadPages(me) {
@@ -52,19 +52,6 @@ async function loadPages(me) {
   return (await Promise.all(names.map(load))).sort(
     (a, b) => rank(a) - rank(b) || a.order - b.order,
   );
-}
-
-/** A browser never fetches a failed module again, so only a reload gets over a network change. */
-async function loadOrReload(me) {
-  const reloads = Number(sessionStorage.getItem("reloads"));
-  sessionStorage.removeItem("reloads");
-  try {
-    return await loadPages(me);
-  } catch (error) {
-    if (reloads >= RELOADS_MAX) throw error;
-    sessionStorage.setItem("reloads", reloads + 1);
-    location.reload();
-  }
 }
 
 function Messages({ me }) {
@@ -153,7 +140,7 @@ function Shell({ me, pages }) {
 /** The pages load only now, so that the sign-in form does not wait for them. */
 function Console({ me }) {
   const [[pages, setPages], [error, setError]] = [useState(), useState()];
-  useEffect(() => void loadOrReload(me).then(setPages, setError), []);
+  useEffect(() => void loadOrReload("pages", () => loadPages(me)).then(setPages, setError), []);
   const waiting = error ? `The console did not load; reload the page. ${error}` : "Loading…";
   if (!pages) return html`<main><${Empty}>${waiting}<//></main>`;
   const isOffered = (page) => me.permissions.includes(page.permission) && (page.when?.(me) ?? true);

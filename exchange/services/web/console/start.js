@@ -1,0 +1,21 @@
+// Loads the console. It has no static import, so that it runs even if another script fails to arrive.
+const RELOADS_MAX = 3;
+
+/** A browser never fetches a failed module again, so only a reload gets over a network change. */
+export async function loadOrReload(part, load) {
+  const key = `reloads:${part}`;
+  const reloads = Number(sessionStorage.getItem(key));
+  sessionStorage.removeItem(key);
+  try {
+    return await load();
+  } catch (error) {
+    if (reloads >= RELOADS_MAX) throw error;
+    sessionStorage.setItem(key, reloads + 1);
+    location.reload();
+  }
+}
+
+loadOrReload("shell", () => import("./app.js")).catch((error) => {
+  document.getElementById("app").textContent =
+    `The console did not load; reload the page. ${error}`;
+});
