@@ -25,6 +25,7 @@ nav:
       - tutorials/getting-started.md
       - tutorials/stock-exchange.md
       - tutorials/crypto-venue.md
+      - tutorials/public-venue.md
       - tutorials/connecting.md
       - tutorials/backtest.md
       - tutorials/demo.md
@@ -65,6 +66,8 @@ nav:
       - venue/schedules.md
       - venue/access.md
       - venue/customers.md
+      - venue/support.md
+      - venue/brand.md
       - venue/security.md
       - venue/encryption.md
       - venue/operations.md

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.conformance.browser import show_menu
-from tests.conformance.forms import click, fill
+from tests.conformance.forms import click, complete, fill
 from tests.customer_rig import PASSWORD, code_of
 
 PASSWORDS = dict.fromkeys(("New password", "Repeat password"), PASSWORD)
@@ -21,13 +21,20 @@ async def ask_for_link(page, purpose, email):
     await click(page, "Continue")
 
 
-async def enrol(page, link):
+async def enrol(page, link, more=()):
     """Returns the authenticator's secret and the recovery codes."""
     await page.goto(link)
     secret = await page.locator(".secret").inner_text()
-    await fill(page, PASSWORDS | {"Authenticator code": code_of(secret)})
+    await fill(page, PASSWORDS | {"Authenticator code": code_of(secret)} | dict(more))
     await click(page, "Set password")
     return secret, (await page.get_by_role("list", name="Recovery codes").inner_text()).split()
+
+
+async def approve(staff):
+    """Be the second person for the one request that waits."""
+    await go(staff, "Approvals")
+    await click(staff, "Approve")
+    await complete(staff, {}, "Confirm")
 
 
 async def send_details(page, name):

@@ -11,7 +11,7 @@ from playwright.async_api import expect
 
 from cli.local.ports import free_port
 from tests.conformance.browser import check_accessible, console, figure, rows, tab
-from tests.conformance.customer_steps import PASSWORDS, ask_for_link, enrol, go, send_details
+from tests.conformance.customer_steps import PASSWORDS, approve, ask_for_link, enrol, go, send_details
 from tests.conformance.forms import click, complete, fill
 from tests.conformance.test_clearing import pdf_text
 from tests.customer_rig import code_of
@@ -213,12 +213,6 @@ async def i_lost_my_phone(v, page, staff):
     await expect(page.get_by_text("Withdrawals are on hold until")).to_be_visible()
     await expect(page.get_by_role("button", name="Withdraw SOL")).to_be_disabled()
     return secret
-
-
-async def approve(staff):
-    await go(staff, "Approvals")
-    await click(staff, "Approve")
-    await complete(staff, {}, "Confirm")
 
 
 async def create_a_key(page, secret):

@@ -46,7 +46,7 @@ brand.watch(paint);
 export function Wordmark({ title }) {
   const { name, logoUrl } = brand.use();
   useEffect(() => {
-    document.title = [title, name].filter(Boolean).join(" · ");
+    if (name) document.title = [title, name].filter(Boolean).join(" · ");
   }, [title, name]);
   return html`<h1 class="brand">
     ${name ? html`<img src=${logoUrl || OWN_LOGO} alt="" /><span>${name}</span>` : "…"}
