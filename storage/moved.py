@@ -337,6 +337,7 @@ MOVED = {
     "exchange.services.identity.kyc.servicer:FIELD_CHARS_MAX NOTE_CHARS_MAX": ".checks",
     "exchange.services.identity.kyc.servicer:NAMES_MAX": "exchange.files.sanctions",
     "exchange.services.identity.sign_in.servicer:HASHES_AT_ONCE PASSWORD_CHARS": ".logins",
+    "exchange.services.identity.sign_in.logins:PASSWORD_CHARS check_password": ".passwords",
     "exchange.services.identity.sign_in.sessions": "exchange.services.identity.sessions",
     "exchange.services.identity.sign_in.throttle": "exchange.services.identity.throttle",
     "exchange.services.marketdata.adjustments:ADJUSTING Adjustment NAMESPACE adjusted": (

@@ -29,7 +29,6 @@ KEYED_OTHERWISE = {
     "RepairFunds": "expected_total",
 }
 MOVE_NOTHING = {
-    "AddWithdrawalAddress",
     "RemoveWithdrawalAddress",
     "PublishLiabilities",
     "ReconcileCustody",

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from exchange.api.v1.policy_service_pb2 import ListApprovalsRequest
 from exchange.model.venue.venue_settings import APPROVAL_KINDS
+from exchange.rpc.catalogue import request_for
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.document import Source
 
@@ -21,7 +21,7 @@ async def plan_approvals(changes: Changes, source: Source) -> None:
             f"approvals: {min(unknown)[:40]!r} is not one of all, {', '.join(APPROVAL_KINDS)}"
         )
         return
-    policy = await changes.client.call(ListApprovalsRequest(page_size=1))
+    policy = await changes.client.call(request_for("ListApprovals", page_size=1))
     old = sorted(filter(None, policy.kinds.split(",")))
     if (new := sorted({*old, *(APPROVAL_KINDS if "all" in wanted else wanted)})) != old:
         send = partial(changes.client.require_approval, new)

@@ -49,6 +49,7 @@ from tests.bench.shard_bench import bench_shards
 from tests.bench.sizing_bench import bench_sizing
 from tests.bench.snapshot_bench import bench_snapshot
 from tests.bench.stranger_bench import bench_strangers
+from tests.bench.support_bench import bench_support
 from tests.bench.venue_bench import bench_venue
 
 RESULT = Path("var/bench/latest.json")
@@ -85,6 +86,7 @@ SECTIONS: dict[str, Bench] = {
     "consumers": lambda report, where, quick: bench_consumers(report, where, quick=quick),
     "access": lambda report, where, quick: bench_access(report, where, quick=quick),
     "perpetuals": lambda report, where, quick: bench_perpetuals(report, where, quick=quick),
+    "support": lambda report, where, quick: bench_support(report, where, quick=quick),
     "customers": lambda report, where, quick: bench_customers(report, where, quick=quick),
     "orders": lambda report, where, quick: bench_order_store(report, where, quick=quick),
     "sizing": lambda report, where, quick: bench_sizing(report, where, quick=quick),

@@ -198,7 +198,12 @@ async def start(path, database, cleanup):
     services = {
         "web": {"listen": web},
         "clearing": {"database": database, "sandbox": True},
-        "funding": {"database": database, "poll_s": 0.5, "custodians": [chain.settings]},
+        "funding": {
+            "database": database,
+            "poll_s": 0.5,
+            "hold_hours": 0,
+            "custodians": [chain.settings],
+        },
     }
     (data := path / "data").mkdir()
     (data / "services.toml").write_text(tomli_w.dumps(services))

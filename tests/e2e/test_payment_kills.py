@@ -68,7 +68,8 @@ async def test_each_payment_happens_once(tmp_path):
     async with wallet_server(tmp_path) as wallet:
         (data := tmp_path / "data").mkdir()
         (data / "services.toml").write_text(
-            '[web]\nlisten = "127.0.0.1:0"\n[funding]\npoll_s = 0.2\n[[funding.custodians]]\n'
+            '[web]\nlisten = "127.0.0.1:0"\n[funding]\npoll_s = 0.2\nhold_hours = 0\n'
+            "[[funding.custodians]]\n"
             f'name = "vault"\nurl = "{wallet.settings["url"]}"\nsecret_file = "../vault.secret"\n'
         )
         exchange("up", "--detach", "--port", "0", "--data", str(data), timeout=200)

@@ -16,9 +16,8 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.api.v1 import customer_service_pb2, party_service_pb2, support_service_pb2
     from exchange.api.v1.identity_service_pb2 import DESCRIPTOR
     from exchange.services.identity.accounts.servicer import AccountServicer
-    from exchange.services.identity.customers.lifecycle import Lifecycle
-    from exchange.services.identity.customers.servicer import SupportServicer
     from exchange.services.identity.housekeeping import keep_house, watch_records
+    from exchange.services.identity.kyc.lifecycle import Lifecycle
     from exchange.services.identity.kyc.screening import Screening
     from exchange.services.identity.kyc.servicer import KycServicer
     from exchange.services.identity.kyc.transfers import monitor_transfers
@@ -29,6 +28,7 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.services.identity.rewind import open_identity_store
     from exchange.services.identity.sign_in.login_servicer import LoginServicer
     from exchange.services.identity.sign_in.servicer import SignInServicer
+    from exchange.services.identity.support.servicer import SupportServicer
 
     if ctx.config.sign_up and not ctx.settings.personal_data_key_file:
         raise OperatorFault(

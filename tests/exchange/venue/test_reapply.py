@@ -53,9 +53,9 @@ async def test_a_close_and_a_split_stay_until_the_key_is_edited(v):
     await apply(v, STOCK)
     await v.admin.open_session("NEW")
     await close_at(v, "NEW", "3140")
-    index = v.node.core.applied_index
+    writes = v.node.core.directory.records.changes  # the log also grows by the node's own entries
     assert await apply(v, STOCK) == await apply(v, STOCK.replace("3000", '"3000.00"')) == []
-    assert (v.warnings, v.node.core.applied_index) == ("", index)
+    assert (v.warnings, v.node.core.directory.records.changes) == ("", writes)
     assert (await v.admin.get_instrument("NEW")).reference_price == 3140 * 10**9
     await v.admin.split_instrument("NEW", 2, 1, "split")
     assert await apply(v, STOCK + "static_band_bp = 900") == [{"static_band_bp": 900}]

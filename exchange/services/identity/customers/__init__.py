@@ -1,1 +1,1 @@
-"""One record for each customer: its lifecycle, history and search, and the support desk."""
+"""What joins a customer: its accounts, users, state and history."""

@@ -32,13 +32,13 @@ from exchange.rpc.translate.page_token import decode_page_token, encode_page_tok
 from exchange.services.identity import owners
 from exchange.services.identity.batches import chunks
 from exchange.services.identity.config import Config
-from exchange.services.identity.customers.closure import Closure
-from exchange.services.identity.customers.details import profile_of
-from exchange.services.identity.customers.lifecycle import Decision, Lifecycle, last_message
-from exchange.services.identity.customers.name_search import index_name
 from exchange.services.identity.customers.record import Customers
 from exchange.services.identity.kyc.checks import check_holder, checked_note, checked_profile
+from exchange.services.identity.kyc.closure import Closure
+from exchange.services.identity.kyc.details import profile_of
+from exchange.services.identity.kyc.lifecycle import Decision, Lifecycle, last_message
 from exchange.services.identity.kyc.list_servicer import ListServicer
+from exchange.services.identity.kyc.name_search import index_name
 from exchange.services.identity.kyc.screening import KIND, Screening
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.schema import ALERTS, DECISIONS, PROFILES

@@ -131,6 +131,7 @@ async def test_kyc_and_party_data_govern_the_customers_newest_account(bank, desk
     assert await refusal(approval) == "FAILED_PRECONDITION"
     await bank.staff("DecideReview", status="rejected", note="by its old name", **ANN)
     assert await has_status("rejected")
+    await bank.admin.set_edition("0.3")  # which erases an account that is not closed
     await bank.staff("EraseProfile", **newest)
     (review,) = (await bank.staff("ListReviews", status="rejected")).reviews
     assert (review.profile.full_name, await parties()) == ("", [])

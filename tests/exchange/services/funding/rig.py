@@ -170,7 +170,7 @@ class Desk:
 @asynccontextmanager
 async def funded(path, *services, rig=venue, config=None, **settings):
     async with wallet_server(path) as wallet:
-        own = {"custodians": [wallet.settings], "poll_s": 0.05, **settings}
+        own = {"custodians": [wallet.settings], "poll_s": 0.05, "hold_hours": 0, **settings}
         async with rig(
             path, "funding", *services, secure=True, config={"funding": own, **(config or {})}
         ) as v:

@@ -167,6 +167,7 @@ async def test_who_may_withdraw(tmp_path):
             return not await v.context("funding").stores[0].rows(unnoticed)
 
         await eventually(has_notified)
+        await v.admin.set_edition("0.3")  # which erases an account that is not closed
         await d.staff("EraseProfile", **ANN)
         assert not (await d.reaches(key, "rejected")).address
 

@@ -9,6 +9,7 @@ import pytest
 
 from exchange.api.v1 import identity_service_pb2 as pb
 from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
+from exchange.rpc.catalogue import request_for
 from exchange.services.identity.config import AmlConfig
 from exchange.services.identity.kyc.transfers import finding
 from exchange.services.runtime.outbound.webhooks import Signer
@@ -92,6 +93,7 @@ async def test_a_sanctions_match_holds_approval_and_is_erased_with_the_profile(v
     assert await refusal(v.kyc("DecideReview", **approval)) == "FAILED_PRECONDITION"
     await v.kyc("CloseAmlAlert", id=alert.id, note=approval["note"])
     await v.kyc("DecideReview", **approval)
+    await v.admin.call(request_for("CloseCustomer", member="bob", note="Vostock has left"))
     await v.kyc("EraseProfile", member="bob")
     (review,) = (await v.kyc("ListReviews")).reviews
     assert (review.status, review.profile.full_name, review.note) == ("approved", "", "")

@@ -80,6 +80,7 @@ async def test_parties_stay_out_of_the_log_and_can_be_erased(tmp_path):
         parties = await load_parties(v.context("identity"))
         assert list(parties) == ["house:venue", "alice", "alice/ivy"]
         assert parties["alice/ivy"].birth_date == "1980-10-25"
+        await run("customer close alice/ivy --note left --yes")
         for erase, text in (
             ("party erase alice/lost", "Lost Holder"),
             ("kyc erase alice --account ivy", "山田"),

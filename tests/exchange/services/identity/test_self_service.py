@@ -58,9 +58,15 @@ def sign_in(v, code, password=PASSWORD, user=EMAIL, status=200):
     return v.guest.post("/auth/sign-in", body, status=status)
 
 
-def decide(v, status):
+async def decide(v, status):
+    details = {
+        "member": "alice",
+        "account": v.name,
+        "profile": {"fullName": "Quillfeather Holdings"},
+    }
+    await v.staff.post("/kyc/profile", details)
     decision = {"member": "alice", "account": v.name, "status": status, "note": "saw Quillfeather"}
-    return v.staff.post("/kyc/decisions", decision)
+    await v.staff.post("/kyc/decisions", decision)
 
 
 def move(http, source, target, amount, status=200, **more):
@@ -74,7 +80,7 @@ async def cash(http):
 
 
 async def test_a_customer_is_reviewed_and_erased_and_no_file_shows_who_it_is(v):
-    assert await v.own.get("/kyc/status") == {"status": "pending"}
+    assert (await v.own.get("/kyc/status"))["status"] == "pending"
     await v.own.post("/kyc/profile", {"profile": {"fullName": "Quillfeather Holdings"}})
     await decide(v, "approved")
     assert "Quillfeather" not in await v.mail.take(EMAIL, "Identity check approved")
@@ -84,9 +90,10 @@ async def test_a_customer_is_reviewed_and_erased_and_no_file_shows_who_it_is(v):
     for secret in (b"Quillfeather", EMAIL.encode(), base64.b32decode(v.person.secret)):
         assert secret not in stored
     await sign_in(v, await v.person.code())
+    await v.staff.post(f"/customers/alice/{v.name}/closure", {"note": "asked"})
     await v.staff.post("/kyc/erasures", {"member": "alice", "account": v.name})
     await sign_in(v, await v.person.code(), status=401)
-    await sign_in(v, await v.person.code(), user=v.name)
+    await sign_in(v, await v.person.code(), user=v.name, status=401)
 
 
 async def test_sign_up_and_reset_answer_alike_for_every_address(v):
@@ -181,8 +188,10 @@ async def test_notices_follow_the_choice_and_outlast_an_outage(v):
 
     async with test_utils.RawTestServer(receive) as server:
         choice = {"mailTopics": ["account"], "webhookTopics": ["Funding"]}
+        await v.own.post("/me/confirm", {"code": await v.person.code()})
         saved = await v.own.post("/me/notices", choice | {"webhookUrl": str(server.make_url("/"))})
         await v.mail.take(EMAIL, "webhook was changed")
+        await v.mail.take(EMAIL, "funding, margin was switched off")
         await send("foreign", "funding", "alice")
         await send("hooked", "funding")
         headers, body = await asyncio.wait_for(hooks.get(), TIMEOUT_S)
@@ -300,6 +309,7 @@ async def test_a_sub_account_has_its_own_cash_and_keys_and_follows_the_review(v)
     switched = (await v.own.post(f"/me/accounts/{sub}/session", {}))["session"]
     own = await v.http(token=switched["accessToken"])
     assert await cash(own) == {v.name: 600, sub: 400}
+    await own.post("/me/confirm", {"code": await v.person.code()})
     key = await own.post("/api-keys", {"user": v.name, "scopes": ["trade", "operate"]})
     bot = await v.http(token=f"{key['key']}:{key['secret']}")
     assert await cash(bot) == {sub: 400}

@@ -13,9 +13,9 @@ from exchange.model.store.namespaces import GATES
 from exchange.model.store.namespaces import PARTIES as PARTY_DATA
 from exchange.rpc.access.kyc_status import APPROVED, Gate
 from exchange.services.identity.batches import chunks
-from exchange.services.identity.customers.name_search import index_name
 from exchange.services.identity.customers.record import Customers
 from exchange.services.identity.kyc.checks import country_code
+from exchange.services.identity.kyc.name_search import index_name
 from exchange.services.identity.parties.checks import NAME_MAX, merged
 from exchange.services.identity.schema import NAME_TERMS, PARTIES, PROFILES
 from exchange.services.runtime import Context

@@ -27,8 +27,9 @@ from exchange.rpc.access.kyc_status import (
     SUSPENDED,
 )
 from exchange.services.identity.config import Config
-from exchange.services.identity.customers import activity, details
+from exchange.services.identity.customers import activity
 from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.kyc import details
 from exchange.services.identity.notices.outbox import ACCOUNT, Notice, Outbox
 from exchange.services.identity.schema import DECISIONS
 from exchange.services.runtime import Context

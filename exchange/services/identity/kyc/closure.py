@@ -17,8 +17,8 @@ from exchange.rpc.call import Call
 from exchange.services.identity import owners
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
-from exchange.services.identity.customers.lifecycle import Decision, Lifecycle
 from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.kyc.lifecycle import Decision, Lifecycle
 from exchange.services.identity.kyc.screening import KIND
 from exchange.services.identity.notices.outbox import SECURITY, Notice, Outbox, erase_contact
 from exchange.services.identity.schema import (

@@ -18,18 +18,18 @@ from exchange.rpc.catalogue import rpc_of
 from exchange.rpc.translate.page_token import decode_page_token, encode_page_token, page_size
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
-from exchange.services.identity.customers.closure import Closure
-from exchange.services.identity.customers.details import profile_of
-from exchange.services.identity.customers.lifecycle import last_message
 from exchange.services.identity.customers.record import Customers
-from exchange.services.identity.customers.search import ID_MAX, Search
 from exchange.services.identity.kyc.checks import checked_note
+from exchange.services.identity.kyc.closure import Closure
+from exchange.services.identity.kyc.details import profile_of
+from exchange.services.identity.kyc.lifecycle import last_message
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.schema import ACTIVITY, CONTACTS, PROFILES
 from exchange.services.identity.sessions import Sessions
 from exchange.services.identity.sign_in.changes import Changes
 from exchange.services.identity.sign_in.links import EMAIL, EMAIL_CHARS_MAX, RECOVERY, Links
 from exchange.services.identity.sign_in.logins import Logins
+from exchange.services.identity.support.search import ID_MAX, Search
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import timestamp
 from exchange.services.runtime.state.store import Store

@@ -14,8 +14,8 @@ from exchange.client import ClientError
 from exchange.client.errors import ignoring
 from exchange.model.store.namespaces import ASSETS, GATES, USERS
 from exchange.rpc.access.identities import User
-from exchange.services.identity.customers.name_search import with_name
 from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.kyc.name_search import with_name
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.sign_in.links import normal_email
 from exchange.services.runtime import Context
