@@ -11,7 +11,14 @@ from playwright.async_api import expect
 
 from cli.local.ports import free_port
 from tests.conformance.browser import check_accessible, console, figure, rows, tab
-from tests.conformance.customer_steps import PASSWORDS, approve, ask_for_link, enrol, go, send_details
+from tests.conformance.customer_steps import (
+    PASSWORDS,
+    approve,
+    ask_for_link,
+    enrol,
+    go,
+    send_details,
+)
 from tests.conformance.forms import click, complete, fill
 from tests.conformance.test_clearing import pdf_text
 from tests.customer_rig import code_of
@@ -152,7 +159,9 @@ async def trade(page):
     await page.get_by_role("link", name="SOL-USD").click()
     await expect(page.get_by_label("Time in force")).to_have_value("GTC")
     menu = page.get_by_role("navigation")
-    await expect(menu.locator("a")).to_have_text(["Markets", "Trade", "Wallet", "History", "Account"])
+    await expect(menu.locator("a")).to_have_text(
+        ["Markets", "Trade", "Wallet", "History", "Account"]
+    )
     for part in (".ticket .buy", ".asks button", ".bids button"):
         box = await page.locator(part).bounding_box()
         assert 0 < box["y"] < (await menu.bounding_box())["y"] - box["height"], part
@@ -175,7 +184,11 @@ async def withdraw_and_read_the_history(page, code):
     await expect(rows(page, "Withdrawals")).to_contain_text("Completed")
     await inspect(page)
     await go(page, "History")
-    lines = "Withdrawal.*-1 SOL.*0.03 SOL", "Bought SOL-USD.*2 at 150", "Deposit.*1,000 USD.*1.5 USD"
+    lines = (
+        "Withdrawal.*-1 SOL.*0.03 SOL",
+        "Bought SOL-USD.*2 at 150",
+        "Deposit.*1,000 USD.*1.5 USD",
+    )
     await expect(rows(page, "Transactions")).to_have_text(list(map(re.compile, lines)))
     await expect(page.get_by_text("may be missing")).to_have_count(0)
     await inspect(page)
@@ -278,7 +291,9 @@ async def test_staff_change_a_mail_address_and_then_close_and_erase_the_customer
         await click(staff, "Erase")
         await complete(staff, {}, "Erase personal data")
         await expect(staff.locator(".heading-row")).to_contain_text("Erased")
-        await expect(staff.locator("main")).not_to_contain_text(re.compile(r"Holdings|example\.test"))
+        await expect(staff.locator("main")).not_to_contain_text(
+            re.compile(r"Holdings|example\.test")
+        )
 
 
 async def test_search_and_pages_cover_the_whole_list(v):

@@ -103,6 +103,7 @@ async def test_a_customer_and_staff_make_payments_in_the_console(tmp_path):
         ):
             await click(staff, "Add asset")
             await complete(staff, {"Asset": "eth", "Custodian": "sandbox"}, "Save")
+            await expect(rows(staff, "Assets")).to_have_count(3)
             await click(rows(staff, "Assets").filter(has_text="USD"), "Edit")
             await complete(staff, {"Withdrawal fee": "2.50"}, "Save")
             await page.reload()  # for the new terms

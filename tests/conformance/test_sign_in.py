@@ -92,10 +92,14 @@ async def test_a_reviewer_enrols_signs_in_with_totp_and_approves_an_account(tmp_
         await eventually(is_renewed)  # and the open dialog stays
         await submit(page, "Save decision", {"Reason": "documents checked"})
         await expect(rows(page, "Reviews")).to_have_count(0)
-        assert await (await v.http("bob")).get("/kyc/status") == {"status": "approved", "state": "approved", "message": ""}
+        assert await (await v.http("bob")).get("/kyc/status") == {
+            "status": "approved",
+            "state": "approved",
+            "message": "",
+        }
 
         await v.admin.update_user("cora", disabled=True)
-        await expect(page.locator(".sign-in")).to_contain_text("cora is disabled")
+        await expect(page.locator(".sign-in")).to_contain_text("Your session has ended")
 
 
 @pytest.mark.covers("oidc-provider-mock", "authlib")

@@ -16,7 +16,8 @@ const reveal = (title, secret) =>
 function Listing({ title, path, columns, empty, add, hint }) {
   const pages = usePages(path, { every: 5000, searchBy: (search) => ({ search }) });
   return html`<${Panel} title=${title} wide actions=${add} error=${pages.error}>
-    <${List} cards label=${title} columns=${columns.filter(Boolean)} ...${{ pages, empty, hint }} />
+    <${List} cards label=${title} columns=${columns.filter(Boolean)} ...${{ pages, empty, hint }}
+      rowKey=${(row) => row.key ?? row.name} />
   <//>`;
 }
 

@@ -35,7 +35,7 @@ function Approvals({ me }) {
   ];
   const filter = html`<${Choice} label="Shown" options=${["Open", "All"]} value=${shown} onChange=${show} />`;
   return html`<${Panel} title="Approvals" wide actions=${filter} error=${pages.error}>
-    <${List} cards label="Approvals" columns=${columns} pages=${pages}
+    <${List} cards label="Approvals" columns=${columns} pages=${pages} rowKey=${(row) => row.id}
       empty="Nothing waits for approval. The Policies page sets what needs a second person." />
   <//>`;
 }

@@ -74,7 +74,7 @@ function Assets({ data, error, reload, mayAct }) {
     mayAct && { title: "Actions", value: edit },
   ];
   return html`<${Panel} title="Assets" wide actions=${mayAct && data && add} error=${error}>
-    <${List} cards label="Assets" columns=${columns.filter(Boolean)} rows=${data?.assets}
+    <${List} cards label="Assets" columns=${columns.filter(Boolean)} rows=${data?.assets} rowKey=${(row) => row.asset}
       empty="Add an asset, so that customers can deposit and withdraw it." />
   <//>`;
 }

@@ -104,7 +104,7 @@ function Wallet({ me, portfolio, chooser }) {
     <${Hold} ...${list.data} />
     <${Panel} title="Assets" name="whole" wide actions=${chooser} error=${error}>
       <${Table} cards label="Assets" columns=${columns.filter(Boolean)} rows=${rows?.concat(unlisted) ?? (error && unlisted)}
-        empty="The exchange takes no deposits yet." />
+        rowKey=${(row) => row.asset} empty="The exchange takes no deposits yet." />
     <//>
     <${Payments} kind="Deposits" ...${shared} />
     <${Payments} kind="Withdrawals" ...${shared} />
