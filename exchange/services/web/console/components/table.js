@@ -14,7 +14,7 @@ export function Table({ label, columns, rows, empty, rowKey, rowClass, onRowClic
   function cell(column, row) {
     const value = typeof column.value === "function" ? column.value(row) : row[column.value];
     return html`<td
-      class="${align(column)} ${column.tone?.(row) ?? ""} ${[NONE, ""].includes(value ?? NONE) ? "blank" : ""}"
+      class="${align(column)} ${column.tone?.(row) ?? ""} ${[NONE, "", false].includes(value ?? NONE) ? "blank" : ""}"
       data-title=${cards && column.title}
     >${value ?? NONE}</td>`;
   }

@@ -23,6 +23,13 @@ export const figure = (title, name) => ({
   numeric: true,
   value: (row) => format.number(row[name]),
 });
+/** Profits of perpetuals leave 18 decimals. They are cut, so that no more is shown than there is. */
+export const shortened = (value) => value?.replace(/(\.\d{8})\d+/, "$1");
+export const balance = (title, name) => ({
+  title,
+  numeric: true,
+  value: (row) => format.number(shortened(row[name])),
+});
 export const long = (title, value) => ({
   title,
   value: (row) => value(row) || undefined,

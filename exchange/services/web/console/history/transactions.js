@@ -1,5 +1,5 @@
 // An account's deposits, trades, fees, funding and withdrawals in one list.
-import { amount, destination, PaymentState } from "../funding/payments.js";
+import { amount, destination, PaymentState, shortened } from "../funding/payments.js";
 import { Badge, format, html, List, useCurrent, usePlace, useState } from "../kit.js";
 import { forcedLabel } from "../trading/order-terms.js";
 import { firstCursors, mergedPage } from "./merge.js";
@@ -47,7 +47,7 @@ function income(row) {
   return {
     time: row.time,
     what: INCOME[kind] ?? format.words(kind),
-    amount: signed(row.amount, row.currency),
+    amount: signed(shortened(row.amount), row.currency),
     tone: kind === "TRANSFER" ? "" : format.tone(row.amount),
     details: row.symbol,
   };

@@ -1,5 +1,5 @@
 import { Liabilities } from "../funding/liabilities.js";
-import { amount, destination, figure, Hold, long, Payments } from "../funding/payments.js";
+import { amount, balance, destination, Hold, long, Payments } from "../funding/payments.js";
 import { ADDRESS_FIELDS, codeField, deposit, isUsable, withdraw } from "../funding/requests.js";
 import { action, api, Empty, format, html, Panel, Stats, Table, useApi, useMemo } from "../kit.js";
 import { useChosenPortfolio } from "../trading/account.js";
@@ -94,8 +94,8 @@ function Wallet({ me, portfolio, chooser }) {
       value: ({ asset, network }) =>
         html`<b>${asset}</b> <span class="muted">${network !== asset && network}</span>`,
     },
-    figure("Balance", "cash"),
-    figure("Available", "withdrawable"),
+    balance("Balance", "cash"),
+    balance("Available", "withdrawable"),
     mayPay && { title: "Actions", numeric: true, value: (row) => row.custodian && buttons(row) },
   ];
   const shared = { query, actions: mayPay && cancel, empty: "There are none yet." };
