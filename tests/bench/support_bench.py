@@ -84,14 +84,15 @@ async def _page(v, number):
     """What the console asks for."""
     record, own = f"/customers/alice/c{number}", f"member=alice&account=c{number}"
     lists = (
-        "portfolio",
-        "orders",
-        "order-history",
-        "deposits",
-        "withdrawals",
-        "withdrawal-addresses",
+        "orders?open=true&",
+        "order-history?",
+        "deposits?",
+        "withdrawals?",
+        "withdrawal-addresses?",
+        "perpetuals/account?",
     )
-    paths = record, f"{record}/activity", *(f"/{one}?{own}" for one in lists)
+    paths = [record, f"{record}/activity", f"/portfolio/c{number}?member=alice"]
+    paths += (f"/{one}{own}" for one in lists)
     await asyncio.gather(*map(v.staff.get, paths))
 
 

@@ -1,4 +1,4 @@
-"""`exchange up --auth` with the demo, shards and recordings, and the templates of a public venue."""
+"""`exchange up --auth` with the demo, shards and recordings, and the public templates."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def test_a_newcomer_signs_up_deposits_and_trades_against_the_demo(tmp_path, form
             at_home = operator.shards()[0].symbols if form else ["ABC"]
             symbol = min({"ABC", "DEF", "KLM", "RST", "XYZ"}.intersection(at_home))
             until(lambda: own.submit_order(symbol, "buy", 1).reports[-1].cum_qty, every=0.5)
-        assert not operator.list_approvals()
+        assert not operator.list_approvals().approvals
         exctl(data, "backup", "create", tmp_path / "backup")
     run(
         "exctl",

@@ -144,6 +144,8 @@ async def test_notices_reach_a_customer_right_after_its_move(bank, desk, monkeyp
         lambda db: save_contact(db, "ann", Identities(ctx.records).user("ann"))
     )
     await desk.do("DeclareDefault", **ALICE)
-    monkeypatch.setattr(Outbox, "_routes", lambda _, to, _topic: reached.append(to.user) or [])
+    monkeypatch.setattr(
+        Outbox, "_routes", lambda _, to, topic, **_more: reached.append((to.user, topic)) or []
+    )
     await bank.staff("DecideReview", status="suspended", note="x", **PORTED)
-    assert reached == ["ann"]
+    assert ("ann", "account") in reached

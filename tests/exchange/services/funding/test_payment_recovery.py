@@ -182,7 +182,7 @@ async def test_a_fork_of_another_shard_pauses_withdrawals(tmp_path, is_seen):
         if not is_seen:
             await d.v.host.stop()
             await d.v.stop_shard("s2")
-            config = {"funding": {"custodians": [d.wallet.settings]}}
+            config = {"funding": {"custodians": [d.wallet.settings], "hold_hours": 0}}
             d.v.host = await d.v.start_services("funding", config=config)
         await d.v.take_back("s2", point)
         await d.v.rewound()

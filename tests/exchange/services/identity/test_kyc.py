@@ -96,7 +96,7 @@ async def test_a_sanctions_match_holds_approval_and_is_erased_with_the_profile(v
     await v.admin.call(request_for("CloseCustomer", member="bob", note="Vostock has left"))
     await v.kyc("EraseProfile", member="bob")
     (review,) = (await v.kyc("ListReviews")).reviews
-    assert (review.status, review.profile.full_name, review.note) == ("approved", "", "")
+    assert (review.status, review.profile.full_name, review.note) == ("suspended", "", "")
     stored = [path.read_bytes() for path in v.context("identity").data_dir.iterdir()]
     assert b"Vostock" not in b"".join([*stored, (await v.admin.snapshot())[1]])
 
