@@ -1,5 +1,6 @@
 // Loads the console. It has no static import, so that it runs even if another script fails to arrive.
-const RELOADS_MAX = 3;
+const RELOADS_MAX = 4;
+const PAUSE_MS = 2000;
 
 /** A browser never fetches a failed module again, so only a reload gets over a network change. */
 export async function loadOrReload(part, load) {
@@ -11,7 +12,7 @@ export async function loadOrReload(part, load) {
   } catch (error) {
     if (reloads >= RELOADS_MAX) throw error;
     sessionStorage.setItem(key, reloads + 1);
-    location.reload();
+    setTimeout(() => location.reload(), reloads * PAUSE_MS);
   }
 }
 
