@@ -131,10 +131,13 @@ async def give_demo(
     from cli.local.demo_history import end_backdating, trade_the_past
     from cli.local.demo_setup import set_up
     from cli.local.demo_venue import furnish
+    from exchange.rpc.catalogue import request_for
 
     if bare:
         return
     async with own_client(endpoints, timeout=timeout_s) as client:
+        if token and not full and (await client.call(request_for("ListUsers", page_size=1))).users:
+            return  # it was started empty, and members without limits have no place on it
         added = await set_up(client)
         if full:
             try:

@@ -84,6 +84,8 @@ def problems(rpc: Declaration) -> Iterator[str]:
         yield "a request that can wait for approval needs a request_id"
     if rules.approval_case not in APPROVAL_CASES:
         yield f"approval_case {rules.approval_case!r} must be one of {APPROVAL_CASES}"
+    if rules.approval_case == "private" and not rpc.host:
+        yield "a request with personal data belongs to a service, not to the node"
     if rules.rest and not REST.fullmatch(rules.rest):
         yield f"rest {rules.rest!r} must be a method and a path, such as 'GET /users'"
     if method.server_streaming and (rules.rest or rpc.python):

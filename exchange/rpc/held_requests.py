@@ -112,8 +112,12 @@ async def hold(
     *,
     summarize: Callable[[Any], Awaitable[str]],
     write: Callable[[str, Held], Awaitable[object]],
+    fingerprint: Callable[[bytes], str] | None = None,
 ) -> None:
-    """Raise APPROVAL_REQUIRED, unless the request is approved and was to be repeated."""
+    """Raise APPROVAL_REQUIRED, unless the request is approved and was to be repeated.
+
+    With `fingerprint`, only that digest of the request is stored.
+    """
     stored, repeats = copy.deepcopy(request), is_repeated(action)
     if repeats:
         stored.request_id = ""
@@ -121,10 +125,10 @@ async def hold(
         raise invalid("request_id", "is required")
     if rpc_named(action).rules.approval_case == "file":
         stored.content = hashlib.sha256(request.content).hexdigest().encode()
-    elif rpc_named(action).rules.approval_case == "private":
+    elif fingerprint:
         if hasattr(stored, "code"):  # the repeat comes with a new authenticator code
             stored.code = ""
-        digest = hashlib.sha256(stored.SerializeToString(deterministic=True)).hexdigest()
+        digest = fingerprint(stored.SerializeToString(deterministic=True))
         stored = type(request)(request_id=digest)
     raw = stored.SerializeToString(deterministic=True)
     if len(raw) > REQUEST_BYTES_MAX:

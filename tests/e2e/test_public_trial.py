@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import re
+import signal
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -77,18 +79,20 @@ def test_a_newcomer_signs_up_deposits_and_trades_against_the_demo(tmp_path, form
             symbol = min({"ABC", "DEF", "KLM", "RST", "XYZ"}.intersection(at_home))
             until(lambda: own.submit_order(symbol, "buy", 1).reports[-1].cum_qty, every=0.5)
         assert not operator.list_approvals().approvals
-        exctl(data, "backup", "create", tmp_path / "backup")
+        exctl(data, "venue", "backup", "--data", data, tmp_path / "backup")
     run(
         "exctl",
-        "backup",
+        "venue",
         "restore",
         tmp_path / "backup",
         "--data",
         copy := tmp_path / "copy",
         "--port=0",
-        *form[:1],
     )
     with up(copy, *form) as operator:
+        until(
+            lambda: all(one.state == "running" for one in operator.services()), seconds=90, every=1
+        )
         assert session.user in exctl(copy, "customer", "search", "new@example.test")
         for endpoints in [one.endpoints for one in operator.shards()] or [running(copy).endpoint]:
             refuses_strangers(endpoints)
@@ -108,10 +112,11 @@ def test_a_template_starts_healthy(tmp_path, template):
     data, file = tmp_path / "data", tmp_path / "venue.toml"
     with up(data, "--auth", "--single", "--no-demo-setup", "--no-services"):
         exctl(data, "export", "--template", template, "--out", file)
-        exctl(data, "apply", "-f", file, "--yes")
         exctl(data, "encryption", "keygen", data / "personal.key")
         exctl(data, "export", "--template", "public-services", "--out", data / "services.toml")
     with up(data, "--single") as operator:
+        assert not operator.list_members()
+        exctl(data, "apply", "-f", file, "--yes")
         exctl(data, "session", "open")
         if template == "public":
             assert not any(
@@ -124,3 +129,24 @@ def test_a_template_starts_healthy(tmp_path, template):
         else:
             until(lambda: "not on the feed" in exctl(data, "status"))
         assert all(one.healthy for one in operator.services())
+
+
+def test_shards_that_outlived_their_supervisor_are_not_adopted_as_authenticated(tmp_path):
+    start = (
+        "up",
+        "--detach",
+        "--port=0",
+        "--single",
+        "--shards=2",
+        "--no-services",
+        "--data",
+        tmp_path / "d",
+    )
+    try:
+        run("exchange", *start)
+        os.kill(running(tmp_path / "d").pid, signal.SIGKILL)
+        until(lambda: running(tmp_path / "d") is None)
+        with pytest.raises(AssertionError, match="still run without authentication"):
+            run("exchange", *start, "--auth")
+    finally:
+        run("exchange", "down", "--data", tmp_path / "d")

@@ -120,6 +120,8 @@ def up_command(
     is_new = not _is_made(data)
     if paper := PaperVenue(**paper_options):
         paper.check(data, is_new=is_new, is_plain=not (demo or shards))
+    if auth and not has_auth(data):
+        _refuse_open_survivors(data)
     warn_without_native_engine()
     warn_of_other_context(port)
     if detach:
@@ -186,6 +188,15 @@ def _report_started(data: Path, shards: int, *, single: bool) -> None:
         started = running(data)
         if started is not None:
             tell_pause(started.endpoint, local_token(data))
+
+
+def _refuse_open_survivors(data: Path) -> None:
+    """Nodes that outlived their supervisor would be adopted, and stay without authentication."""
+    places = "shards/*/", "nodes/*/data", "shards/*/nodes/*/data"
+    if any(running(one) for place in places for one in data.glob(place)):
+        raise click.ClickException(
+            f"nodes of {data} still run without authentication; `exchange down` it first"
+        )
 
 
 def _start_stopped(data: Path) -> int:

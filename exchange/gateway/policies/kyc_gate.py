@@ -19,12 +19,17 @@ from exchange.model.enums import Standing
 from exchange.model.market.instrument import Account
 from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import GATES, POLICIES
+from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.access.kyc_status import (
     APPROVED,
     BLOCKING,
+    CLOSED,
+    ERASED,
     IN_REVIEW,
     POLICY_KEY,
+    REJECTED,
+    RESTRICTED,
     STORED_STATES,
     SUSPENDED,
     Gate,
@@ -199,9 +204,16 @@ class KycGate:
                 if _withdraws(leg):
                     raise
             else:
-                if status and _withdraws(leg):
+                if status and _withdraws(leg) and not self._is_leaving(leg):
                     raise _blocked(leg, status, "withdraw")
         return await handler(request, call)
+
+    def _is_leaving(self, named: Any) -> bool:
+        """Staff return the money of somebody who is not going to be approved."""
+        gate = self._gate(find_account(self._directory, named.member, named.account))
+        if gate.status == REJECTED and gate.state != RESTRICTED:
+            return bool(default_of(self._directory.edition, "customer_lifecycle"))
+        return gate.state in {CLOSED, ERASED}
 
     def _blocking_status(self, member_name: str, name: str) -> str:
         member = self._directory.member_by_name(member_name)

@@ -27,7 +27,7 @@ def sub_account_hint(own: str, named: str) -> str:
     """The end of the refusal for a caller that names a sub-account of its account, else ""."""
     if not named.startswith(f"{own}."):
         return ""
-    return '; for a sub-account, choose "Use" on the Accounts page, then create a key for it'
+    return '; for a sub-account, choose "Use" on the Account page, then create a key for it'
 
 
 def main_account(records: Records, member: str, account: str) -> str:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.api.v1.customer_service_pb2 import VerifySecondFactorRequest
+from exchange.api.v1.support_service_pb2 import AddCustomerNoteRequest
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
@@ -55,13 +56,13 @@ from exchange.services.funding.terms import Terms, line, terms_of
 from exchange.services.runtime import Principal
 from exchange.services.runtime.lookups import timestamp
 from exchange.services.runtime.peers.credential_changes import hold_withdrawals
+from exchange.services.runtime.personal_data import fingerprint
 from exchange.services.runtime.qr import qr_rows
 
 OPEN_MAX, DAILY_MAX = 20, 200
 """Requests of one kind that an account may have open, and may make in 24 hours."""
 
 ADDRESSES_MAX = 100
-ADDRESS_CHARS_SHOWN = 8
 
 
 class CustomerDesk:
@@ -234,6 +235,10 @@ class CustomerDesk:
         await self._books.exclusively(remove)
         return pb.RemoveWithdrawalAddressResponse()
 
+    def fingerprint(self, raw: bytes) -> str:
+        """What the log keeps of a held request."""
+        return fingerprint(self._store, raw)
+
     def concerns_customer(self, request: pb.AddWithdrawalAddressRequest) -> bool:
         """Whether staff add the address for a customer."""
         if not request.member:
@@ -246,13 +251,20 @@ class CustomerDesk:
         account = self._ctx.directory.account(account_id)
         return bool(account and account.independent)
 
-    def _address_sentence(self, request: pb.AddWithdrawalAddressRequest) -> str:
-        """It enters the log, so it has only the end of the address."""
+    async def _address_sentence(self, request: pb.AddWithdrawalAddressRequest) -> str:
+        """It enters the log, so the address goes into the customer's notes."""
         terms, (address, memo) = terms_of(self._ctx.records, request.asset), _destination(request)
         check_address(address, terms.network)
-        owner = named_owner(self._ctx, f"{request.member}/{request.account}").name
-        ends = f"{address[-ADDRESS_CHARS_SHOWN:]!r}" + (memo and f", memo ending in {memo[-4:]!r},")
-        return f"Add the {terms.asset} address ending in {ends} to the allow-list of {owner}."
+        owner = named_owner(self._ctx, f"{request.member}/{request.account}")
+        proposal = f"{terms.asset} to {address}" + (memo and f" with memo {memo}")
+        tag = self.fingerprint(f"{owner.name} {proposal}".encode())[:16]
+        text = f"Proposed withdrawal address {tag}: {proposal}"
+        await self._ctx.client.call(
+            AddCustomerNoteRequest(
+                request_id=tag, member=owner.member, account=owner.account, text=text
+            )
+        )
+        return f"Allow {owner.name} to withdraw {terms.asset} to address {tag} in their notes."
 
     def _done(self, one: Payment, call: Call) -> pb.Payment:
         self._ctx.audit("action", call.principal, one.kind, f"{one.id} of {one.owner}: {one.state}")

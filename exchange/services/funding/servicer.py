@@ -197,7 +197,7 @@ class Servicer(CustomerDesk):
             listed = ", ".join(f"{x.name.replace('_', ' ')} {new.shown(x.name)}" for x, _ in shown)
             return warning and f"Open {new.asset} for payments ({listed}). Warning: {warning}"
         if isinstance(request, pb.AddWithdrawalAddressRequest):
-            return self._address_sentence(request)
+            return await self._address_sentence(request)
         if isinstance(request, pb.ReleasePayoutsRequest):
             if not (found := stops.to_release(self._ctx.records, request)):
                 raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import secrets
 import time
+from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
@@ -17,6 +18,7 @@ from exchange.api.v1.customer_service_pb2 import LoginSession
 from exchange.api.v1.identity_service_pb2 import Session
 from exchange.client import ClientError
 from exchange.client.errors import ignoring
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.store.namespaces import KEYS, SESSIONS
 from exchange.rpc.access.identities import (
     SESSION_PREFIX,
@@ -26,9 +28,11 @@ from exchange.rpc.access.identities import (
     hash_secret,
     invalid_token,
 )
+from exchange.rpc.access.kyc_status import CLOSED, ERASED
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.services.identity.config import Config
+from exchange.services.identity.customers.record import Customers
 from exchange.services.identity.schema import REFRESH_TOKENS as TOKENS
 from exchange.services.identity.throttle import client_address
 from exchange.services.runtime import Context, Principal
@@ -63,7 +67,12 @@ class Sessions:
         self, user: str, uid: str, sub_account: str = "", ends: float = 0, created: float = 0
     ) -> Session:
         """Start a session for an authenticated user."""
-        self._identities.active_user(user, uid)
+        customers = Customers(self._ctx)
+        if customer := customers.of_user(self._identities.active_user(user, uid)):
+            with suppress(
+                UnreadableRecord
+            ):  # it raises an alarm, and the customer can still cancel
+                customers.require_state_not(customer, CLOSED, ERASED)
         await self.end_all(user, keep=USER_SESSIONS_MAX - 1)
         key, family, now = (
             SESSION_PREFIX + secrets.token_hex(11),

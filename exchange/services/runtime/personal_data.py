@@ -7,6 +7,7 @@ empty. A store is plain or under one key as a whole, and a mark says which.
 from __future__ import annotations
 
 import base64
+import hashlib
 import hmac
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -97,6 +98,11 @@ async def protect(ctx: Context[Any], store: Store, tables: sa.MetaData) -> None:
         await store.purge()
         await store.write(lambda db: store.save_mark(db, PURGE_MARK, 0))
     _KEYS[store.engine.dialect] = new
+
+
+def fingerprint(store: Store, value: bytes) -> str:
+    """A digest against which nobody can test a guess without the store's key."""
+    return hashlib.sha256(_KEYS[store.engine.dialect].encrypt(value)).hexdigest()
 
 
 def _read_key(ctx: Context[Any], file: str) -> _Key:

@@ -9,12 +9,13 @@ from typing import Any
 
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import Standing
-from exchange.model.store.namespaces import USERS
+from exchange.model.store.namespaces import GATES, USERS
 from exchange.rpc.access.identities import User
 from exchange.rpc.access.kyc_status import (
     APPROVED,
     IN_REVIEW,
     RESTRICTED,
+    Gate,
     find_account,
     kyc_state,
     kyc_status,
@@ -95,6 +96,18 @@ class Customers:
     def state(self, customer: int) -> str:
         """Its place in the lifecycle."""
         return kyc_state(self._ctx.records, self.lineage(customer)[-1])
+
+    def was_admitted(self, customer: int) -> bool:
+        """Whether it could trade at some time, and has not been closed since."""
+        gate = self._ctx.records.decoded(GATES, str(self.lineage(customer)[-1]), Gate)
+        return self.state(customer) == APPROVED or bool(
+            gate and gate.state in {IN_REVIEW, RESTRICTED}
+        )
+
+    def require_state_not(self, customer: int, *ended: str) -> None:
+        """Raise ClientFault if it is in one of some states."""
+        if (state := self.state(customer)) in ended:
+            raise ClientFault("FAILED_PRECONDITION", f"account {self.label(customer)} is {state}")
 
     def shown_state(self, customer: int) -> str:
         """As `state`, but an account that is disabled for another reason is restricted too."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from decimal import Decimal
 from typing import Any
@@ -62,11 +63,12 @@ class Closure:
             status, state = customers.status(customer), customers.state(customer)
             if state not in {CLOSED, ERASED}:
                 await self._require_empty(customer, "closed")
-                await lifecycle.enforce(customer, SUSPENDED, RESTRICTED)
                 try:
+                    await lifecycle.enforce(customer, SUSPENDED, RESTRICTED)
                     await self._require_empty(customer, "closed")
-                except ClientFault:
-                    await lifecycle.enforce(customer, status or APPROVED, state)
+                    await self._mark_closed(customer)
+                except BaseException:  # also a deadline: the customer must not stay blocked
+                    await asyncio.shield(lifecycle.enforce(customer, status or APPROVED, state))
                     raise
                 await lifecycle.decide(customer, Decision(SUSPENDED, actor, note, CLOSED))
                 member, account = customers.names(customer).values()
@@ -74,6 +76,13 @@ class Closure:
                 notice = Notice(SECURITY, "Your account is closed", text)
                 await self._outbox.to_account(member, account, notice)
             await self._end_access(customer)
+
+    async def _mark_closed(self, customer: int) -> None:
+        await self._lifecycle.enforce(customer, SUSPENDED, CLOSED)
+        if self._customers.state(customer) != CLOSED:
+            raise ClientFault(
+                "FAILED_PRECONDITION", "the primary cannot close accounts; upgrade it"
+            )
 
     async def erase(self, request: Any, call: Call) -> None:
         """Remove profile, party data and addresses, and every text that may quote them."""

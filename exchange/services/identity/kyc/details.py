@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Any
 
 import sqlalchemy as sa
@@ -17,7 +16,7 @@ from exchange.services.identity.customers.record import Customers
 from exchange.services.identity.kyc.checks import country_code
 from exchange.services.identity.kyc.name_search import index_name
 from exchange.services.identity.parties.checks import NAME_MAX, merged
-from exchange.services.identity.schema import NAME_TERMS, PARTIES, PROFILES
+from exchange.services.identity.schema import PARTIES, PROFILES
 from exchange.services.runtime import Context
 from exchange.services.runtime.peers.parties import IN_USE
 from exchange.services.runtime.state.store import Store
@@ -57,23 +56,30 @@ async def adopt_profiles(
         await ctx.put_record(PARTY_DATA, IN_USE, b"1")
 
 
-async def unindexed_profiles(store: Store) -> list[list[int]]:
-    """Batches of the customers whose profiles an earlier release stored."""
+async def profiles_without(store: Store, table: sa.Table) -> list[list[int]]:
+    """Batches of the customers that have a profile, but no row in a table."""
     whose = PROFILES.c.account_id
-    query = sa.select(whose).where(whose > 0, ~sa.exists().where(NAME_TERMS.c.account_id == whose))
+    query = sa.select(whose).where(whose > 0, ~sa.exists().where(table.c.account_id == whose))
     return [list(some) for some in chunks([row[0] for row in await store.rows(query)])]
 
 
-async def index_profiles(ctx: Context[Any], store: Store, customers: list[int]) -> None:
-    """Give such customers their party data and search terms."""
+async def adopt_approved(ctx: Context[Any], store: Store, customers: list[int]) -> None:
+    """Give party data to those of some customers that are approved and have none."""
     present = {one: str(Customers(ctx).lineage(one)[-1]) for one in customers}
     gates = {one: ctx.records.decoded_or(GATES, key, Gate, None) for one, key in present.items()}
     approved = [one for one, gate in gates.items() if gate and gate.status == APPROVED]
     await adopt_profiles(ctx, store, approved, replaces=False)
-    await store.write(partial(_index, customers))
 
 
-def _index(customers: list[int], db: sa.Connection) -> None:
+def index_names(customers: list[int], db: sa.Connection) -> None:
+    """Give customers their search terms."""
     for customer in customers:
         if (profile := profile_of(db, customer)) is not None:
             index_name(db, customer, profile.full_name)
+
+
+def former_values(old: Profile | None, new: Profile) -> str:
+    """What new details replace, in words; "" for the first ones."""
+    fields = () if old is None else old.ListFields()
+    changed = ((field.name, value) for field, value in fields if value != getattr(new, field.name))
+    return ", ".join(f"{name.replace('_', ' ')} was {value!r}" for name, value in changed)

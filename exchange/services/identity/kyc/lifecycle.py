@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from functools import partial
 from typing import Any, NamedTuple
 
 import sqlalchemy as sa
@@ -31,9 +32,12 @@ from exchange.services.identity.customers import activity
 from exchange.services.identity.customers.record import Customers
 from exchange.services.identity.kyc import details
 from exchange.services.identity.notices.outbox import ACCOUNT, Notice, Outbox
-from exchange.services.identity.schema import DECISIONS
+from exchange.services.identity.schema import DECISIONS, NAME_TERMS, PARTIES
 from exchange.services.runtime import Context
 from exchange.services.runtime.state.store import Store
+
+ADOPTED = "profiles_adopted"
+"""A mark: customers that were approved under an earlier edition have their party data."""
 
 
 class Decision(NamedTuple):
@@ -66,18 +70,23 @@ class Lifecycle:
         """Whether the edition checks details and the order of the states."""
         return bool(default_of(self._ctx.directory.edition, "customer_lifecycle"))
 
-    async def index_older_profiles(self) -> None:
-        """Complete the records that an earlier release stored, between other decisions."""
-        for customers in await details.unindexed_profiles(self._store):
-            async with self.deciding:
-                await details.index_profiles(self._ctx, self._store, customers)
+    async def complete_older_records(self) -> None:
+        """Add what an earlier release or edition did not store, between other decisions."""
+        store = self._store
+        for customers in await details.profiles_without(store, NAME_TERMS):
+            await store.write(partial(details.index_names, customers))
+        if self.is_strict and not store.marks.get(ADOPTED):
+            for customers in await details.profiles_without(store, PARTIES):
+                async with self.deciding:
+                    await details.adopt_approved(self._ctx, store, customers)
+            await store.write(lambda db: store.save_mark(db, ADOPTED, 1))
 
     async def decide(self, customer: int, decision: Decision) -> None:
         """Enforce a decision, record it and notify the customer."""
         ctx, status = self._ctx, decision.status
-        before = self._customers.status(customer), self._customers.state(customer)
-        state = decision.state or self._implied(before[1], status)
-        if status == APPROVED:
+        before = self._customers.status(customer)
+        state = decision.state or self._implied(customer, status)
+        if status == APPROVED and self.is_strict:
             await details.adopt_profiles(ctx, self._store, [customer])
         await self.enforce(customer, status, state)
 
@@ -89,9 +98,7 @@ class Lifecycle:
             activity.add(db, ctx, customer, activity.STATE, **entry)
 
         await self._store.write(save)
-        is_news = status not in {PENDING, before[0]} or (
-            decision.message and not decision.callback_id
-        )
+        is_news = status not in {PENDING, before} or (decision.message and not decision.callback_id)
         if is_news and state not in {CLOSED, ERASED}:
             member, account = self._customers.names(customer).values()
             text = f"The identity check of account {account} is now {status}.\n\n{decision.message}"
@@ -101,18 +108,19 @@ class Lifecycle:
     async def enforce(self, customer: int, status: str, state: str) -> None:
         """Write the replicated record, again if the customer was ported meanwhile."""
         names: dict[str, Any] = {}
-        stored = "" if state in {APPLIED, APPROVED} else state
+        is_applicant = state == RESTRICTED and not self._customers.was_admitted(customer)
+        stored = "" if is_applicant or state in {APPLIED, APPROVED} else state
         while names != (present := self._customers.names(customer)):
             names, request = present, SetKycStatusRequest(status=status, state=stored, **present)
             await self._ctx.client.api(AccountGateServiceStub).SetKycStatus(request)
             await self._ctx.sync()
 
-    def _implied(self, before: str, status: str) -> str:
+    def _implied(self, customer: int, status: str) -> str:
         if status == APPROVED:
             return APPROVED
         if status == SUSPENDED:
             return RESTRICTED
-        if before in {APPLIED, CLOSED}:
+        if not self._customers.was_admitted(customer):
             return APPLIED
-        may_reduce = before != RESTRICTED or status == PENDING
+        may_reduce = self._customers.state(customer) != RESTRICTED or status == PENDING
         return IN_REVIEW if may_reduce and self.is_strict else RESTRICTED

@@ -32,10 +32,11 @@ from exchange.rpc.translate.page_token import decode_page_token, encode_page_tok
 from exchange.services.identity import owners
 from exchange.services.identity.batches import chunks
 from exchange.services.identity.config import Config
+from exchange.services.identity.customers import activity
 from exchange.services.identity.customers.record import Customers
 from exchange.services.identity.kyc.checks import check_holder, checked_note, checked_profile
 from exchange.services.identity.kyc.closure import Closure
-from exchange.services.identity.kyc.details import profile_of
+from exchange.services.identity.kyc.details import former_values, profile_of
 from exchange.services.identity.kyc.lifecycle import Decision, Lifecycle, last_message
 from exchange.services.identity.kyc.list_servicer import ListServicer
 from exchange.services.identity.kyc.name_search import index_name
@@ -49,7 +50,7 @@ from exchange.services.runtime.outbound.webhooks import Signer
 from exchange.services.runtime.state.store import Store
 
 HOURLY_PROFILES_MAX = 20
-NEW_DETAILS = "new details"
+NEW_DETAILS, SANCTIONS_ALERT = "new details", "sanctions alert"
 
 
 class ProviderResult(msgspec.Struct):
@@ -93,7 +94,7 @@ class KycServicer(ListServicer):
         customers = self._customers
         if customers.names(customer) and customers.state(customer) in {APPROVED, IN_REVIEW}:
             await self._decide(
-                customer, Decision(PENDING, "screening", "sanctions alert", RESTRICTED)
+                customer, Decision(PENDING, "screening", SANCTIONS_ALERT, RESTRICTED)
             )
 
     async def follow_edition(self) -> None:
@@ -102,6 +103,7 @@ class KycServicer(ListServicer):
             await self._ctx.reconfigured.wait()
             self._ctx.reconfigured.clear()
             await self.hold_flagged()
+            await self._lifecycle.complete_older_records()
 
     async def SubmitProfile(
         self, request: pb.SubmitProfileRequest, call: Call
@@ -119,6 +121,9 @@ class KycServicer(ListServicer):
 
         def save(db: sa.Connection) -> None:
             owners.claim(db, self._ctx.directory, account_id)
+            if former := former_values(profile_of(db, account_id), profile):
+                entry = {"actor": call.principal.name, "text": f"Details changed: {former}"}
+                activity.add(db, self._ctx, account_id, activity.NOTE, **entry)
             db.execute(PROFILES.delete().filter_by(account_id=account_id))
             db.execute(
                 PROFILES.insert().values(account_id=account_id, profile=raw, is_screened=True)
@@ -127,7 +132,7 @@ class KycServicer(ListServicer):
             self._screening.screen(db, account_id)
 
         async with self._deciding:
-            self._require_open(account_id, CLOSED, ERASED)
+            self._customers.require_state_not(account_id, CLOSED, ERASED)
             own = PROFILES.select().filter_by(account_id=account_id)
             if not await self._store.rows(own.where(PROFILES.c.profile.in_([raw, as_typed]))):
                 if self._customers.status(account_id) in {"", APPROVED, REJECTED}:
@@ -209,7 +214,7 @@ class KycServicer(ListServicer):
         note = checked_note(request.note)
         message = request.message.strip() and checked_note(request.message, "message")
         async with self._deciding:
-            self._require_open(account_id, ERASED)
+            self._customers.require_state_not(account_id, ERASED)
             is_flagged = await self._screening.is_flagged(account_id)
             if status == APPROVED and is_flagged:
                 why = "the account has an open sanctions alert; review and close it first"
@@ -301,12 +306,6 @@ class KycServicer(ListServicer):
         )
         return pb.CloseAmlAlertResponse()
 
-    def _require_open(self, customer: int, *ended: str) -> None:
-        if (state := self._customers.state(customer)) in ended:
-            raise ClientFault(
-                "FAILED_PRECONDITION", f"{self._customers.label(customer)} is {state}"
-            )
-
     async def _lacks_details(self, customer: int) -> bool:
         """A member's own accounts are vetted with the member."""
         account = self._ctx.directory.account(customer)
@@ -314,11 +313,11 @@ class KycServicer(ListServicer):
         return bool(is_due) and await self._store.read(lambda db: profile_of(db, customer)) is None
 
     async def _was_refused(self, customer: int) -> bool:
-        """Whether it is rejected or suspended, or pending only for new details since then."""
+        """Whether it is rejected or suspended, or pending without a review since then."""
         column = DECISIONS.c
         own = sa.select(column.status).filter_by(account_id=customer).order_by(column.id.desc())
         is_verdict = (column.status != PENDING) | (
-            (column.note != NEW_DETAILS) & column.callback_id.is_(None)
+            column.note.not_in([NEW_DETAILS, SANCTIONS_ALERT]) & column.callback_id.is_(None)
         )
         last = [row.status for row in await self._store.rows(own.where(is_verdict).limit(1))]
         status = self._customers.status(customer)

@@ -9,6 +9,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import party_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
+from exchange.model.market.instrument import Account
 from exchange.model.store.namespaces import PARTIES as NAMESPACE
 from exchange.rpc.access.ported_accounts import lineage_ids
 from exchange.rpc.call import Call
@@ -18,9 +19,10 @@ from exchange.services.identity.config import Config
 from exchange.services.identity.parties.checks import merged
 from exchange.services.identity.schema import PARTIES
 from exchange.services.runtime import Context
-from exchange.services.runtime.lookups import party_name
+from exchange.services.runtime.lookups import account_names, party_name
 from exchange.services.runtime.peers.credential_changes import hold_withdrawals
 from exchange.services.runtime.peers.parties import HOUSE, IN_USE, PARTIES_MAX
+from exchange.services.runtime.personal_data import fingerprint
 from exchange.services.runtime.state.store import Store
 
 PROBLEMS_SHOWN, CHANGES_SHOWN = 20, 50
@@ -73,9 +75,7 @@ class PartyServicer:
         parties = await self._store.read(change)
         if parties and not request.validate_only:
             await self._announce()
-            for owner in self._redirected(request):
-                news = "Your settlement account was set"
-                await hold_withdrawals(self._ctx, call.principal, owner, "settlement account", news)
+            await self._hold(request, call)
             parties = await self._store.write(save)
             for one in request.parties:
                 fields = " ".join(field.name for field, _ in one.ListFields()[1:])
@@ -143,15 +143,34 @@ class PartyServicer:
             )
         return f"Set the settlement accounts of {'; '.join(changes)}."
 
+    def fingerprint(self, raw: bytes) -> str:
+        """What the log keeps of a held request."""
+        return fingerprint(self._store, raw)
+
+    async def _hold(self, request: pb.SetPartiesRequest, call: Call) -> None:
+        for account in map(self._account, self._redirected(request)):
+            if account and account.independent:
+                owner = "/".join(account_names(self._ctx.directory, account.account_id))
+                news = "Your settlement account was set"
+                await hold_withdrawals(self._ctx, call.principal, owner, "settlement account", news)
+
     def _redirected(self, request: pb.SetPartiesRequest) -> dict[str, pb.Party]:
-        directory, found = self._ctx.directory, {}
-        for party in request.parties:
-            firm, _, name = party.party.strip().partition("/")
-            member = directory.member_by_name(firm)
-            account = directory.account_by_name(member.member_id, name) if member else None
-            if account and account.independent and any(map(party.HasField, _DESTINATION)):
-                found[f"{firm}/{account.name}"] = party
-        return found
+        """Customers are also paid through the accounts of their member and of the house."""
+        given = (one for one in request.parties if any(map(one.HasField, _DESTINATION)))
+        named = {one.party.strip(): one for one in given}
+        return {name: party for name, party in named.items() if self._pays_customers(name)}
+
+    def _pays_customers(self, party: str) -> bool:
+        directory, account = self._ctx.directory, self._account(party)
+        ids = directory.account_ids(account.member_id if account else 0)
+        if party.lower() in HOUSE or (account and account.account_id == ids[0]):
+            return any(one and one.independent for one in map(directory.account, ids))
+        return bool(account and account.independent)
+
+    def _account(self, party: str) -> Account | None:
+        directory, (firm, _, name) = self._ctx.directory, party.partition("/")
+        member = directory.member_by_name(firm)
+        return directory.account_by_name(member.member_id, name) if member else None
 
     async def _announce(self) -> None:
         if self._ctx.records.get(NAMESPACE, IN_USE) is None:

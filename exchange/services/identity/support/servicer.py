@@ -12,6 +12,7 @@ from exchange.api.v1.identity_service_pb2 import Profile
 from exchange.errors import ClientFault, invalid
 from exchange.model.notation.spelling import one_of
 from exchange.rpc.access.identities import Identities, User, hash_secret
+from exchange.rpc.access.kyc_status import ERASED
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.call import Call
 from exchange.rpc.catalogue import rpc_of
@@ -32,6 +33,7 @@ from exchange.services.identity.sign_in.logins import Logins
 from exchange.services.identity.support.search import ID_MAX, Search
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import timestamp
+from exchange.services.runtime.personal_data import fingerprint
 from exchange.services.runtime.state.store import Store
 
 PAGE_DEFAULT, PAGE_MAX = 25, 100
@@ -129,6 +131,7 @@ class SupportServicer:
     ) -> pb.AddCustomerNoteResponse:
         """Add a note once."""
         customer, actor = await self._customers.requested(request, call), call.principal.name
+        self._customers.require_state_not(customer, ERASED)
         cause = hash_secret(f"{customer} {actor} {request.request_id or secrets.token_hex()}")
         row = {"actor": actor, "text": checked_note(request.text, "text"), "cause": cause}
         await self._store.write(
@@ -175,6 +178,10 @@ class SupportServicer:
         await self._closure.close(customer, call.principal.name, checked_note(request.note))
         self._audit(call, "CloseCustomer", customer)
         return pb.CloseCustomerResponse()
+
+    def fingerprint(self, raw: bytes) -> str:
+        """What the log keeps of a held request."""
+        return fingerprint(self._store, raw)
 
     def concerns_customer(self, request: Any) -> bool:
         """Every request here does."""

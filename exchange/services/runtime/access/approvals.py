@@ -53,7 +53,8 @@ class ServiceApprovals:
         held = partial(
             hold, self._records, method.name, summarize=servicer.summarize, write=self._write
         )
-
+        if describe(method).rules.approval_case == "private":
+            held = partial(held, fingerprint=servicer.fingerprint)
         is_urgent = getattr(servicer, "is_urgent", lambda _: False)
         is_always = describe(method).rules.approval_case == "always"
 

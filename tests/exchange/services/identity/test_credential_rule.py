@@ -127,6 +127,8 @@ async def test_every_credential_that_staff_change_takes_two_is_mailed_and_holds_
     logged = str(await call(v.admin, "ListApprovals", all=True))
     assert "PRIVATE" not in logged
     assert OTHER not in logged
+    notes = str(await v.staff.get(f"{v.page}/activity?kind=note"))
+    assert all(proposal in notes for proposal in (OTHER, "USD to PRIVATE-12345678"))
 
 
 @pytest.mark.slow
@@ -180,6 +182,8 @@ async def test_one_admin_cannot_act_for_a_customer_or_pay_itself(v, edition):
         ("UpdateUser", {"name": "first", "role": "service"}),
         ("AddWithdrawalAddress", {"asset": "USD", "address": "mine", **v.names}),
         ("AdjustCash", {"currency": "USD", "amount": "-1", "reason": "x", **v.names}),
+        ("SetParties", {"parties": [{"party": "alice", "cash_account": "1"}]}),
+        ("SetParties", {"parties": [{"party": "house:ccp", "cash_account": "1"}]}),
         ("SetEdition", {"edition": "0.2"}),
         ("SetApprovalPolicy", {}),
     ):

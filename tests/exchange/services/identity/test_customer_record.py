@@ -11,6 +11,7 @@ from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_CASH, AccountLimits
 from exchange.feeds.refdata.brand import KEY
 from exchange.model.store.namespaces import BRAND
 from exchange.services.identity.housekeeping import sweep
+from exchange.services.identity.kyc.lifecycle import ADOPTED
 from exchange.services.identity.schema import NAME_TERMS, PARTIES
 from exchange.services.identity.support import search as searching
 from tests.conformance.postgres import postgres
@@ -21,6 +22,7 @@ from tests.exchange.services.identity.public_rig import (
     EMAIL,
     OTHER,
     PROFILE,
+    both_factors,
     call,
     decide,
     deposit,
@@ -72,6 +74,7 @@ async def test_a_customer_who_reports_a_new_address_can_still_close_a_position(v
     await submit(v.own, address="2 New Street")
     await sweep(ctx := v.context("identity"), ctx.stores[0], 0)
     assert await state(v) == "in_review"
+    assert "address was '1 Sample Street" in str(await v.staff.get(f"{v.page}/activity"))
     assert (await order("BUY", "1", 422))["code"] == "ACCOUNT_REDUCE_ONLY"
     assert (await order("SELL", "4"))["status"] == "FILLED"
     assert (await withdraw(v, "1", 422))["code"] == "KYC_REQUIRED"
@@ -111,6 +114,9 @@ async def test_the_queue_holds_what_awaits_a_decision(v):
         ("country", "Atlantis"),
     ):
         assert (await submit(new.http, 400, **{field: value}))["field"] == field
+    for decision in ("suspended", "pending"):
+        await decide(v, decision, silent.name)
+    assert (await silent.http.get("/kyc/status"))["state"] == "applied"
     assert await queue() == []
     await submit(new.http, country="U.K.")
     assert await queue() == [new.name]
@@ -155,16 +161,18 @@ async def test_only_an_empty_closed_account_is_erased(v):
     for http in (v.own, key):
         await http.get("/me", status=401)
 
-    service = v.context("identity").client
-    await service.adjust_cash("alice", v.name, "USD", "5", reason="late deposit")
+    await v.admin.update_user(v.name, disabled=False)
+    await v.guest.post("/auth/sign-in", {"user": EMAIL, **await both_factors(v)}, status=422)
+    await v.admin.adjust_cash("alice", v.name, "USD", "5", reason="late deposit")
     assert "5 USD" in str(await v.staff.post("/kyc/erasures", v.names, status=422))
-    await service.adjust_cash("alice", v.name, "USD", "-5", reason="returned")
+    await v.first.adjust_cash("alice", v.name, "USD", "-5", reason="returned")
     await v.staff.post("/kyc/erasures", v.names)
     assert await state(v) == "erased"
     left = str([await v.staff.get(v.page), await v.staff.get(f"{v.page}/activity")])
     assert not any(word in left for word in ("Quillfeather", EMAIL, "127.0.0.1", "passport"))
     assert await search(v.staff, "quillfeather") == await address_on_documents(v) == []
     await decide(v, "pending", status=422)
+    await v.staff.post(f"{v.page}/notes", {"text": "more"}, status=422)
     await sign_up(v, EMAIL)
 
 
@@ -226,9 +234,13 @@ async def test_support_finds_a_customer_by_whatever_it_quotes(tmp_path, monkeypa
 async def test_a_profile_of_an_earlier_release_is_indexed_and_reaches_documents(v):
     for table in (NAME_TERMS, PARTIES):
         await v.context("identity").stores[0].execute(table.delete())
+    store = v.context("identity").stores[0]
+    await store.write(lambda db: store.save_mark(db, ADOPTED, 0))
     await v.restart("identity")
     assert await eventually(lambda: search(v.staff, "zoe")) == [(v.name, "name")]
-    assert await address_on_documents(v) == [(PROFILE["fullName"], PROFILE["address"], "DE")]
+    assert await eventually(lambda: address_on_documents(v)) == [
+        (PROFILE["fullName"], PROFILE["address"], "DE")
+    ]
 
 
 @pytest.mark.slow
@@ -267,9 +279,12 @@ async def test_a_sign_up_accepts_the_terms_and_gets_the_templates_limits(v):
 @pytest.mark.slow
 async def test_corrected_details_do_not_let_a_provider_lift_a_rejection(v):
     await decide(v, "rejected")
-    await submit(v.own, address="2 New Street")
+    await call(v.admin, "ImportSanctions", list="own", total=1, names=[{"name": "Listed Holder"}])
+    await submit(v.own, fullName="Listed Holder")
+    (alert,) = (await call(v.admin, "ListAmlAlerts")).alerts
+    await call(v.admin, "CloseAmlAlert", id=alert.id, note="somebody else")
     answer = await call(v.admin, "ApplyProviderResult", **signed({"status": "approved", **v.names}))
-    assert (answer.status, await state(v)) == ("pending", "in_review")
+    assert (answer.status, await state(v)) == ("pending", "restricted")
 
 
 @pytest.mark.slow

@@ -55,6 +55,8 @@ async function request(method, path, body, bearer = token.get()) {
         : { code: "OUTCOME_UNKNOWN", detail: "No answer arrived; the request may have succeeded." },
     );
   }
+  if (answer.code === "NOT_REACHED")
+    answer.detail = "A part of the exchange cannot be reached. Try again in a moment.";
   if (!response.ok) throw new ApiError(answer);
   return answer;
 }

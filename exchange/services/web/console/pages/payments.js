@@ -3,7 +3,7 @@ import { Liabilities } from "../funding/liabilities.js";
 import { figure, LIVE, Payments } from "../funding/payments.js";
 import { Reconciliation } from "../funding/reconciliation.js";
 import { Stops } from "../funding/stops.js";
-import { action, api, Choice, format, html, List, Panel, useApi, useState } from "../kit.js";
+import { action, api, Choice, format, html, List, Panel, toast, useApi, useState } from "../kit.js";
 
 const decimal = (name, label, placeholder = "0") => ({
   name,
@@ -39,7 +39,10 @@ function Assets({ data, error, reload, mayAct }) {
     checkbox("withdrawalsPaused", "Pause withdrawals"),
   ];
   const save = (terms, requestId) =>
-    api("POST", "/funding/assets", { terms, requestId }).then(reload);
+    api("POST", "/funding/assets", { terms, requestId }).then(({ warning }) => {
+      if (warning) toast(`Saved, but ${warning}`, "warn");
+      reload();
+    });
   const asText = ([name, value]) => [name, typeof value === "number" ? String(value) : value];
   const edit = (row) =>
     action("Edit", {

@@ -2,7 +2,7 @@
 import { profileValues, ReviewStatus } from "../account/review.js";
 import { SESSION_COLUMNS } from "../account/sessions.js";
 import { decisions } from "../funding/decisions.js";
-import { Hold, long, Payments } from "../funding/payments.js";
+import { destination, Hold, long, Payments } from "../funding/payments.js";
 import { History } from "../history/tabs.js";
 import {
   Choice,
@@ -30,9 +30,18 @@ const ACTIVITY = [
   long("What", (row) => row.text),
   { title: "From", value: (row) => row.address || undefined },
 ];
+const ADDRESSES = [
+  { title: "Asset", value: "asset" },
+  long("Label", (row) => row.label),
+  long("Address", destination),
+  { title: "Usable from (UTC)", value: (row) => row.usableTime && format.minute(row.usableTime) },
+];
 
 function Identity({ data: { customer, profile, message }, mayDecide, reload }) {
-  const steps = { closed: [act.erase], erased: [] }[customer.state] ?? [act.decide, act.close];
+  const steps = { closed: [act.decide, act.erase], erased: [] }[customer.state] ?? [
+    act.decide,
+    act.close,
+  ];
   const values = {
     Account: ownerOf(customer),
     "Identity check": format.words(customer.kycStatus || "not required"),
@@ -106,5 +115,8 @@ export function Customer({ me, member, account: named }) {
     <${Activity} customer=${customer} mayAct=${mayAct} />
     ${accounts.length > 1 && html`<div class="wide"><${Choice} label="Account" options=${accounts} value=${account} onChange=${choose} /></div>`}
     <${Money} key=${account} owner=${{ member, account }} holder=${customer} mayPay=${may("FUNDS")} />
+    <${Panel} title="Saved addresses" wide error=${addresses.error}>
+      <${List} cards label="Saved addresses" columns=${ADDRESSES} rows=${addresses.data?.addresses} empty="There are none." />
+    <//>
   </div>`;
 }
