@@ -19,19 +19,25 @@ import msgspec
 
 from exchange.api.v1.identity_service_pb2 import Profile
 from exchange.client import new_order
+from exchange.model.command import CreateAccount
+from exchange.model.money.risk_command import AdjustCash
 from exchange.model.store.namespaces import GATES, KEYS, USERS
+from exchange.model.store.record_store import PutRecord
+from exchange.model.units import CASH_SCALE
+from exchange.model.wire.codec import encode_command
 from exchange.rpc.access.identities import Credential, User
 from exchange.services.funding.schema import PAYMENTS
 from exchange.services.identity.kyc.name_search import terms_of
 from exchange.services.identity.schema import ACTIVITY, CONTACTS, NAME_TERMS, PROFILES
+from tests.bench.at_size.customers import DEPOSIT
 from tests.exchange.services.identity.public_rig import deposit, public_venue
 
-AT_ONCE, NAMES, SAMPLES = 100, 30, 20
+AT_ONCE, NAMES, SAMPLES = 200, 30, 20
 
 
 def bench_support(report, where, *, quick):
     """Each `support.*.many_over_few` should be at most 2."""
-    sizes, rounds = ((100, 200), 1) if quick else ((1000, 100_000), 7)
+    sizes, rounds = ((200, 400), 1) if quick else ((1000, 100_000), 7)
     asyncio.run(_measure(report, where, sizes, rounds))
 
 
@@ -103,26 +109,33 @@ async def _fill(v, size):
     async with v.client(token=":".join(await v.api_key("alice"))).order_session() as session:
         for first in range(0, size, AT_ONCE):
             numbers = range(first, first + AT_ONCE)
-            ids = await asyncio.gather(*(_open(v, n) for n in numbers))
+            customers = await _open(v.node.core, numbers)
             await session.send([new_order("ABC", "buy", 1, "99", account=f"c{n}") for n in numbers])
-            customers = dict(zip(numbers, ids, strict=True))
             await identity.write(partial(_store_identities, customers))
             await funding.write(partial(_store_deposits, customers, payment._asdict()))
     await v.caught_up()
 
 
-async def _open(v, number):
-    """Signing up would spend most of its time on password hashes."""
-    name = f"c{number}"
-    account = (await v.admin.create_account("alice", name, independent=True)).account
-    for namespace, key, value in (
-        (USERS, name, User(name, "investor", "alice", name)),
-        (KEYS, f"LK{number:022x}", Credential("0" * 64, 0, user=name, uid=name)),
-        (GATES, str(account.account_id), {"status": "approved"}),
-    ):
-        await v.admin.put_record(namespace, key, msgspec.json.encode(value))
-    await v.admin.adjust_cash("alice", name, "USD", "100", reason="wire")
-    return account.account_id
+async def _open(core, numbers):
+    """One log entry for all. Signing up would spend hours on password hashes."""
+    member, first = core.directory.member_by_name("alice"), core.directory.account_ids(0)[-1] + 1
+    customers, commands = {n: key for key, n in enumerate(numbers, first)}, []
+    for n, account_id in customers.items():
+        name = f"c{n}"
+        commands += (
+            CreateAccount(member.member_id, name, f"a{n}", "bench", 1, cash_only=1),
+            AdjustCash(account_id, DEPOSIT, 100 * CASH_SCALE, name, "bench", "USD", "wire"),
+        )
+        for namespace, key, value in (
+            (USERS, name, User(name, "investor", "alice", name)),
+            (KEYS, f"LK{n:022x}", Credential("0" * 64, 0, user=name, uid=name)),
+            (GATES, str(account_id), {"status": "approved"}),
+        ):
+            commands.append(
+                PutRecord(0, namespace, key, msgspec.json.encode(value), f"r{key}", "bench")
+            )
+    await core.submit(b"".join(map(encode_command, commands)), len(commands))
+    return customers
 
 
 def _store_identities(customers, db):
