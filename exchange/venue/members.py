@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import uuid
+from collections.abc import Iterator
 from decimal import Decimal
 from functools import partial
 
@@ -13,7 +14,7 @@ from exchange.model.notation.identifiers import is_lei
 from exchange.model.notation.spelling import suggestion
 from exchange.model.store.namespaces import FUNDING
 from exchange.model.units import CASH_DECIMALS
-from exchange.model.venue.venue_settings import CASH_ACCOUNTS
+from exchange.model.venue.venue_settings import CASH_ACCOUNTS, TEMPLATE_ACCOUNT
 from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.rpc.translate.risk import account_limits_of, member_limits_of
 from exchange.venue.changes import REASON, Changes, Stage, check, existing, merged, table
@@ -183,6 +184,18 @@ def warn_of_mistakes(changes: Changes) -> None:
     deposited = {asset for one in changes.items if one.kind == "deposits" for asset in one.after}
     for asset in sorted(deposited - traded):
         changes.warnings.append(f"no instrument is quoted in {asset}{suggestion(asset, traded)}")
+    changes.warnings += _misspelt_names(changes)
+
+
+def _misspelt_names(changes: Changes) -> Iterator[str]:
+    for row in changes.state.instruments.values():
+        named = row.symbol.split("-")
+        is_new_pair = row.base_asset and not row.instrument_id and row.symbol.count("-") == 1
+        if is_new_pair and named != [row.base_asset, row.currency]:
+            yield f"{row.symbol} trades {row.base_asset} for {row.currency}, unlike its name"
+    for (member, name), account in changes.state.accounts.items():
+        if not account.account_id and name != TEMPLATE_ACCOUNT and "templ" in name.lower():
+            yield f"sign-ups copy the account {TEMPLATE_ACCOUNT} by default, not {member}/{name}"
 
 
 def _name(value: object, key: str) -> str:

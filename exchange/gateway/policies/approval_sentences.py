@@ -79,6 +79,12 @@ def sentence(request: Any, directory: Directory, trade: TradeRecord | None = Non
     """What approving a request does. `trade` is the one that it revises."""
     if request.DESCRIPTOR.name == "SetApprovalPolicyRequest" and not request.kinds:
         return "Switch off all second approvals."
+    if (
+        request.DESCRIPTOR.name == "UpdateUserRequest"
+        and request.HasField("disabled")
+        and not request.role
+    ):
+        return f"{'Disable' if request.disabled else 'Enable'} user {request.name}."
     text = _phrase(request, directory, directory.symbol(trade.instrument_id) if trade else "")
     if trade and (listed := directory.instrument(trade.instrument_id)):
         buyer, seller = (

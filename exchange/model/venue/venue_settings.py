@@ -12,6 +12,9 @@ CASH_ACCOUNTS: Final = "cash_accounts"
 EDITION: Final = "edition"
 """In `POLICIES`."""
 
+TEMPLATE_ACCOUNT: Final = "sign-up-template"
+"""The account whose limits each sign-up at its member gets."""
+
 CRITICAL_APPROVAL_KINDS: Final = frozenset({"busts", "cash", "roles"})
 """Without a second person for these, one can take money or appoint an approver."""
 APPROVAL_KINDS: Final = tuple(sorted(CRITICAL_APPROVAL_KINDS | {"clearing", "terms"}))

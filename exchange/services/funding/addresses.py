@@ -9,6 +9,7 @@ from exchange.errors import invalid
 
 BECH32 = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 BECH32_RESIDUE, BECH32M_RESIDUE = 1, 0x2BC830A3
+ETHEREUM = frozenset({"ETH", "ETHEREUM", "ERC20"})
 ROOTSTOCK = frozenset({"RSK", "RBTC", "ROOTSTOCK"})
 """Its addresses look like Ethereum's, but their checksum includes the chain id."""
 
@@ -22,7 +23,8 @@ def check_address(address: str, network: str) -> None:
     """Raise ClientFault for an address that is mistyped."""
     if re.fullmatch(r"0[xX]0{40}", address):
         raise invalid("address", f"{address} is the zero address, which nobody owns")
-    if re.fullmatch(r"0[xX][0-9a-zA-Z]{39,41}", address):
+    is_meant = network in ETHEREUM and address.lower().startswith("0x")
+    if is_meant or re.fullmatch(r"0[xX][0-9a-zA-Z]{39,41}", address):
         form, is_valid = "EIP-55", network in ROOTSTOCK or _is_eip55(address[2:])
     elif re.fullmatch(r"(?ai)(bc|tb|bcrt|ltc|tltc)1[0-9a-z]{38,87}", address):
         form, is_valid = "bech32", _is_segwit(address)

@@ -210,7 +210,8 @@ class Servicer(CustomerDesk):
         what = f"{one.kind} {one.id} of {terms.text(amount)} for {one.owner}"
         if outcome == COMPLETED:
             verb = "Credit" if one.kind == DEPOSIT else "Mark as paid"
-            return f"{verb} {what}, reference {reference}."
+            other = f" It was announced as {terms.text(one.amount)}." * (amount != one.amount)
+            return f"{verb} {what}, reference {reference}.{other}"
         if outcome == REVERSED:
             return f"Reverse {what}, which may overdraw the account. Reason: {note}"
         if outcome == FAILED:

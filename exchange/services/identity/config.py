@@ -11,10 +11,10 @@ import msgspec
 
 from exchange.config.address import is_loopback
 from exchange.config.node_config import Positive
+from exchange.model.venue.venue_settings import TEMPLATE_ACCOUNT
 from exchange.services.runtime.outbound.mail import Smtp
 
 Percent = Annotated[int, msgspec.Meta(ge=50, le=100)]
-TEMPLATE_ACCOUNT = "sign-up-template"
 USUAL_THRESHOLDS = dict.fromkeys(("USD", "EUR", "GBP", "CHF", "USDT", "USDC"), Decimal(10_000))
 
 

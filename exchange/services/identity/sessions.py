@@ -68,11 +68,12 @@ class Sessions:
     ) -> Session:
         """Start a session for an authenticated user."""
         customers = Customers(self._ctx)
-        if customer := customers.of_user(self._identities.active_user(user, uid)):
+        if customer := (found := self._identities.user(user)) and customers.of_user(found):
             with suppress(
                 UnreadableRecord
             ):  # it raises an alarm, and the customer can still cancel
                 customers.require_state_not(customer, CLOSED, ERASED)
+        self._identities.active_user(user, uid)
         await self.end_all(user, keep=USER_SESSIONS_MAX - 1)
         key, family, now = (
             SESSION_PREFIX + secrets.token_hex(11),

@@ -6,7 +6,7 @@ import pytest
 
 from exchange.errors import OperatorFault
 from exchange.venue.apply import plan, send
-from exchange.venue.document import read_instruments, read_venue
+from exchange.venue.document import TEMPLATES, read_instruments, read_venue
 from tests.exchange.services.audit.rig import exctl
 from tests.service_rig import venue
 
@@ -153,3 +153,12 @@ async def test_an_account_stays_reduce_only_unless_the_file_says_otherwise(v):
     for key, expected in (("reduce_only = true", True), ("", True), ("reduce_only = false", False)):
         await apply(v, account + key)
         assert (await v.admin.list_accounts("alice"))[0].reduce_only == expected
+
+
+async def test_a_slip_in_the_public_template_gives_a_warning(v):
+    text = (TEMPLATES / "public.toml").read_text()
+    await apply(v, text.replace("ETH-USDT", "SOL-USDT").replace("sign-up-t", "signup-t"))
+    assert v.warnings == (
+        "SOL-USDT trades ETH for USDT, unlike its name "
+        "sign-ups copy the account sign-up-template by default, not retail/signup-template"
+    )

@@ -156,7 +156,13 @@ class UserServicer:
 
     async def _log_access(self, name: str, user: User, call: Call) -> None:
         before = self._identities.user(name)
-        await log_change(self._core, call, user, f"User {name} got access to your account", "users")
+        is_enabled = before is not None and before == replace(user, disabled=True)
+        news = (
+            f"Your login {name} was enabled again"
+            if is_enabled
+            else f"User {name} got access to your account"
+        )
+        await log_change(self._core, call, user, news, "login")
         if self._identities.user(name) != before:
             raise ClientFault("VERSION_MISMATCH", f"user {name} was changed meanwhile; try again")
 

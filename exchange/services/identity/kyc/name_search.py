@@ -5,6 +5,7 @@ Each pair of words is a term too, so that two common words cost one index lookup
 
 from __future__ import annotations
 
+import re
 from itertools import combinations
 
 import sqlalchemy as sa
@@ -39,4 +40,5 @@ def with_name(db: sa.Connection, text: str, before: int, limit: int) -> list[int
 
 
 def _words(name: str) -> list[str]:
-    return sorted(set(words_of(name)[:WORDS_MAX]))
+    """Müller, Muller and Mueller are one word."""
+    return sorted({re.sub(r"(?<=[aou])e", "", word) for word in words_of(name)[:WORDS_MAX]})

@@ -30,6 +30,7 @@ from exchange.services.identity.batches import chunks, insert_all
 from exchange.services.identity.config import AmlConfig, Config
 from exchange.services.identity.notices.margin_calls import report_margin_calls
 from exchange.services.identity.notices.outbox import Outbox
+from exchange.services.identity.notices.staff_debits import report_debits
 from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import ALERTS, TRANSFERS
 from exchange.services.identity.sign_in.changes import Changes
@@ -72,6 +73,7 @@ async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Out
             async for page in shard.events(stored[number], kinds=kinds, linger_ms=LINGER_MS):
                 for batch in page.batches:
                     await report_margin_calls(ctx, shard, outbox, batch)
+                    await report_debits(ctx, outbox, batch)
                     if not number:
                         await credentials.report_logged(batch)
                 changes = [] if number else changes_in(page.batches)

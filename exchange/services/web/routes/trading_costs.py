@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec import UNSET, UnsetType
+
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.client.messages import MarginTerms
 from exchange.model.enums import AssetClass
@@ -41,13 +43,14 @@ class TradingCosts(View):
     """`initialMargin` is that of a position alone, before offsets.
 
     It is null without a margin account, and where no single rate applies: for options, spot pairs,
-    perpetuals and portfolio margin.
+    perpetuals and portfolio margin. On a venue with shards, an order spends the funds on `shard`.
     """
 
     maker: Charge
     taker: Charge
     per_order: str
     initial_margin: MarginCharge | None
+    shard: str | UnsetType = UNSET
 
 
 @route("GET", "/trading-costs/{symbol}", Permission.ACCOUNT_READ)
@@ -70,6 +73,7 @@ async def get_trading_costs(call: Call, params: CostQuery) -> TradingCosts:
         Charge(decimal_text(fees.taker_ppm, PPM_DECIMALS), fees.taker_per_unit or "0"),
         fees.per_order or "0",
         margin,
+        shard.name or UNSET,
     )
 
 

@@ -74,3 +74,8 @@ async def test_a_mistyped_address_holds_no_funds_and_is_not_listed(tmp_path):
         assert await d.booked() == "10"
         assert not (await d.staff("ListWithdrawals")).payments
         assert len((await d.staff("ListWithdrawalAddresses", **ANN)).addresses) == 3
+
+
+def test_an_ethereum_address_that_was_cut_short_is_refused():
+    with pytest.raises(ClientFault, match="copy it again"):
+        check_address("0x12ab", "ETH")

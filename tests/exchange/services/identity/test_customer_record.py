@@ -166,6 +166,7 @@ async def test_only_an_empty_closed_account_is_erased(v):
     await v.admin.adjust_cash("alice", v.name, "USD", "5", reason="late deposit")
     assert "5 USD" in str(await v.staff.post("/kyc/erasures", v.names, status=422))
     await v.first.adjust_cash("alice", v.name, "USD", "-5", reason="returned")
+    assert "returned" in await v.mail.take(EMAIL, "Debit of 5 USD")
     await v.staff.post("/kyc/erasures", v.names)
     assert await state(v) == "erased"
     left = str([await v.staff.get(v.page), await v.staff.get(f"{v.page}/activity")])
@@ -184,7 +185,7 @@ async def test_support_finds_a_customer_by_whatever_it_quotes(tmp_path, monkeypa
         payment, order = await deposit(v, "500"), await v.own.order("BUY", "1", "99")
         for matched, queries in {
             "mail address": (EMAIL.upper(), f"Zoë <{EMAIL}>\u200b"),
-            "name": ("QUILLFEATHER", "sample, zoe", "Zoë Quillfeather Sample"),
+            "name": ("QUILLFEATHER", "saemple", "sample, zoe", "Zoë Quillfeather Sample"),
             "account": (v.name.upper(), f" alice/{v.name}"),
             "order": (f"#{order['orderId']}",),
             "deposit": (payment["id"].lower(), payment["requestId"]),

@@ -24,7 +24,7 @@ const TONES = {
 };
 const LIMITS = {
   applied: "You can deposit and trade once your identity is checked.",
-  in_review: "While your details are checked, you can only reduce positions. Payments wait.",
+  in_review: "Until your details are approved, you can only reduce positions. Payments wait.",
   restricted: "Your account is restricted: you cannot trade or withdraw.",
   closed: "Your account is closed.",
 };
@@ -89,10 +89,10 @@ export function Review({ account }) {
 
 /** Says on every page what an investor cannot do. */
 export function ReviewBanner({ me }) {
-  const state = useReview(me.account).data?.state;
+  const { state, status } = useReview(me.account).data ?? {};
   if (!LIMITS[state]) return null;
   return html`<p class="notice ${TONES[state]} strip">
-    <span>${LIMITS[state]}</span>
+    <span>${status === "rejected" && "Please correct your details. "}${LIMITS[state]}</span>
     <a href="#/account">See what is needed</a>
   </p>`;
 }

@@ -53,6 +53,20 @@ function income(row) {
   };
 }
 
+// Bookings by staff and transfers between accounts are only in the journal, which has no time of day.
+function transfer({ kind, date, detail, asset, amount: value }) {
+  const isPayment = /^\w+ [DW][0-9a-f]{16,}$/.test(detail);
+  if (isPayment || !["deposit", "withdrawal"].includes(kind)) return [];
+  return {
+    time: `${date}T23:59:59.999Z`,
+    date,
+    what: "Transfer or adjustment",
+    amount: signed(value, asset),
+    tone: format.tone(value),
+    details: detail,
+  };
+}
+
 const SOURCES = [
   { name: "Deposits", path: "/deposits?pageSize=50", field: "payments", entry: payment },
   { name: "Withdrawals", path: "/withdrawals?pageSize=50", field: "payments", entry: payment },
@@ -63,11 +77,21 @@ const SOURCES = [
     field: "income",
     entry: income,
   },
+  {
+    name: "Transfers and adjustments",
+    path: "/clearing/entries?newestFirst=true",
+    field: "entries",
+    entry: transfer,
+  },
 ];
 const COLUMNS = [
   { title: "Type", value: "what" },
   { title: "Amount", numeric: true, value: "amount", tone: (row) => row.tone },
-  { title: "Time (UTC)", value: (row) => format.dateTime(row.time), tone: () => "muted" },
+  {
+    title: "Time (UTC)",
+    value: (row) => row.date ?? format.dateTime(row.time),
+    tone: () => "muted",
+  },
   { title: "Fee", numeric: true, value: "fee", tone: () => "muted fee" },
   { title: "Details", value: "details", tone: () => "wrap muted" },
 ];

@@ -38,6 +38,17 @@ export async function api(method, path, ...rest) {
   }
 }
 
+function inPlainWords({ code, detail }) {
+  if (code === "NOT_REACHED")
+    return "A part of the exchange cannot be reached. Try again in a moment.";
+  if (code === "ACCOUNT_REDUCE_ONLY")
+    return "This account can only sell what it holds and close positions at present.";
+  const [, bp, price] = /price collar of (\d+) bp around (\S+)/.exec(detail) ?? [];
+  return bp
+    ? `Not placed, to protect you: its price would be more than ${bp / 100}% away from ${price}.`
+    : detail;
+}
+
 async function request(method, path, body, bearer = token.get()) {
   let response, answer;
   try {
@@ -55,9 +66,7 @@ async function request(method, path, body, bearer = token.get()) {
         : { code: "OUTCOME_UNKNOWN", detail: "No answer arrived; the request may have succeeded." },
     );
   }
-  if (answer.code === "NOT_REACHED")
-    answer.detail = "A part of the exchange cannot be reached. Try again in a moment.";
-  if (!response.ok) throw new ApiError(answer);
+  if (!response.ok) throw new ApiError({ ...answer, detail: inPlainWords(answer) });
   return answer;
 }
 

@@ -58,7 +58,7 @@ function receive(message) {
   } else if (message.code === "HISTORY_DIVERGED") {
     location.reload(); // the page shows events that a restore took back
   } else if (message.type === "error" && requester) {
-    requester.problem = message.detail;
+    requester.problem = message.status === 401 ? "Please sign in again." : message.detail;
     setTimeout(() => requester.topic || request(message.id), SILENCE_MS);
   } else if (message.topic) {
     for (const each of subscriptions.values())

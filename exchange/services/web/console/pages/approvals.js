@@ -10,8 +10,16 @@ import {
   usePages,
   useState,
 } from "../kit.js";
+import { customerLink } from "../support/holders.js";
 
 const TONES = { pending: "warn", approved: "info", done: "up", failed: "down" };
+
+/** Each MEMBER/ACCOUNT of a request leads to its holder's page, with the name and the notes. */
+const linked = (summary) =>
+  summary.split(/(?<= )([\w.-]+\/[\w.-]*\w)/).map((part, index) => {
+    const [member, account] = part.split("/");
+    return index % 2 ? customerLink({ member, account }) : part;
+  });
 
 const decide = (row, approve) =>
   action(approve ? "Approve" : "Reject", {
@@ -27,7 +35,12 @@ function Approvals({ me }) {
       ? [row.requester !== me.name && decide(row, true), decide(row, false)]
       : row.result || row.decider;
   const columns = [
-    { title: "Request", value: "summary", tone: () => "wrap" },
+    {
+      title: "Request",
+      value: (row) =>
+        me.permissions.includes("CUSTOMER_READ") ? linked(row.summary) : row.summary,
+      tone: () => "wrap",
+    },
     { title: "Requester", value: "requester" },
     { title: "Time (UTC)", value: (row) => format.minute(row.createTime) },
     { title: "State", value: ({ state }) => html`<${Badge} tone=${TONES[state]}>${state}<//>` },

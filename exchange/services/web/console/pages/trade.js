@@ -66,6 +66,7 @@ function Desk({ me, instruments, instrument, hasPerpetuals }) {
           ? html`<${Ticket}
               key=${symbol + chosen}
               ...${{ ...desk, instrument, picked, latestBook }}
+              shards=${me.shards}
               portfolio=${portfolio ?? unvalued}
               orders=${working}
             />`

@@ -145,7 +145,7 @@ export function Blotter({ bySymbol, orders, fills, canTrade, error, shards, ...d
         closeButton(bySymbol.get(row.symbol), row.quantity),
       ),
       rows: portfolio?.positions,
-      empty: "No positions. Your first fill opens one.",
+      empty: "No positions. Coins that you hold are under Balances.",
     }),
     Balances: tab({
       label: "Balances",

@@ -14,7 +14,9 @@ export function announce(order) {
   const parts = [
     rests(order) && `stop triggered, limit ${format.number(order.price)}`,
     status === "NEW" ? "working" : lower(status),
-    cancelReason && lower(cancelReason),
+    cancelReason === "UNFILLED_REMAINDER"
+      ? `not enough ${side === "BUY" ? "sellers" : "buyers"} at an allowed price`
+      : cancelReason && lower(cancelReason),
     averagePrice &&
       `${format.number(filledQuantity)} at ${format.number(Number(averagePrice).toPrecision(AVERAGE_DIGITS))}`,
   ];

@@ -17,6 +17,7 @@ import {
 import { MarginButtons } from "../perpetuals/margin-actions.js";
 import { mayBePerpetual } from "../perpetuals/state.js";
 import { announce } from "./notices.js";
+import { offerMove } from "./shard-transfer.js";
 import { balanceOf, estimate, held, requestOf, sizeAt, touch } from "./sizing.js";
 import { blamedField, byAmount, ticketFields } from "./ticket-fields.js";
 import { mayPlace } from "./warnings.js";
@@ -120,6 +121,7 @@ export function Ticket({ picked, latestBook, ...given }) {
       clear();
     } catch (error) {
       if (error.code === "PARTLY_FAILED") clear();
+      if (error.code?.startsWith("INSUFFICIENT_") && !contract) await offerMove(values.side, desk);
       throw Object.assign(error, { field: blamedField(error, values) });
     }
   }
