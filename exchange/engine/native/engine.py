@@ -334,11 +334,12 @@ class NativeEngine:
 
     def depth(self, instrument_id: int, levels: int) -> DepthView | None:
         """Displayed book, at most `levels` a side (0 = all); None for an unknown instrument."""
-        if self.trading_rules(instrument_id) is None:
+        rows = self._core.query("depth", instrument_id, 0, 0, levels)
+        if not rows and self.trading_rules(instrument_id) is None:
             return None
         sides: tuple[list[LevelView], list[LevelView]] = ([], [])
-        for row in self._rows(v.LEVEL_VIEW, "depth", instrument_id, levels):
-            sides[row.side - 1].append(LevelView(row.price, row.qty, row.order_count))
+        for side, price, qty, count in struct.iter_unpack("<2xBqqI", rows):  # LEVEL_VIEW
+            sides[side - 1].append(LevelView(price, qty, count))
         return DepthView(*sides)
 
     def queue(self, instrument_id: int, side: int, price: int) -> list[tuple[int, int]]:
