@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from exchange.native.built_from import load_fresh
 
-__all__ = ["CODEC", "EXTENSION", "FEEDS", "FIX", "FOLD", "SCAN", "SIM", "SOURCES"]
+__all__ = ["CODEC", "EXTENSION", "FEEDS", "FIX", "FOLD", "REPLAY", "SCAN", "SIM", "SOURCES"]
 
 EXTENSION = "exchange.native._auxiliary"
 SOURCES = ("native/src", "include")
@@ -18,6 +18,7 @@ _FRESH = load_fresh(EXTENSION, SOURCES)
 FEEDS: Any = _FRESH and _FRESH.feeds
 FIX: Any = _FRESH and _FRESH.fix
 FOLD: Any = _FRESH and _FRESH.fold
+REPLAY: Any = _FRESH and _FRESH.replay
 SIM: Any = _FRESH and _FRESH.sim
 if TYPE_CHECKING:  # these two have stubs
     from exchange.native import codec as CODEC  # noqa: N812

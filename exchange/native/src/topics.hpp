@@ -10,6 +10,7 @@ void bind_codec(PyObject* module);
 void bind_feeds(PyObject* module);
 void bind_fix(PyObject* module);
 void bind_fold(PyObject* module);
+void bind_replay(PyObject* module);
 void bind_scan(PyObject* module);
 void bind_sim(PyObject* module);
 

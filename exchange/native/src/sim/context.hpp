@@ -71,8 +71,7 @@ class Entry {
     write(CommandKind::REPLACE_ORDER_WITH_TERMS_, ReplaceOrderWithTerms{named(c), {.price_scaled = 1}});
   }
 
-  // The event batch, as a new reference.
-  PyObject* apply() {
+  std::string_view sealed() {
     Pen head{out_.data() + 4};
     head.u32(1);  // format
     head.u64(position_[0] + 1);
@@ -81,12 +80,18 @@ class Entry {
     head.u32(count_);
     head.u32(static_cast<uint32_t>(out_.size() - kHead));
     Pen{out_.data()}.u32(crc32c::value(out_.data() + 4, out_.size() - 4));
-    Arguments<1> entry;
-    entry.add(PyBytes_FromStringAndSize(reinterpret_cast<char*>(out_.data()), Py_ssize_t(out_.size())));
-    Ref batch(entry.pass_to(item(context_, kApply)));
-    if (std::string_view raw = py::view(batch); raw.size() < kBatchHead || raw[2])
-      py::raise(PyExc_RuntimeError, "the engine was changed outside its Market");
+    return {reinterpret_cast<char*>(out_.data()), out_.size()};
+  }
+  void count_as_applied(std::string_view batch) {
+    if (batch.size() < kBatchHead || batch[2]) py::raise(PyExc_RuntimeError, "the engine was changed outside its Market");
     ++position_[0];
+  }
+  // The event batch, as a new reference.
+  PyObject* apply() {
+    Arguments<1> entry;
+    entry.add(py::bytes(sealed()).release());
+    Ref batch(entry.pass_to(item(context_, kApply)));
+    count_as_applied(py::view(batch));
     PyObject* recorded = item(context_, kRecorded);
     if (recorded != Py_None) py::append(recorded, batch);
     return batch.release();

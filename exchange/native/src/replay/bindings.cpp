@@ -1,0 +1,135 @@
+// Blocks of a backtest's events through the engine: the twin of Player in backtest/replay/player.py,
+// which alone calls this, with checked blocks.
+#include "topics.hpp"
+
+#include <memory>
+
+#include "mirror.hpp"
+
+namespace lockstep::replay {
+namespace {
+
+enum Column { kTs, kKind, kOrder, kSide, kPrice, kQty, kLine, kScale, kArrival, kSource, kWidth };
+
+struct Instrument {
+  Venue venue;
+  Mirror mirror;
+  Ref waiting;  // the orders that wait for a trade
+  int64_t lot, latest_ns = 0, arrival_ns = 0, lag_ns = 0;
+
+  Instrument(Venue&& made, int64_t tick, int64_t block_lot, PyObject* orders)
+      : venue(std::move(made)), mirror(venue, tick), waiting(py::make(orders)), lot(block_lot) {}
+};
+
+struct Player {
+  Host host;
+  std::vector<std::unique_ptr<Instrument>> instruments;
+  int64_t due_ns = 0;
+
+  bool needs_python_before(int64_t ts_ns) {
+    if (ts_ns >= due_ns || (host.has_changed && py::size(host.watchers))) return true;
+    return py::size(host.queue) && py::integer(sim::item(py::item(host.queue, 0), 0)) < ts_ns;
+  }
+};
+
+Ref attach(Player& player, PyObject* port, PyObject* context, PyObject* venue, uint32_t maker, uint32_t taker,
+           uint32_t taker_account) {
+  auto* engine = static_cast<EnginePort*>(PyCapsule_GetPointer(port, EnginePort::kCapsule));
+  if (!engine) throw py::Raised();
+  Ref clock = py::attribute(venue, "clock"), queue = py::attribute(clock, "queue");
+  player.host = {engine, py::make(context), std::move(clock), std::move(queue), py::attribute(venue, "watchers"),
+                 py::attribute(venue, "listeners"), maker, taker, taker_account};
+  return py::none();
+}
+
+// The garbage collector cannot see what a player holds.
+Ref detach(Player& player) {
+  player = {};
+  return py::none();
+}
+
+Ref add(Player& player, PyObject* twin, uint32_t instrument, uint32_t account, int64_t tick, int64_t lot, int64_t lot_size) {
+  Venue venue(player.host, twin, instrument, account, lot_size);
+  player.instruments.push_back(std::make_unique<Instrument>(std::move(venue), tick, lot, py::attribute(twin, "waiting")));
+  return py::none();
+}
+
+Ref play(Player& player, py::Buffer block, PyObject* move_to) {
+  Host& host = player.host;
+  size_t count = block.bytes().size() / sizeof(int64_t) / kWidth;
+  for (size_t row = 0; row < count; ++row) {
+    auto at = [&](size_t column) { return load<int64_t>(block.bytes().data() + (column * count + row) * sizeof(int64_t)); };
+    Instrument& one = *player.instruments.at(size_t(at(kSource)));
+    if (at(kSide) < 0 || at(kSide) > kAsk) py::raise(PyExc_ValueError, "an event's side is not 0, 1 or 2");
+    if (int64_t ts_ns = at(kTs); ts_ns != host.now_ns) {
+      if (player.needs_python_before(ts_ns)) {
+        if (host.now_ns) host.show_time();
+        ++host.calls;
+        player.due_ns = py::integer(py::call(move_to, ts_ns, std::exchange(host.has_changed, false)));
+      }
+      host.now_ns = ts_ns;
+    }
+    Message m{at(kKind), at(kOrder), at(kPrice), one.lot == 1 ? at(kQty) : at(kQty) / one.lot, int(at(kSide))};
+    if (at(kArrival) && m.kind < kOpen) {
+      one.latest_ns = std::max(one.latest_ns, one.arrival_ns = at(kArrival));
+      one.lag_ns = one.arrival_ns - host.now_ns;
+    }
+    if (m.kind >= kOpen || (m.is_trade() && py::size(one.waiting))) one.venue.follow(m.kind, m.price, m.qty);
+    one.mirror.apply(m);
+  }
+  if (count) host.show_time();
+  return py::none();
+}
+
+Ref prices(Player& player, size_t number) {
+  const Mirror& mirror = player.instruments.at(number)->mirror;
+  return py::tuple(mirror.midpoint(), mirror.last_price, mirror.lone_price());
+}
+
+Ref arrivals(Player& player, size_t number) {
+  const Instrument& one = *player.instruments.at(number);
+  return py::tuple(one.latest_ns, one.arrival_ns, one.lag_ns);
+}
+
+Ref unknown(Player& player, size_t number) { return py::make(player.instruments.at(number)->mirror.unknown); }
+
+Ref watch(Player& player, size_t number, int64_t bid, int64_t ask) {
+  Venue& venue = player.instruments.at(number)->venue;
+  venue.watch(kBid, bid);
+  venue.watch(kAsk, ask);
+  return py::none();
+}
+
+Ref prepare(Player& player, size_t number, bool is_buy, int64_t price) {
+  player.instruments.at(number)->mirror.prepare(is_buy ? kBid : kAsk, price);
+  return py::none();
+}
+
+Ref expose_best(Player& player, size_t number, size_t count) {
+  for (int side : {kBid, kAsk}) player.instruments.at(number)->mirror.expose(side, Mirror::farthest(opposite(side)), count);
+  return py::none();
+}
+
+Ref expose(Player& player, size_t number, int64_t bid, int64_t ask) {
+  Mirror& mirror = player.instruments.at(number)->mirror;
+  bool had_bids = mirror.expose(kBid, bid);
+  return py::make(mirror.expose(kAsk, ask ? ask : Mirror::kNoAsk) || had_bids);
+}
+
+Ref stop_deferring(Player& player) {
+  for (auto& one : player.instruments) one->mirror.stop_deferring();
+  return py::none();
+}
+
+PyMethodDef methods[] = {py::def<prepare>("prepare"),   py::def<expose>("expose"),   py::def<expose_best>("expose_best"),
+                         py::def<stop_deferring>("stop_deferring"),
+                         py::def<attach>("attach"),     py::def<detach>("close"),    py::def<add>("add"),
+                         py::def<play>("play"),         py::def<prices>("prices"),   py::def<watch>("watch"),
+                         py::def<arrivals>("arrivals"), py::def<unknown>("unknown"), {}};
+
+}  // namespace
+}  // namespace lockstep::replay
+
+void lockstep::bind_replay(PyObject* module) {
+  py::add_class<replay::Player>(module, "exchange.native.replay.Player", replay::methods);
+}
