@@ -28,7 +28,7 @@ class Refusal(click.ClickException):
 @contextmanager
 def refusing_bad_input(strategy: str = "") -> Iterator[None]:
     """Show bad data or options in one line. An error within the strategy keeps its traceback."""
-    if not all(map(find_spec, ("pyarrow", "databento_dbn"))):
+    if not all(map(find_spec, ("numpy", "pyarrow", "databento_dbn"))):
         raise Refusal(f"strategies and replays need: {install_hint('data')}")
     try:
         yield

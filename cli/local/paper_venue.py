@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
 MARK_FILE = "paper"
 TRADERS = ("alice", "bob")
-CASH, COINS = "10000000", "1000"
 TIMEOUT_S = 60.0
 
 
@@ -59,23 +58,20 @@ class PaperVenue:
     async def set_up(self, data: Path, endpoints: str) -> None:
         """List the instruments. The first start adds the traders and their funds."""
         from exchange.backtest.live.paper import list_contracts
+        from exchange.backtest.live.traders import add_trader
         from exchange.client import AsyncClient
         from exchange.model.venue.venue_settings import BINANCE_STRICT
 
         (data / MARK_FILE).touch()
-        funds = {one.base_asset: COINS for one in self._listings if one.base_asset}
-        funds |= {one.currency: CASH for one in self._listings}
+        for one in self._recordings:
+            click.echo(f"{one.contract.symbol}: {one.describe()}{_listed_as(one.contract)}")
         async with AsyncClient(endpoints, operator="local", timeout=TIMEOUT_S) as client:
             await list_contracts(client, self._listings)
             members = {one.name for one in await client.list_members()}
             if not members:
                 await client.put_record(SETTINGS, BINANCE_STRICT, b"true")
             for name in TRADERS:
-                if name not in members:
-                    await client.create_member(name)
-                own = (await client.portfolios(name))[0]
-                for asset in sorted(funds.keys() - {one.currency for one in own.balances}):
-                    await client.adjust_cash(name, own.account, asset, funds[asset], reason="paper")
+                await add_trader(client, name, self._listings)
 
     async def run(self, endpoints: str) -> None:
         """Fill the books until the data ends."""
@@ -89,7 +85,7 @@ class PaperVenue:
             AsyncClient(endpoints, member=MAKER, timeout=TIMEOUT_S) as member,
         ):
             market = PaperMarket(operator, member)
-            await market.open(self.symbols)
+            await market.open(self.symbols, [one.contract for one in self._recordings])
             if self.follow:
                 await market.follow()
             try:
@@ -109,6 +105,8 @@ class PaperVenue:
     def _recordings(self) -> list[Recording]:
         from exchange.backtest import open_recordings
 
+        if not self.replay:
+            return []
         return open_recordings(*self.replay, symbols=self.symbol, tick=self.tick, lot=self.lot)
 
     @cached_property
@@ -135,3 +133,9 @@ class PaperVenue:
                 contract = Contract(symbol, *steps, quote or "USD", base_asset=quote and base)
                 listings[contract] = Decimal(0)
         return listings
+
+
+def _listed_as(one: Contract) -> str:
+    if one.inverse:
+        return f"; the venue has no inverse contracts, so P&L here is linear in {one.currency}"
+    return f"; one contract is a quantity of {one.unit} here" * (one.unit != 1)

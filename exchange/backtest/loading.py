@@ -8,12 +8,12 @@ from collections.abc import Iterable
 from decimal import Decimal
 from pathlib import Path
 
+from exchange.backtest.instruments import TRUTH
 from exchange.backtest.strategy import Strategy
 from exchange.model.notation.spelling import choose
 from exchange.sim import arguments as a
 
 _MODULE = "lockstep_strategy"
-_TRUTH = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
 
 
 def load_strategy(source: str, settings: Iterable[str] = ()) -> Strategy:
@@ -49,7 +49,7 @@ def load_strategy(source: str, settings: Iterable[str] = ()) -> Strategy:
 
 def _like(default: object, name: str, text: str) -> object:
     if isinstance(default, bool):
-        return _TRUTH[choose(text, _TRUTH)]
+        return TRUTH[choose(text, TRUTH)]
     if isinstance(default, int):
         return a.scaled(name, text, 0)
     if isinstance(default, float | Decimal):

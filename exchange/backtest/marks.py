@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from decimal import Decimal
 
 from exchange.backtest.messages import displayed
-from exchange.backtest.mirror import Mirror
 from exchange.backtest.simulated import SimulatedVenue
 from exchange.model.notation.price_scale import PriceScale
 from exchange.sim.arguments import Memo
@@ -17,8 +16,11 @@ _NONE = Decimal(0)
 class Marks:
     """The midpoint; without one, whichever is newer of the last midpoint and the last trade."""
 
-    def __init__(self, venue: SimulatedVenue, mirrors: Mapping[str, Mirror]) -> None:
-        self._venue, self._mirrors, self._displayed = venue, mirrors, Memo(displayed)
+    def __init__(
+        self, venue: SimulatedVenue, recorded: Mapping[str, Callable[[], tuple[int, int, int]]]
+    ) -> None:
+        """`recorded` has `Player.prices` by symbol."""
+        self._venue, self._recorded, self._displayed = venue, recorded, Memo(displayed)
         self._before: dict[str, tuple[Decimal, Decimal | None]] = {}
 
     def of(self, symbol: str) -> Decimal:
@@ -35,22 +37,22 @@ class Marks:
                 market.set_mark(one.symbol, round(mark, PriceScale.of(one).decimals), valid="1ms")
 
     def _of_others(self, symbol: str) -> Decimal:
-        mark: Decimal
-        if mirror := self._mirrors.get(symbol):
-            mark = self._displayed[mirror.midpoint()]
+        mark = traded = lone = _NONE
+        if prices := self._recorded.get(symbol):
+            mark, traded, lone = map(self._displayed.__getitem__, prices())
         else:
             bid, ask = self._best(symbol, "buy"), self._best(symbol, "sell")
             mark = (bid + ask) / 2 if bid and ask else _NONE
-        last = self._venue.last_prices.get(symbol)
+        last = traded or self._venue.last_prices.get(symbol)
         before, last_before = self._before.get(symbol, (_NONE, None))
         mark = mark or (last if last and last != last_before else before)
         self._before[symbol] = mark, last
-        return displayed(mirror.lone_price()) if mirror and not mark else mark
+        return mark or lone
 
     def _best(self, symbol: str, side: str) -> Decimal:
         own = self._venue.own.resting(symbol, side) if self._venue.own else []
         bids, asks = self._venue.market.depth(symbol, len(own) + 1)
         for level in bids if side == "buy" else asks:
-            if level.qty > sum(left for order, left in own if order.price == level.price):
+            if level.qty > sum(one.left for one in own if one.price == level.price):
                 return level.price
         return _NONE

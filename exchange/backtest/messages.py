@@ -39,6 +39,25 @@ HALT: Final = 7
 RESUME: Final = 8
 FILL: Final = 9
 """As EXECUTE, for the orders of one trade in any sequence. A HIDDEN with the rest ends them."""
+SNAPSHOT: Final = 10
+"""The LEVEL and ADD messages up to the next SNAPSHOT_END are the whole book."""
+SNAPSHOT_END: Final = 11
+OPEN: Final = 12
+"""A price of a bar, with the bar's volume. The other three come at the bar's end."""
+HIGH: Final = 13
+LOW: Final = 14
+CLOSE: Final = 15
+INDEX: Final = 16
+MARK: Final = 17
+FUNDING: Final = 18
+"""Long positions pay the share of their value that stands in the place of the price."""
+
+KIND_NAMES: Final = (
+    *("add", "reduce", "execute", "level", "trade", "hidden", "clear", "halt", "resume", "fill"),
+    *("snapshot", "snapshot_end", "open", "high", "low", "close", "index", "mark", "funding"),
+)
+TRADES: Final = (EXECUTE, FILL, TRADE, HIDDEN)
+BARS: Final = (OPEN, HIGH, LOW, CLOSE)
 
 
 class DataError(ValueError):
@@ -52,15 +71,26 @@ class Contract(msgspec.Struct, frozen=True):
         multiplier: what one contract stands for.
         base_asset: the coin of a crypto pair.
         inverse: quantities are amounts of `currency`, and P&L is in the coin.
+        venue: where it was recorded, if the data says so.
+        kind: of a recording: "equity", "spot", "future", "perpetual" or "option".
+        expiry_ns: when a future is settled; 0 is never.
     """
 
     symbol: str
     tick: Decimal
     lot: Decimal
     currency: str = "USD"
-    multiplier: int = 1
+    multiplier: int | Decimal = 1
     base_asset: str = ""
     inverse: bool = False
+    venue: str = ""
+    kind: str = ""
+    expiry_ns: int = 0
+
+    @property
+    def unit(self) -> int | Decimal:
+        """The engine's quantity for one contract. Its multipliers are whole numbers."""
+        return self.multiplier if self.multiplier % 1 else 1
 
     @classmethod
     def of(cls, instrument: Any) -> Contract:

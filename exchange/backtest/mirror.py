@@ -2,11 +2,13 @@
 
 The mirror keeps the book as it was recorded and never reads the venue. A recorded execution
 becomes an immediate-or-cancel order, so the engine decides whether a strategy's order is ahead.
+native/src/replay/mirror.hpp does the same for a backtest.
 """
 
 from __future__ import annotations
 
-from itertools import count
+from decimal import Decimal
+from itertools import count, takewhile
 from typing import Any, Protocol
 
 import msgspec
@@ -16,6 +18,12 @@ from exchange.backtest.messages import ADD, ASK, BID, EXECUTE, REDUCE
 
 MAKER, TAKER = "replay-book", "replay-flow"
 """The members that own the recorded resting orders and the recorded aggressors."""
+ORDERS_PER_ACCOUNT = 150
+"""An account can have 200 orders in a perpetual, so a recorded book takes several."""
+UNLIMITED = Decimal(10**15)
+"""The margin of each of them."""
+BAR_LOTS = 10**9
+"""What each price of a bar without a volume offers."""
 _NO_ASK = 1 << 200
 
 
@@ -66,6 +74,7 @@ class Mirror:
 
     Attributes:
         unknown: how many messages named an order that the recording never showed.
+        last_price: of the last recorded trade or bar.
     """
 
     def __init__(self, venue: Venue, contract: m.Contract, guests: Guests | None = None) -> None:
@@ -80,27 +89,27 @@ class Mirror:
         self._fills: dict[int, int] = {}
         self._is_halted = False
         self.is_open = True
-        self.unknown = 0
+        self.unknown = self.last_price = 0
+        self._lot = int(contract.lot * m.ONE)
+        self._snapshot: list[m.Message] | None = None
+        self._has_book = False
 
     def apply(self, message: m.Message) -> None:
         """Follow one message."""
         _, kind, reference, side, price, qty, _ = message
         order = self._orders.get(reference)
-        if kind == ADD:
-            if order is not None and order.price == price and qty <= order.left:
-                self._reduce(reference, order, order.left - qty)
-            else:
-                if order is not None:
-                    self._reduce(reference, order, order.left)
-                if qty:
-                    self._add(reference, side, price, qty)
+        if kind in m.TRADES and qty:
+            self.last_price = price
+            self._venue.report(side, price, qty)
+        if self._snapshot is not None and kind in {ADD, m.LEVEL}:
+            self._snapshot.append(message)
+        elif kind == ADD:
+            self._set_order(reference, side, price, qty)
         elif kind == REDUCE and order is not None:
             self._reduce(reference, order, qty)
         elif kind == EXECUTE and order is not None:
-            self._venue.report(side, price, qty)
             self._execute(reference, order, qty)
         elif kind == m.FILL and order is not None:
-            self._venue.report(side, price, qty)
             self._fills[reference] = self._fills.get(reference, 0) + qty
         else:
             self._apply_unnamed(kind, side, price, qty)
@@ -128,8 +137,6 @@ class Mirror:
         return self.best(sides[0]) if len(sides) == 1 else 0
 
     def _apply_unnamed(self, kind: int, side: int, price: int, qty: int) -> None:
-        if kind in {EXECUTE, m.FILL, m.TRADE, m.HIDDEN} and qty:
-            self._venue.report(side, price, qty)
         if kind == m.LEVEL:
             self._set_level(side, price, qty)
         elif kind == m.TRADE:
@@ -138,10 +145,10 @@ class Mirror:
                 if taken := min(qty, order.left):
                     qty -= taken
                     self._execute(reference, order, taken)
-            self._trade_undisplayed(side, price, qty)
+            self._trade_rest(side, price, qty)
         elif kind == m.HIDDEN:
             self._execute_fills(side, price)
-            self._trade_undisplayed(side, price, qty)
+            self._trade_undisplayed(side or BID * (not self._has_book), price, qty)
         elif kind == m.CLEAR:
             self._clear(BID, 0)
             self._clear(ASK, _NO_ASK)
@@ -149,14 +156,58 @@ class Mirror:
             self._is_halted = kind == m.HALT
             if self._is_halted:
                 self._close()
-        else:  # an order from before the recording is part of its level's first quantity
-            level = self._levels.get(side, {}).get(price, {})
-            if (first := next(iter(level), 0)) < 0:
-                (self._execute if kind == EXECUTE else self._reduce)(first, level[first], qty)
+        elif kind == m.SNAPSHOT:
+            self._snapshot = []
+        elif kind == m.SNAPSHOT_END and self._snapshot is not None:
+            rows, self._snapshot = self._snapshot, None
+            self._apply_snapshot(rows)
+        elif kind in m.BARS and side:
+            self.last_price = price
+            lots = -(qty // self._lot // -len(m.BARS)) or (BAR_LOTS if self._guests else 0)
+            self._trade_undisplayed(side, price, lots * self._lot)
+        elif kind in {REDUCE, EXECUTE, m.FILL}:
+            self._apply_to_older(kind, side, price, qty)
+
+    def _apply_to_older(self, kind: int, side: int, price: int, qty: int) -> None:
+        """An order from before the recording is part of its level's first quantity."""
+        level = self._levels.get(side, {}).get(price, {})
+        older = list(takewhile(lambda pair: pair[0] < 0, level.items()))
+        self.unknown += not older
+        for reference, order in older:
+            if taken := qty if order is older[-1][1] else min(qty, order.left):
+                qty -= taken
+                (self._execute if kind == EXECUTE else self._reduce)(reference, order, taken)
+
+    def _apply_snapshot(self, rows: list[m.Message]) -> None:
+        """Change only what differs, so that other orders keep their places in the queues."""
+        kept = {(x[3], x[4], x[2] if x[1] == ADD else None) for x in rows if x[5]}
+        for side, levels in self._levels.items():
+            for price in sorted(levels, reverse=side == BID):
+                level = levels[price]
+                for reference, order in list(level.items()):
+                    if (side, price, None) in kept:  # its id may be used again
+                        del self._orders[reference], level[reference]
+                        name = next(self._anonymous)
+                        self._orders[name] = level[name] = order
+                    elif (side, price, reference) not in kept:
+                        self._reduce(reference, order, order.left)
+        for _, kind, reference, side, price, qty, _ in rows:
+            if kind == ADD:
+                self._set_order(reference, side, price, qty)
             else:
-                self.unknown += 1
+                self._set_level(side, price, qty)
+
+    def _set_order(self, reference: int, side: int, price: int, qty: int) -> None:
+        if order := self._orders.get(reference):
+            if order.price == price and order.side == side and qty <= order.left:
+                self._reduce(reference, order, order.left - qty)
+                return
+            self._reduce(reference, order, order.left)
+        if qty:
+            self._add(reference, side, price, qty)
 
     def _add(self, reference: int, side: int, price: int, qty: int) -> None:
+        self._has_book = True
         order = self._orders[reference] = _Order(side, price, qty, qty)
         level = self._levels[side].get(price)
         if level is not None:
@@ -170,7 +221,7 @@ class Mirror:
         if self.is_open:
             order.handle = self._venue.place(side, price, qty)
         else:
-            self._waiting[reference] = order
+            self._waiting[id(order)] = order
 
     def _reduce(self, reference: int, order: _Order, qty: int) -> None:
         if qty < order.left:
@@ -186,12 +237,14 @@ class Mirror:
             del levels[order.price]
             self._gone[order.side] = order.price
         if order.handle is None:
-            del self._waiting[reference]
+            del self._waiting[id(order)]
         else:
             self._venue.cancel(order.handle)
 
     def _execute(self, reference: int, order: _Order, qty: int) -> None:
         """What exceeds the order's displayed quantity came from its reserve."""
+        if not qty:
+            return
         side, price, shown = order.side, order.price, min(qty, order.left)
         is_next = price == self.best(side) and reference == next(iter(self._levels[side][price]))
         if not (self.is_open and is_next):
@@ -209,21 +262,51 @@ class Mirror:
         """In the order of the queue: CME, for one, lists an iceberg last."""
         fills, self._fills = self._fills, {}
         if len(fills) > 1:
-            fills = {x: fills[x] for x in self._levels[side].get(price, ()) if x in fills} | fills
+            queue = self._levels.get(side, {}).get(price, ())
+            fills = {x: fills[x] for x in queue if x in fills} | fills
         for reference, qty in fills.items():
-            self._execute(reference, self._orders[reference], qty)
+            if order := self._orders.get(reference):
+                self._execute(reference, order, qty)
+
+    def _trade_rest(self, side: int, price: int, qty: int) -> None:
+        """The part of a trade that its level did not show.
+
+        A running venue has only its own trades on its tape. There, the opposite orders that a
+        lagging book still has at that price step aside for it.
+        """
+        other, sign = BID + ASK - side, 1 if side == BID else -1
+        is_blocked = sign * self.best(other) <= sign * price and not price % self._tick
+        if self._guests or not (qty and is_blocked and self.is_open):
+            self._trade_undisplayed(side, price, qty)
+            return
+        levels = (v for k, v in self._levels[other].items() if sign * k <= sign * price)
+        aside = [order for level in levels for order in level.values()]
+        for order in aside:
+            self._venue.cancel(order.handle)
+        self._cross(side, price, qty)
+        for order in aside:
+            order.handle, order.total = (
+                self._venue.place(other, order.price, order.left),
+                order.left,
+            )
+
+    def _cross(self, side: int, price: int, qty: int) -> None:
+        handle = self._venue.place(side, price, qty, "hidden")
+        self._venue.take(side, price, qty)
+        self._venue.cancel(handle)
 
     def _trade_undisplayed(self, side: int, price: int, qty: int) -> None:
         """Offer a trade to those orders that are priced better than every recorded one."""
         if not (qty and side and self.is_open):
             return
         tick, bid, ask = self._tick, self.best(BID), self.best(ASK)
-        if not bid and ask == _NO_ASK and self._guests and self._guests.rest_at(side, price):
-            bid = ask = price  # data without a book does not show the queue ahead
-        if bid < price < ask and not price % tick:
-            handle = self._venue.place(side, price, qty, "hidden")
-            self._venue.take(side, price, qty)
-            self._venue.cancel(handle)
+        guests = self._guests if not bid and ask == _NO_ASK else None
+        if guests and (price % tick or guests.rest_at(BID, price) or guests.rest_at(ASK, price)):
+            self._venue.take(BID, price - price % tick + tick, qty)  # the queue is unknown
+            if limit := price + -price % tick - tick:
+                self._venue.take(ASK, limit, qty)
+        elif bid < price < ask and not price % tick:
+            self._cross(side, price, qty)
         elif side == BID:
             self._venue.take(side, max(price + -price % tick, bid + tick), qty)
         elif limit := min(price - price % tick, ask - tick):
@@ -257,7 +340,8 @@ class Mirror:
         """Remove the levels at a price and better."""
         levels, sign = self._levels[side], 1 if side == BID else -1
         if sign * self.best(side) >= sign * price:
-            for level in [levels[one] for one in levels if sign * one >= sign * price]:
+            prices = sorted((x for x in levels if sign * x >= sign * price), reverse=side == BID)
+            for level in [levels[one] for one in prices]:
                 for reference, order in list(level.items()):
                     self._reduce(reference, order, order.left)
 

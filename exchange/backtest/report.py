@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 
 from exchange.backtest.results import HORIZONS, Results
 from exchange.backtest.strategy import Fill
@@ -13,14 +14,30 @@ from exchange.schedule.moments import show_moment
 
 FILLS_SHOWN = 1_000
 _COLUMNS = ("time", "order", "symbol", "side", "qty", "price", "fee", "liquidity")
-_LABELS = {"pnl": "P&L", "mark_outs_bp": "mark-outs, bp"}
+_LABELS = {"pnl": "P&L", "mark_outs_bp": "mark-outs, bp", "return_pct": "return, %"}
+_LABELS |= {"sharpe": "Sharpe ratio", "sharpe_period": "Sharpe period"}
 
 
 def figures(results: Results) -> Iterator[tuple[str, str]]:
     """The summary as labels and texts."""
-    for name, value in results.summary().items():
-        parts = [f"{k}: {v}" for k, v in value.items()] if isinstance(value, dict) else [str(value)]
+    summary = results.summary()
+    settings, notes = summary.pop("settings"), summary.pop("notes")
+    for name, value in [*(summary | settings).items(), *(("note", one) for one in notes)]:
+        parts = value if isinstance(value, list) else [] if value is None else [str(value)]
+        if isinstance(value, dict):
+            parts = [f"{k}: {v}" for k, v in value.items()]
         yield _LABELS.get(name, name.replace("_", " ")), "; ".join(parts) or "none"
+
+
+def sweep_text(runs: Sequence[Results]) -> str:
+    """A row for each run, and below them the terms and notes."""
+    names = "P&L", "return, %", "Sharpe ratio", "max drawdown", "turnover", "fills"
+    rows = [[*runs[0].swept, *names]]
+    rows += [[*map(str, x.swept.values()), *map(dict(figures(x)).__getitem__, names)] for x in runs]
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    lines = ["  ".join(map(str.rjust, row, widths)) for row in rows]
+    below = (f"{k}: {v}" for one in runs for k, v in figures(one) if k in {"terms", "note"})
+    return "\n".join([*lines, *dict.fromkeys(below)])
 
 
 def html_report(results: Results) -> str:
@@ -28,16 +45,17 @@ def html_report(results: Results) -> str:
     first = next((n for n, x in enumerate(results.curve) if x.pnl or any(x.positions.values())), 0)
     points = results.curve[max(first - 1, 0) :]  # a file may start many hours before the open
     curve = [((x.ts_ns - points[0].ts_ns) / NS_PER_S, x) for x in points]
+    timed = partial(plot, start_s=points[0].ts_ns / NS_PER_S)
     plots = [
-        f"<h2>Over time</h2><p>Seconds from {show_moment(points[0].ts_ns)}.</p>",
-        plot(f"P&L after fees, {results.currency}", [(s, float(x.pnl)) for s, x in curve]),
-        plot(f"Drawdown, {results.currency}", [(s, -float(x.drawdown)) for s, x in curve]),
+        f"<h2>Over time</h2><p>Times are in UTC, from {show_moment(points[0].ts_ns)}.</p>",
+        timed(f"P&L after fees, {results.currency}", [(s, float(x.pnl)) for s, x in curve]),
+        timed(f"Drawdown, {results.currency}", [(s, -float(x.drawdown)) for s, x in curve]),
     ]
     for symbol in results.contracts:
         marks = [(s, float(x.marks[symbol])) for s, x in curve if x.marks[symbol]]
         plots += [
-            plot(f"Inventory, {symbol}", [(s, float(x.positions[symbol])) for s, x in curve]),
-            plot(f"Price, {symbol}", marks, from_zero=False),
+            timed(f"Inventory, {symbol}", [(s, float(x.positions[symbol])) for s, x in curve]),
+            timed(f"Price, {symbol}", marks, from_zero=False),
         ]
     mark_outs = [(HORIZONS[name] / NS_PER_S, bp) for name, bp in results.mark_outs.items()]
     shown = results.fills[:FILLS_SHOWN]

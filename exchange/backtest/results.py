@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from decimal import Decimal
+from importlib import import_module
 from itertools import pairwise
 from statistics import median_low
 from typing import Any, NamedTuple
 
+import pyarrow as pa
+
+from exchange.backtest import messages as m
 from exchange.backtest.messages import Contract
+from exchange.backtest.sharpe import PERIODS, PERIODS_MIN, Sharpe
 from exchange.backtest.simulated import COIN_PLACES, SimulatedVenue
 from exchange.backtest.strategy import Fill
 from exchange.model.enums import AssetClass
 from exchange.model.notation.decimals import decimal_of, trimmed_text
 from exchange.schedule.moments import show_moment
-from exchange.sim.arguments import nanoseconds
+from exchange.sim.arguments import check_names, nanoseconds
 from exchange.sim.results import CASH
 
 POINTS_MAX = 2_000
@@ -41,6 +46,14 @@ class Results:
         mark_outs: by horizon, how far the midpoint was in a fill's favour that much later, in
             basis points and weighted by value.
         unknown_orders: messages about orders that the data never showed.
+        capital: the account's worth at the start, or else the largest value of its positions.
+        turnover: the value of all fills.
+        sharpe: the annual Sharpe ratio of the P&L over periods of `sharpe_period`.
+        funding: received less paid; it is part of `pnl`.
+        unfilled: the quantity of market orders that found nothing to trade with.
+        settings: what is needed to repeat the run, as text.
+        notes: what limits the meaning of the figures.
+        swept: this run's values in a sweep.
     """
 
     strategy: str
@@ -57,6 +70,32 @@ class Results:
     rejections: dict[str, int] = field(default_factory=dict)
     messages: int = 0
     unknown_orders: int = 0
+    capital: Decimal = Decimal(0)
+    turnover: Decimal = Decimal(0)
+    sharpe: float | None = None
+    sharpe_period: str = ""
+    funding: Decimal = Decimal(0)
+    unfilled: dict[str, Decimal] = field(default_factory=dict)
+    settings: dict[str, Any] = field(default_factory=dict, repr=False)
+    notes: list[str] = field(default_factory=list)
+    swept: dict[str, Any] = field(default_factory=dict)
+
+    @property
+    def return_pct(self) -> float | None:
+        """P&L in percent of the capital."""
+        return float(100 * self.pnl / self.capital) if self.capital else None
+
+    def frame(self, name: str = "curve", library: str = "pandas") -> Any:
+        """The "curve" or the "fills" as a table of "pandas", "polars" or "arrow", in floats."""
+        check_names("frame", [name], ("curve", "fills"))
+        rows: Sequence[Any] = getattr(self, name)
+        names = Fill.__struct_fields__[1:] if name == "fills" else ("pnl", "drawdown")
+        columns = {"time": pa.array([x.ts_ns for x in rows], pa.timestamp("ns", "UTC"))}
+        columns |= {key: [getattr(x, key) for x in rows] for key in names}
+        for symbol in self.contracts if name == "curve" else ():
+            columns[f"position {symbol}"] = [x.positions[symbol] for x in rows]
+            columns[f"mark {symbol}"] = [x.marks[symbol] or None for x in rows]
+        return frame_of(columns, library)
 
     def summary(self) -> dict[str, Any]:
         """The figures as plain values."""
@@ -80,7 +119,31 @@ class Results:
             "max_drawdown": trimmed_text(self.max_drawdown),
             "positions": {key: trimmed_text(qty) for key, qty in self.positions.items()},
             "mark_outs_bp": {key: round(bp, 3) for key, bp in self.mark_outs.items()},
+            "funding": trimmed_text(self.funding),
+            "turnover": trimmed_text(self.turnover),
+            "capital": trimmed_text(self.capital),
+            "return_pct": self.return_pct and round(self.return_pct, 4),
+            "sharpe": self.sharpe and round(self.sharpe, 2),
+            "sharpe_period": self.sharpe_period,
+            "liquidations": sum(not fill.order for fill in self.fills),
+            "unfilled": {key: trimmed_text(qty) for key, qty in self.unfilled.items()},
+            "settings": self.settings,
+            "notes": self.notes,
         }
+
+
+def frame_of(columns: Mapping[str, Any], library: str) -> Any:
+    """A table of "pandas", "polars" or "arrow". Decimals become floats."""
+    check_names("library", [library], ("pandas", "polars", "arrow"))
+    table = pa.table(
+        {
+            k: [float(x) if isinstance(x, Decimal) else x for x in v] if isinstance(v, list) else v
+            for k, v in columns.items()
+        }
+    )
+    if library == "polars":
+        return import_module("polars").from_arrow(table)
+    return table.to_pandas() if library == "pandas" else table
 
 
 class Recorder:
@@ -104,14 +167,37 @@ class Recorder:
         self._account_id = venue.market.account_id(member)
         self._cash = self._peak = self._worst = Decimal(0)
         self._opening: Decimal | None = None
+        self._outside = Decimal(0)  # payments that the engine does not know
+        self._funding_marks: dict[str, Decimal] = {}
         self._gap_ns = 0
         self._mark_outs: dict[str, tuple[Decimal, Decimal]] = {}
         self.read_account()
-        venue.on_adjustment = self.read_account
+        self._sharpes = [Sharpe(period) for period in PERIODS]
+        venue.on_adjustment, venue.on_funding = self.read_account, self._on_funding
+
+    def _on_funding(self, amount: Decimal) -> None:
+        self.results.funding += amount
+
+    def add_capital(self, amount: Decimal) -> None:
+        """Deposit money before the run."""
+        self._venue.market.deposit(self._member, amount, self.results.currency)
+        self._cash += amount
+
+    def follow_funding(self, symbol: str, kind: int, price: Decimal, _: Decimal) -> None:
+        """Pay the recorded funding of a perpetual that has no margin in the engine."""
+        if kind == m.MARK:
+            self._funding_marks[symbol] = price
+        elif kind == m.FUNDING and (held := self.results.positions[symbol]):
+            mark = self._funding_marks.get(symbol) or self._mark(symbol)
+            amount = round(-price * self._value(symbol, held, mark).copy_sign(held), COIN_PLACES)
+            self._outside += amount
+            self._venue.report_funding(symbol, amount)
 
     def on_fill(self, fill: Fill) -> None:
         """Keep a fill, and look at the market again at each horizon."""
-        self._cash -= self._value(fill.symbol, fill.signed_qty, fill.price) + fill.fee
+        value = self._value(fill.symbol, fill.signed_qty, fill.price)
+        self._cash -= value + fill.fee
+        self.results.turnover += abs(value)
         held = self.results.positions  # the curve keeps this one
         self.results.positions = held | {fill.symbol: held[fill.symbol] + fill.signed_qty}
         self.results.fees += fill.fee
@@ -125,14 +211,23 @@ class Recorder:
         results, now_ns = self.results, self._venue.clock.now_ns
         marks = {symbol: self._mark(symbol) for symbol in results.contracts}
         held = results.positions.items()
-        worth = self._cash + sum(self._value(key, qty, marks[key]) for key, qty in held if qty)
+        values = [self._value(key, qty, marks[key]) for key, qty in held if qty]
+        worth = self._cash + self._outside + sum(values)
         if self._opening is None:
             self._opening = worth
         results.pnl = worth - self._opening
         self._peak = max(self._peak, results.pnl)
         self._worst = max(self._worst, self._peak - results.pnl)
         results.max_drawdown = max(results.max_drawdown, self._worst)
+        exposure = sum(map(Decimal.copy_abs, values), Decimal(0))
+        results.capital = self._opening if self._opening > 0 else max(results.capital, exposure)
         curve = results.curve
+        elapsed_ns, pnl = now_ns - curve[0].ts_ns if curve else 0, float(results.pnl)
+        for one in self._sharpes:
+            one.add(elapsed_ns, pnl)
+        if is_last:
+            best = next((x for x in self._sharpes if x.count >= PERIODS_MIN), self._sharpes[-1])
+            results.sharpe, results.sharpe_period = best.ratio(), best.period
         if curve and now_ns - curve[-1].ts_ns < self._gap_ns and not is_last:
             return
         if len(curve) == POINTS_MAX - 1:
@@ -151,7 +246,8 @@ class Recorder:
         positions = self.results.positions = dict.fromkeys(self.results.contracts, Decimal(0))
         for holding in portfolio.holdings:
             one = self._instruments[holding.instrument_id]
-            positions[one.symbol] = decimal_of(holding.qty, one.qty_decimals)
+            unit = self.results.contracts[one.symbol].unit
+            positions[one.symbol] = decimal_of(holding.qty, one.qty_decimals) / unit
             if one.asset_class == AssetClass.FUTURE:  # count it as if it had been paid for
                 cash -= holding.cost - holding.qty * one.price_offset * one.cash_scale
         self._cash = CASH.decimal(cash)

@@ -3,23 +3,36 @@
 from __future__ import annotations
 
 import random
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import closing
 from functools import partial
-from itertools import repeat
 from typing import Any
 
+import numpy as np
 from msgspec.structs import replace
 
+from exchange.backtest import messages as m
+from exchange.backtest import run_notes
 from exchange.backtest.clock import Link
+from exchange.backtest.events import blocks as b
+from exchange.backtest.feed import LATENCY_NS
 from exchange.backtest.marks import Marks
 from exchange.backtest.messages import Contract
-from exchange.backtest.mirror import Mirror
-from exchange.backtest.readers.recording import Recording, merged
+from exchange.backtest.mirror import UNLIMITED
+from exchange.backtest.readers.recording import Recording
+from exchange.backtest.replay.bookless import Bookless
+from exchange.backtest.replay.perpetual import MarginedPerpetual
+from exchange.backtest.replay.player import Player, blocks_of, player_for
+from exchange.backtest.replay.recorded_orders import RecordedOrders
+from exchange.backtest.replay.shared_market import SharedMarket
 from exchange.backtest.results import Recorder, Results
-from exchange.backtest.simulated import MEMBER, RecordedOrders, SimulatedSession, SimulatedVenue
+from exchange.backtest.simulated import MEMBER, SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import Strategy
+from exchange.model.money.perpetual import LEVERAGE_MAX
+from exchange.model.notation.decimals import decimal_places
 from exchange.model.orders.retirement import IdWindow, SetIdWindow
-from exchange.model.units import NS_PER_S
+from exchange.model.units import DAY_NS, LARGE_QTY_MAX, NS_PER_S
 from exchange.scenario.venue import START_NS
 from exchange.schedule.moments import show_moment
 from exchange.sim import Market, Result
@@ -27,6 +40,8 @@ from exchange.sim import arguments as a
 from exchange.sim.log import OPERATOR
 
 LOTS_MAX = 10**15
+MAINTENANCE_RATE = "0.004"
+_UNCOUNTED = (m.SNAPSHOT, m.SNAPSHOT_END, m.HIGH, m.LOW, m.CLOSE)
 ENGINE_LAG_NS = 10 * NS_PER_S
 ID_WINDOW = IdWindow(ids_per_member=10_000, horizon_s=1, recent=1_024)
 """Nothing is retried in a backtest, so the engine need not remember many ids."""
@@ -38,11 +53,13 @@ class Backtest:
     Args:
         recordings: from `open_recordings`.
         feed_latency: from the engine to the strategy's market data. A latency is a duration, or
-            a range such as "1ms..3ms".
+            a range such as "1ms..3ms". By default data arrives when it was recorded, or after 1 ms.
         order_latency: of an order to the engine, and again of its report.
         terms: by symbol, further arguments of `Market.add_instrument` for a recording.
         seed: of the latencies and the agents' timers.
         engine: as for `Market`.
+        capital: the strategy's money at the start.
+        leverage: makes the capital the cross margin of the perpetuals, which can be liquidated.
 
     Attributes:
         market: the `exchange.sim` market. Set fees, and the limits and funds of the member
@@ -53,33 +70,71 @@ class Backtest:
         self,
         recordings: Iterable[Recording] = (),
         *,
-        feed_latency: a.Duration = "1ms",
+        feed_latency: a.Duration | None = None,
         order_latency: a.Duration = "1ms",
         terms: Mapping[str, Mapping[str, Any]] | None = None,
         seed: int = 1,
         engine: str = "auto",
+        capital: a.Number = 0,
+        leverage: int = 0,
     ) -> None:
         self._recordings = list(recordings)
         first_ns = min((one.first_ns for one in self._recordings), default=START_NS)
-        self.market = Market(engine, start_ns=first_ns)
-        self.market.apply(SetIdWindow(ID_WINDOW, "", OPERATOR))
-        self._venue = SimulatedVenue(self.market)
+        self._market = Market(engine, start_ns=first_ns)
+        self._market.apply(SetIdWindow(ID_WINDOW, "", OPERATOR))
+        self._venue = SimulatedVenue(self._market)
+        self.market: Market = SharedMarket(
+            self._market, self._venue.log, self._venue.stop_deferring
+        )
+        self._venue.defers = not terms
         self._clock, self._seed = self._venue.clock, seed
-        self._links = self._connect(feed_latency, order_latency)
+        self._links = self._connect(
+            LATENCY_NS if feed_latency is None else feed_latency, order_latency
+        )
+        self._latencies, self._leverage = (feed_latency, order_latency), leverage
+        a.money("capital", capital)
+        self._capital = a.number("capital", capital)
         self._agents: list[SimulatedSession] = []
-        self._mirrors: dict[str, Mirror] = {}
-        self._marks = Marks(self._venue, self._mirrors)
+        self._recorded: dict[str, RecordedOrders] = {}
+        self._prices: dict[str, Callable[[], tuple[int, int, int]]] = {}
+        self._bookless: dict[str, Bookless] = {}
+        self._margined: dict[str, MarginedPerpetual] = {}
+        self._marks = Marks(self._venue, self._prices)
         self._has_run = self._is_exhausted = False
         a.check_names("symbol", terms or {}, (one.contract.symbol for one in self._recordings))
-        for contract in (one.contract for one in self._recordings):
-            symbol = contract.symbol
-            fields = {"currency": contract.currency, "contract_multiplier": contract.multiplier}
-            fields |= (terms or {}).get(symbol, {})
-            listed = self.add_instrument(symbol, contract.tick, contract.lot, **fields)
-            coin = {"base_asset": contract.base_asset, "inverse": contract.inverse}
-            self._venue.contracts[symbol] = replace(listed, **coin)
-            orders = RecordedOrders(self._venue, symbol)
-            self._mirrors[symbol] = Mirror(orders, contract, guests=orders)
+        if leverage:
+            self._check_leverage()
+        for one in self._recordings:
+            self._list(one, (terms or {}).get(one.contract.symbol, {}))
+
+    def _check_leverage(self) -> None:
+        if not 1 <= self._leverage <= LEVERAGE_MAX:
+            raise ValueError(f"leverage: {self._leverage} must be from 1 to {LEVERAGE_MAX}")
+        if not self._capital:
+            raise ValueError("leverage needs a capital, which is the margin")
+        contracts = (one.contract for one in self._recordings)
+        if not any(one.kind == "perpetual" and not one.inverse for one in contracts):
+            raise ValueError('leverage is for linear perpetuals; state kind = "perpetual" for one')
+
+    def _list(self, recording: Recording, given: Mapping[str, Any]) -> None:
+        one = recording.contract
+        lot, is_margined = one.lot * one.unit, self._leverage and one.kind == "perpetual"
+        fields: dict[str, Any] = {"currency": one.currency}
+        fields["contract_multiplier"] = int(one.multiplier // one.unit)
+        if not given.keys() & {"lot", "qty_decimals"}:
+            fields["max_order_qty"] = LARGE_QTY_MAX // 10 ** decimal_places(lot) // lot * lot
+        if is_margined or (one.kind == "future" and "kind" not in recording.guessed):
+            fields["asset_class"] = "future"
+            if one.expiry_ns > recording.first_ns and not (is_margined or one.inverse):
+                fields["expiry_ts_ns"] = one.expiry_ns
+        listed = self.add_instrument(one.symbol, one.tick, lot, **fields | dict(given))
+        if is_margined:
+            tiers = [(UNLIMITED, LEVERAGE_MAX, MAINTENANCE_RATE)]
+            self._market.set_perpetual(one.symbol, tiers=tiers, default_leverage=self._leverage)
+        sizes = {"lot": listed.lot / one.unit, "multiplier": listed.multiplier * one.unit}
+        named = replace(one, tick=listed.tick, currency=listed.currency, **sizes)
+        self._venue.contracts[one.symbol] = named
+        self._recorded[one.symbol] = RecordedOrders(self._venue, one.symbol, one)
 
     def add_instrument(
         self, symbol: str, tick: a.Number = "0.01", lot: a.Number = 1, /, **fields: Any
@@ -89,7 +144,7 @@ class Backtest:
         fields.pop("base_asset", None)  # a coin is held as a position, like a share
         step = a.number("lot", lot)
         fields.setdefault("max_order_qty", step * (LOTS_MAX // max(int(step), 1)))
-        made = self.market.add_instrument(symbol, tick, lot, **fields)
+        made = self._market.add_instrument(symbol, tick, lot, **fields)
         contract = self._venue.contracts[made.symbol] = Contract.of(made)
         if made.expiry_ts_ns:
             self._schedule(made.expiry_ts_ns, partial(self._settle, made.symbol))
@@ -97,15 +152,16 @@ class Backtest:
 
     def add_agent(self, agent: Strategy) -> None:
         """Add a background trader, as a member of its own and without latency."""
+        self._venue.stop_deferring()
         member = f"agent{len(self._agents) + 1}"
         self._agents.append(SimulatedSession(agent, self._venue, member, self._connect(0, 0)))
 
     def add_dividend(self, ts_ns: int, symbol: str, amount: a.Number) -> None:
         """Pay an amount per share at a time. Short positions pay it."""
-        symbol = self.market.instrument(symbol).symbol
+        symbol = self._market.instrument(symbol).symbol
         a.money("amount", amount)
-        adjust = symbol not in self._mirrors  # a recording has its own adjustments
-        self._schedule(ts_ns, partial(self.market.pay_dividend, symbol, amount, adjust=adjust))
+        adjust = symbol not in self._recorded  # a recording has its own adjustments
+        self._schedule(ts_ns, partial(self._market.pay_dividend, symbol, amount, adjust=adjust))
 
     def add_exercise(self, ts_ns: int, symbol: str, qty: a.Number) -> None:
         """Exercise options of the strategy at a time before their expiry."""
@@ -128,19 +184,88 @@ class Backtest:
         if not self._venue.contracts or not (self._recordings or duration):
             raise ValueError("give the backtest a recording, or an instrument and a duration")
         self._refuse_perpetuals()
-        self._has_run, clock = True, self._clock
-        start_ns = max(start_ns, clock.now_ns)
+        self._has_run, start_ns = True, max(start_ns, self._clock.now_ns)
         end_ns = start_ns + a.nanoseconds(duration) if duration else 0
         own = self._venue.own = SimulatedSession(strategy, self._venue, MEMBER, self._links)
         recorder = Recorder(self._venue, MEMBER, type(strategy).__name__, self._marks.of)
-        own.on_fill, results, chance = recorder.on_fill, recorder.results, random.Random(self._seed)
+        own.on_fill, results = recorder.on_fill, recorder.results
+        results.settings = run_notes.settings(
+            strategy, self._recordings, self._market, self._latencies
+        )
+        agents = Counter(type(one.strategy).__name__ for one in self._agents)
+        results.settings |= {
+            "leverage": self._leverage or None,
+            "agents": agents,
+            "seed": self._seed,
+        }
+        if self._capital:
+            recorder.add_capital(self._capital)
+        for recording in self._recordings:
+            self._prepare(recording, own, recorder)
+        if self._margined and self._capital:
+            self._market.move_margin(MEMBER, next(iter(self._margined)), self._capital)
+        with closing(player_for(self._venue, list(self._recorded.values()))) as player:
+            self._attach(player, own)
+            self._play(player, own, recorder, (start_ns, end_ns), progress)
+            self._venue.stop_deferring()
+            results.unknown_orders = sum(map(player.unknown, range(len(self._recorded))))
+        results.orders, results.rejections = own.sent, dict(own.rejections)
+        results.unfilled = own.unfilled
+        results.notes = list(run_notes.notes(results, self._recordings, self._margined))
+        return results
+
+    def _prepare(self, recording: Recording, own: SimulatedSession, recorder: Recorder) -> None:
+        """Connect what follows a recording's bars, trades and funding."""
+        venue, symbol = self._venue, recording.contract.symbol
+        orders = self._recorded[symbol]
+        orders.followers.append(partial(venue.follow_bar, symbol))
+        if not recording.has_book:
+            self._bookless[symbol] = Bookless(
+                venue, own, orders, uses_bars=not recording.has_trades
+            )
+        if view := self._market.engine.perpetual(self._market.instrument(symbol).instrument_id):
+            price = partial(self._marks.of, symbol)
+            one = MarginedPerpetual(venue, recording, orders, view.terms, price)
+            self._margined[symbol], one.bookless = one, self._bookless.get(symbol)
+            for agent in self._agents:
+                one.fund(agent.member)
+            one.supply()
+        else:
+            orders.followers.append(partial(recorder.follow_funding, symbol))
+
+    def _attach(self, player: Player, own: SimulatedSession) -> None:
+        self._venue.player = player
+        if not self._venue.defers:
+            player.stop_deferring()
+        watchers = [one for one in self._venue.sessions if one.wants("on_book")]
+        for number, recording in enumerate(self._recordings):
+            symbol = recording.contract.symbol
+            self._venue.numbers[symbol] = number
+            self._prices[symbol] = partial(player.prices, number)
+            if recording.has_arrivals and self._latencies[0] is None:
+                own.feed.recorded[symbol] = partial(player.arrivals, number)
+            if watchers == [own]:
+                own.watches[symbol] = partial(player.watch, number)
+
+    def _play(
+        self,
+        player: Player,
+        own: SimulatedSession,
+        recorder: Recorder,
+        times: tuple[int, int],
+        progress: Callable[[float], None] | None,
+    ) -> None:
+        (start_ns, end_ns), clock, results = times, self._clock, recorder.results
         clock.at(start_ns, recorder.sample)
+        chance = random.Random(self._seed)
         for agent in self._agents:
-            clock.at(start_ns, agent.start, chance.random())
-        clock.at(start_ns, own.start, 0)
+            agent.start_at(start_ns, chance.random())
+        own.start_at(start_ns, 0)
 
         def each_second() -> None:
             self._venue.advance(ENGINE_LAG_NS)
+            for perpetual in self._margined.values():
+                perpetual.supply()
             if results.curve:
                 recorder.sample()
             if progress and end_ns:
@@ -148,7 +273,7 @@ class Backtest:
             elif progress:
                 progress(sum(x.progress for x in self._recordings) / len(self._recordings))
 
-        results.messages = self._replay(end_ns, each_second)
+        results.messages = self._replay(player, end_ns, each_second)
         if self._is_exhausted and not (self._agents and end_ns):
             if clock.now_ns < start_ns:
                 ends = f"the data ends at {show_moment(clock.now_ns)}"
@@ -160,15 +285,13 @@ class Backtest:
         if not own.is_stopped:
             self._stop(own)
         recorder.sample(is_last=True)
-        results.orders, results.rejections = own.sent, dict(own.rejections)
-        results.unknown_orders = sum(mirror.unknown for mirror in self._mirrors.values())
-        return results
 
     def _refuse_perpetuals(self) -> None:
-        for listed in map(self.market.instrument, self._venue.contracts):
-            if self.market.engine.perpetual(listed.instrument_id):
+        for listed in map(self._market.instrument, self._venue.contracts):
+            is_perpetual = self._market.engine.perpetual(listed.instrument_id)
+            if is_perpetual and listed.symbol not in self._recorded:
                 raise ValueError(
-                    f"{listed.symbol} is a perpetual, and a backtest has no index prices for its "
+                    f"{listed.symbol} is a perpetual, and only a recording has prices for its "
                     "funding and liquidation. Leave out set_perpetual to test without them, or "
                     "use exchange.sim"
                 )
@@ -178,33 +301,42 @@ class Backtest:
         self._run_to(own.feed.last_arrival_ns)
         for agent in self._agents:
             agent.is_stopped = True
+        for symbol, bookless in self._bookless.items():
+            bookless.end(m.displayed(self._prices[symbol]()[1]))
         own.stop()
         self._run_to(own.requests.last_arrival_ns)
         self._run_to(own.reports.last_arrival_ns)
 
-    def _replay(self, end_ns: int, each_second: Callable[[], None]) -> int:
-        """Apply the messages, and count them. Those of one time are applied together."""
-        clock, queue, watchers = self._clock, self._clock.queue, self._venue.watchers
-        streams = [zip(x, repeat(self._mirrors[x.contract.symbol].apply)) for x in self._recordings]
-        now_ns = due_ns = count = 0
-        for message, apply in merged(streams, key=lambda pair: pair[0][0]):
-            if message[0] != now_ns:
-                now_ns = message[0]
-                if end_ns and now_ns > end_ns:
-                    break
-                for session in watchers:
-                    session.publish_books()
-                if now_ns >= due_ns:
-                    each_second()
-                    due_ns = now_ns + NS_PER_S
-                if queue and queue[0][0] < now_ns:
-                    clock.run_before(now_ns)
-                clock.now_ns = now_ns
-            apply(message)
-            count += 1
+    def _replay(self, player: Player, end_ns: int, each_second: Callable[[], None]) -> int:
+        """Apply the events, and count them. Those of one time are applied together."""
+        clock, venue = self._clock, self._venue
+        due_ns = count = 0
+
+        def move_to(ts_ns: int, has_changed: bool) -> int:  # noqa: FBT001 - native code calls it
+            nonlocal due_ns
+            if has_changed and venue.watchers:
+                venue.publish_books()
+            if ts_ns >= due_ns:
+                each_second()
+                due_ns = ts_ns + NS_PER_S
+                for perpetual in self._margined.values():  # its index must outlast a gap
+                    for day_ns in range(clock.now_ns + DAY_NS, ts_ns, DAY_NS):
+                        clock.at(day_ns, perpetual.supply)
+            clock.run_before(ts_ns)
+            clock.now_ns = ts_ns
+            return due_ns
+
+        for block in blocks_of(self._recordings):
+            due = b.where(block, block[b.TS] <= end_ns) if end_ns else block
+            player.play(np.ascontiguousarray(due), move_to)
+            count += int(np.count_nonzero(~b.is_kind(due, _UNCOUNTED)))
+            if due is not block:
+                break
         else:
-            self._is_exhausted = bool(streams)
-        self._venue.publish_books()
+            self._is_exhausted = bool(self._recordings)
+        for perpetual in self._margined.values():
+            perpetual.supply()
+        venue.publish_books()
         return count
 
     def _next_ns(self, default: int) -> int:
@@ -230,14 +362,15 @@ class Backtest:
 
     def _act(self, action: Callable[[], Result]) -> None:
         """Apply a corporate action."""
+        self._venue.stop_deferring()
         self._venue.advance()
         self._venue.route_adjustment(action())
 
     def _settle(self, symbol: str) -> Result:
         self._venue.expired.add(symbol)
         self._marks.supply(symbol)
-        return self.market.settle(symbol)
+        return self._market.settle(symbol)
 
     def _exercise(self, symbol: str, qty: a.Number) -> Result:
         self._marks.supply(symbol)
-        return self.market.exercise(MEMBER, symbol, qty)
+        return self._market.exercise(MEMBER, symbol, qty)

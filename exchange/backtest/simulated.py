@@ -2,27 +2,52 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable
+from collections import Counter, OrderedDict
+from collections.abc import Callable, Mapping
 from decimal import Decimal
 from functools import partial
 from typing import Any
 
+import msgspec
+
+from exchange.backtest import messages as m
+from exchange.backtest.bars import BarBuilder
 from exchange.backtest.clock import Clock, Link
-from exchange.backtest.messages import Contract, DataError, displayed
-from exchange.backtest.mirror import MAKER, TAKER
+from exchange.backtest.feed import Feed
+from exchange.backtest.messages import Contract
+from exchange.backtest.mirror import TAKER
 from exchange.backtest.strategy import Fill, OwnOrder, PublicTrade, Session, Strategy
+from exchange.engine.port import DepthView
+from exchange.model.enums import CancelReason, OrderFlag
+from exchange.model.event import Canceled, Triggered
+from exchange.model.money.perpetual import PaymentCause
+from exchange.model.money.risk_event import VariationSettled
 from exchange.model.notation.price_scale import PriceScale
-from exchange.schedule.moments import show_moment
-from exchange.sim import Book, Level, Market, Result, Trade
+from exchange.model.orders.term_table import NAMED_TERMS, Unit
+from exchange.model.orders.terms import NO_TERMS
+from exchange.sim import Book, Level, Market, Result, Trade, commands
 from exchange.sim import arguments as a
 from exchange.sim.directory import units_of
-from exchange.sim.results import SIDE_NAMES
+from exchange.sim.results import CASH, Order
 
 MEMBER = "strategy"
 COIN_PLACES = 12
 ORDERS_AT_ONCE_MAX = 20_000
-_AGGRESSORS = ("", "sell", "buy")
+LINKS_MAX = 10_000
+"""`oco` and `parent` can name an open order, or one of so many that were filled last."""
+_POST_ONLY = int(OrderFlag.POST_ONLY)
+_ENDED = {"filled", "canceled", "expired"}
+_QUANTITIES = {"qty", *(term.sim for term in NAMED_TERMS if term.unit is Unit.QUANTITY)}
+
+
+class Resting(msgspec.Struct):
+    """A session's order as the engine has it now."""
+
+    order: OwnOrder
+    order_id: int
+    left: Decimal
+    price: Decimal | None
+    is_triggered: bool = False
 
 
 class SimulatedVenue:
@@ -30,7 +55,10 @@ class SimulatedVenue:
 
     Attributes:
         closed: the symbols that are halted.
-        last_prices: of recorded trades, and of others in which the strategy had no part.
+        has_terms: orders may change or end by themselves, so all events must be read.
+        defers: recorded orders may be kept from the engine until something can meet them.
+        player, numbers: the `Player` of a run, and its number for each recorded symbol.
+        last_prices: of trades in which the strategy had no part.
         own: the strategy's session.
         resting: the sessions' open orders by order id.
         watchers: the sessions that follow every change of the books.
@@ -39,6 +67,13 @@ class SimulatedVenue:
 
     def __init__(self, market: Market) -> None:
         self.market, self.clock = market, Clock(market.now_ns)
+        self.log = market._log  # noqa: SLF001 - the native replay writes to it too
+        self.has_terms, self.defers = False, True
+        self.player: Any = None
+        self.numbers: dict[str, int] = {}
+        self.on_funding: Callable[[Decimal], None] = lambda _: None
+        self._timer_ns = 0
+        self._bars = BarBuilder()
         self.contracts: dict[str, Contract] = {}
         self.closed: set[str] = set()
         self.last_prices: dict[str, Decimal] = {}
@@ -50,9 +85,45 @@ class SimulatedVenue:
         self.watchers: list[SimulatedSession] = []
         self.listeners: list[SimulatedSession] = []
 
-    def advance(self, lag_ns: int = 0) -> None:
-        """Bring the engine's clock to the present if a timer is due or it lags by so much."""
-        due_ns, now_ns = self.market.engine.next_timer_ns(), self.clock.now_ns
+    def stop_deferring(self) -> None:
+        """From now on the engine has the whole recorded book."""
+        if self.player and self.defers:
+            self.player.stop_deferring()
+        self.defers = False
+
+    def allow_terms(self) -> None:
+        """From now on orders may act by themselves, as stops and liquidations do."""
+        self.has_terms = True
+        self.stop_deferring()
+
+    def prepare(self, order: OwnOrder, price: Decimal | None) -> None:
+        """Let the engine have the recorded orders that an order meets at a price."""
+        if self.defers and order.symbol in self.numbers:
+            units = int((price or 0) * m.ONE)
+            self.player.prepare(self.numbers[order.symbol], order.side == "buy", units)
+
+    def depth(self, symbol: str, instrument_id: int, levels: int) -> DepthView | None:
+        """The best levels, or all; None during a halt."""
+        if symbol in self.closed:
+            return None
+        engine, number = self.log.engine, self.numbers.get(symbol)
+        if number is None or not self.defers:
+            return engine.depth(instrument_id, levels)
+        self.player.expose_best(number, levels)
+        depth = engine.depth(instrument_id, levels)
+        # The strategy may have taken some of those levels, so that the view goes deeper.
+        is_stale = self.player.expose(number, *_deepest(depth, levels))
+        return engine.depth(instrument_id, levels) if is_stale else depth
+
+    def advance(self, lag_ns: int = 0, *, before: bool = False) -> None:
+        """Bring the engine's clock to the present if a timer is due or it lags by so much.
+
+        `before` stops one nanosecond earlier.
+        """
+        due_ns, now_ns = (
+            self.market.engine.next_timer_ns(),
+            max(self.clock.now_ns - before, self.market.now_ns),
+        )
         if due_ns is not None and due_ns <= now_ns:
             self.route_adjustment(self.market.advance_to(now_ns))
         elif now_ns > self.market.now_ns + lag_ns:
@@ -61,22 +132,74 @@ class SimulatedVenue:
     def route_adjustment(self, result: Result) -> None:
         """As `route`, for a liquidation or corporate action, which moves positions by itself."""
         self.route(result)
+        self._read_accounts()
+
+    def _read_accounts(self) -> None:
         self.on_adjustment()
         for session in self.sessions:
-            held = {x: Decimal(self.market.position(session.member, x)) for x in self.contracts}
+            held = {
+                symbol: Decimal(self.market.position(session.member, symbol)) / one.unit
+                for symbol, one in self.contracts.items()
+            }
             session.reports.send(session.positions.update, held)
 
     def route(self, result: Result) -> None:
-        """Report a result's fills, and the orders that it ended or repriced."""
+        """As `route_orders`, and send the books."""
+        self.route_orders(result)
+        self._await_timers()
+        self.publish_books()
+
+    def route_orders(self, result: Result) -> None:
+        """Report a result's fills and payments, and the orders that it ended or changed."""
         self.route_trades(result.trades)
+        reasons, has_paid = {}, False
+        for event in result.events:
+            if isinstance(event, Canceled):
+                reasons[event.order.order_id] = CancelReason(event.reason).name
+            elif isinstance(event, Triggered) and (found := self.resting.get(event.order.order_id)):
+                if resting := found[0].in_engine(found[1]):
+                    resting.is_triggered = True
+            elif isinstance(event, VariationSettled) and event.cause:
+                has_paid |= self._route_payment(event)
         for state in result.orders:
             if found := self.resting.get(state.order_id):
-                session, order = found
-                if not state.open:
-                    session.finish(order, was_filled=state.status == "filled")
-                elif order.price not in {None, state.price}:
-                    session.reports.send(setattr, order, "price", state.price)
-        self.publish_books()
+                found[0].follow(found[1], state, reasons.get(state.order_id, ""))
+        if has_paid:
+            self._read_accounts()
+
+    def _await_timers(self) -> None:
+        due_ns = self.has_terms and self.market.engine.next_timer_ns()
+        if due_ns and not self.clock.now_ns < self._timer_ns <= due_ns:
+            self._timer_ns = max(due_ns, self.clock.now_ns)
+            self.clock.at(self._timer_ns, self._fire_timers, self._timer_ns)
+
+    def _fire_timers(self, ts_ns: int) -> None:
+        if ts_ns == self._timer_ns:  # or an earlier one has taken its place
+            self.route_adjustment(self.market.advance_to(self.clock.now_ns))
+
+    def _route_payment(self, event: VariationSettled) -> bool:
+        is_own = event.account_id == self.market.account_id(MEMBER)
+        if is_own and event.cause == PaymentCause.FUNDING:
+            symbol = self.log.directory.by_id[event.instrument_id].symbol
+            self.report_funding(symbol, CASH.decimal(event.amount))
+        return is_own
+
+    def report_funding(self, symbol: str, amount: Decimal) -> None:
+        """Record and report a payment to the strategy."""
+        if self.own and amount:
+            self.on_funding(amount)
+            self.own.reports.send(self.own.deliver_funding, symbol, amount)
+
+    def follow_bar(self, symbol: str, kind: int, price: Decimal, volume: Decimal) -> None:
+        """Take a price of a recorded bar, and send the bar after its last."""
+        if kind in m.BARS:
+            self._bars.add(symbol, price, volume * (kind == m.CLOSE), self.clock.now_ns)
+        if kind == m.CLOSE:
+            bar = self._bars.finish(symbol, self.clock.now_ns)
+            for session in self.sessions:
+                if session.is_started and not session.bar_ns and session.wants("on_bar"):
+                    session.publish_books_soon()
+                    session.feed.send(symbol, session.deliver_bar, bar)
 
     def route_trades(self, trades: list[Trade]) -> None:
         """Report fills. The tape gets recorded trades from their recording."""
@@ -85,7 +208,7 @@ class SimulatedVenue:
             if MEMBER not in members:
                 self.last_prices[trade.symbol] = trade.price
             if self.listeners and TAKER not in members:
-                self.publish_trade(trade.symbol, Decimal(trade.qty), trade.price, trade.aggressor)
+                self.publish_trade(trade.symbol, self._qty_of(trade), trade.price, trade.aggressor)
             for key, side, member in (
                 (trade.buy_order_id, "buy", trade.buyer),
                 (trade.sell_order_id, "sell", trade.seller),
@@ -96,11 +219,14 @@ class SimulatedVenue:
                 elif member == MEMBER and self.own:
                     self.own.liquidate(self._fill_of(trade, side, 0))
 
+    def _qty_of(self, trade: Trade) -> Decimal:
+        return Decimal(trade.qty) / self.contracts[trade.symbol].unit
+
     def _fill_of(self, trade: Trade, side: str, number: int) -> Fill:
         fee = trade.buy_fee if side == "buy" else trade.sell_fee
         if self.contracts[trade.symbol].inverse:  # the engine charged it on quantity times price
             fee = round(fee / trade.price**2, COIN_PLACES).normalize()
-        what = number, trade.symbol, side, Decimal(trade.qty), trade.price
+        what = number, trade.symbol, side, self._qty_of(trade), trade.price
         return Fill(self.clock.now_ns, *what, fee, side != trade.aggressor)
 
     def publish_books(self) -> None:
@@ -112,23 +238,44 @@ class SimulatedVenue:
         """Send a trade to the sessions that follow the tape."""
         trade = PublicTrade(self.clock.now_ns, symbol, qty, price, aggressor)
         for session in self.listeners:
-            session.publish_books_soon()
-            session.feed.send(session.deliver_trade, trade)
+            session.publish_trade(trade)
+
+
+def _deepest(depth: DepthView | None, levels: int) -> tuple[int, int]:
+    """The last bid and ask of a view; 0 for a side that it shows whole."""
+    if not (depth and levels):
+        return 0, 0
+    bids, asks = depth
+    return bids[-1][0] if len(bids) == levels else 0, asks[-1][0] if len(asks) == levels else 0
 
 
 class SimulatedSession(Session):
-    """A member's three links to the simulated venue."""
+    """A member's three links to the simulated venue.
+
+    Attributes:
+        gates: by symbol, what takes an arriving order in the place of `enter`.
+        held: the numbers of the orders that a gate holds back.
+        watches: by symbol, `Player.watch`.
+        unfilled: by symbol, the quantity of market orders that found nothing to trade with.
+    """
 
     def __init__(
         self, strategy: Strategy, venue: SimulatedVenue, member: str, links: tuple[Link, Link, Link]
     ) -> None:
         super().__init__(strategy, venue.contracts)
         self.member, self._venue, self._market = member, venue, venue.market
-        self.feed, self.requests, self.reports = links
+        self.feed, (self.requests, self.reports) = Feed(venue.clock, links[0]), links[1:]
+        self.gates: dict[str, Callable[[OwnOrder], None]] = {}
+        self.held: set[int] = set()
+        self.watches: dict[str, Callable[[int, int], None]] = {}
+        self.unfilled: dict[str, Decimal] = {}
+        self.is_started = False
+        self._early: list[PublicTrade] = []
+        self._filled: OrderedDict[int, int] = OrderedDict()  # order ids by number
         self.on_fill: Callable[[Fill], None] | None = None
         self.sent = 0
         self.rejections: Counter[str] = Counter()
-        self._open: dict[int, tuple[int, Decimal]] = {}  # order id and open quantity, by number
+        self._open: dict[int, Resting] = {}  # by number
         self._published: dict[str, Any] = {}
         self._burst = (0, 0)
         venue.sessions.append(self)
@@ -138,15 +285,27 @@ class SimulatedSession(Session):
         venue, listed = self._venue, {x: self._market.instrument(x) for x in self.contracts}
         self._ids = [(symbol, one.instrument_id) for symbol, one in listed.items()]
         self._units = {k: units_of(PriceScale.of(v), v.qty_decimals) for k, v in listed.items()}
-        self._depth = self._market.engine.depth
+        self._qtys = {symbol: self._shown_qtys(symbol) for symbol in listed}
         self.strategy.on_start()
+        self.is_started = True
         if self.wants("on_book"):
             venue.watchers.append(self)
-        if self.wants("on_trade"):
-            venue.listeners.append(self)
+        if not self.wants_trades:
+            venue.listeners.remove(self)
         if self.wants("on_timer"):
             venue.clock.at(self.now_ns() + round(self.interval_ns * (1 - offset)), self._tick)
         self.publish_books()
+        for trade in self._early if self.wants_trades else ():
+            self.publish_trade(trade)
+
+    def start_at(self, ts_ns: int, offset: float) -> None:
+        """Start after the events of a time, and get the trades among them."""
+        self._venue.clock.at(ts_ns - 1, self._venue.listeners.append, self)
+        self._venue.clock.at(ts_ns, self.start, offset)
+
+    def _shown_qtys(self, symbol: str) -> a.Memo:
+        shown, unit = self._units[symbol].shown_qty, self.contracts[symbol].unit
+        return shown if unit == 1 else a.Memo(lambda qty: shown[qty] / unit)
 
     def now_ns(self) -> int:
         """The simulated time."""
@@ -155,34 +314,73 @@ class SimulatedSession(Session):
     def send(self, order: OwnOrder) -> None:
         """Check the numbers here, where an error points at the strategy's line."""
         units = self._units[order.symbol]
-        units.qty(str(order.qty))
-        if order.price is not None:
-            units.price(str(order.price))
+        if order.terms:
+            terms = self._in_engine_units(order, order.terms) | dict.fromkeys(order.links, "x")
+            qty = order.qty * self.contracts[order.symbol].unit
+            basics = order.side, qty, order.price, order.tif, terms.pop("flags", 0), None
+            commands.new_order(self._venue.log.directory.listing(order.symbol), basics, terms)
+            self._venue.allow_terms()
+        else:
+            units.qty[order.qty * self.contracts[order.symbol].unit]
+            if order.price is not None:
+                units.price[order.price]
         self.sent += 1
-        if self._burst[0] != self.now_ns():
-            self._burst = self.now_ns(), self.sent
-        elif self.sent - self._burst[1] >= ORDERS_AT_ONCE_MAX:
-            raise ValueError(
-                f"the strategy sent {ORDERS_AT_ONCE_MAX} orders at one instant: it reacts to its "
-                "own orders without end. Give the run a latency"
-            )
-        self.requests.send(self._enter, order)
+        self._request(self.gates.get(order.symbol, self.enter), order)
 
     def cancel(self, order: OwnOrder) -> None:
         """Cancel when the request arrives."""
         self.requests.send(self._cancel, order)
 
+    def replace(self, order: OwnOrder, changes: dict[str, Any]) -> None:
+        """Check the values here, and amend when the request arrives."""
+        units, terms = self._units[order.symbol], self._in_engine_units(order, changes)
+        for name in terms.keys() & {"qty", "price"}:
+            getattr(units, name)[terms.pop(name)]
+        if terms:
+            commands.changed_terms(units, terms | {"trail_bp": None}, NO_TERMS)
+            self._venue.allow_terms()
+        self._request(self._replace, order, changes)
+
+    def _request(self, call: Callable[..., None], *arguments: Any) -> None:
+        now_ns, (since_ns, count) = self._venue.clock.now_ns, self._burst
+        self._burst = now_ns, count + 1 if since_ns == now_ns else 1
+        if self._burst[1] > ORDERS_AT_ONCE_MAX:
+            raise ValueError(
+                f"the strategy sent {ORDERS_AT_ONCE_MAX} orders at one instant: it reacts to its "
+                "own orders without end. Give the run a latency"
+            )
+        self.requests.send(call, *arguments)
+
+    def after_trades(self, symbol: str, ts_ns: int, call: Callable[[], None]) -> None:
+        """Send the call behind them."""
+
+        def send() -> None:
+            self.publish_books_soon()
+            self.feed.send(symbol, call)
+
+        self._venue.clock.at(max(ts_ns, self.now_ns()), send)
+
+    def publish_trade(self, trade: PublicTrade) -> None:
+        """Send a trade, or keep it for the start."""
+        if self.is_started:
+            self.publish_books_soon()
+            self.feed.send_trade(trade.symbol, self.deliver_trade, trade)
+        else:
+            self._early.append(trade)
+
     def publish_books(self) -> None:
         """Send the books that changed since the last were sent."""
-        levels, closed = self.strategy.depth, self._venue.closed
+        levels = self.strategy.depth
         for symbol, key in self._ids:
-            depth = None if symbol in closed else self._depth(key, levels)
+            depth = self._venue.depth(symbol, key, levels)
             if depth != self._published.get(symbol):
                 self._published[symbol] = depth
-                prices, qtys = self._units[symbol].shown_price, self._units[symbol].shown_qty
+                prices, qtys = self._units[symbol].shown_price, self._qtys[symbol]
                 sides = depth or ((), ())
-                book = Book(*([Level(prices[p], qtys[q], n) for p, q, n in x] for x in sides))
-                self.feed.send(self.deliver_book, symbol, book)
+                book = Book(*[[Level(prices[p], qtys[q], n) for p, q, n in x] for x in sides])
+                self.feed.send(symbol, self.deliver_book, symbol, book)
+                if watch := self.watches.get(symbol):
+                    watch(*_deepest(depth, levels))
 
     def publish_books_soon(self) -> None:
         """Refresh the books of a strategy without `on_book`, before another of its calls."""
@@ -191,39 +389,59 @@ class SimulatedSession(Session):
 
     def fill(self, order: OwnOrder, fill: Fill) -> None:
         """Record and report a fill."""
-        order_id, left = self._open[order.number]
-        self._open[order.number] = order_id, left - fill.qty
+        resting = self._open[order.number]
+        resting.left -= fill.qty
         self._report_fill(order, fill)
-        if left == fill.qty:
+        if not (resting.left or order.terms):
             self.finish(order, was_filled=True)
+
+    def follow(self, order: OwnOrder, state: Order, reason: str) -> None:
+        """Take in an order's state after a command, and why it was canceled if it was."""
+        resting, unit = self._open[order.number], self.contracts[order.symbol].unit
+        if state.status in _ENDED:
+            is_active = resting.is_triggered or order.tif in {"ioc", "fok", "day"}
+            if order.price is None and is_active and state.filled < state.qty:
+                rest = Decimal(state.qty - state.filled) / unit
+                self.unfilled[order.symbol] = self.unfilled.get(order.symbol, 0) + rest
+            self.finish(order, was_filled=state.status == "filled", reason=reason)
+            return
+        resting.left = Decimal(state.open) / unit
+        if resting.price != state.price:
+            resting.price = state.price
+            self.reports.send(setattr, order, "price", state.price)
 
     def liquidate(self, fill: Fill) -> None:
         """Record and report a fill of an order that the engine entered for the member."""
         order = OwnOrder(0, fill.symbol, fill.side, fill.qty, None, "ioc", post_only=False)
         self._report_fill(order, fill)
 
-    def resting(self, symbol: str, side: str) -> list[tuple[OwnOrder, Decimal]]:
-        """The orders in the engine's book, with their open quantities."""
-        found = ((self._venue.resting[key][1], left) for key, left in self._open.values())
-        return [(one, left) for one, left in found if one.symbol == symbol and one.side == side]
+    def in_engine(self, order: OwnOrder) -> Resting | None:
+        """An order, if it is open in the engine."""
+        return self._open.get(order.number)
+
+    def resting(self, symbol: str, side: str) -> list[Resting]:
+        """The open orders of a side."""
+        return [x for x in self._open.values() if x.order.side == side and x.order.symbol == symbol]
 
     def requeue(self, order: OwnOrder) -> None:
-        """Move an order to the back of its queue, unknown to the strategy."""
-        order_id, left = self._open[order.number]
-        self._market.cancel(self.member, order_id)
-        terms = order.symbol, order.side, left, order.price, order.tif
-        result = self._market.submit(self.member, *terms, "post_only")
-        if result.reason:
-            self.finish(order, was_filled=False)
-        else:
-            self._open[order.number] = result.order_id, left
-            self._venue.resting[result.order_id] = self._venue.resting.pop(order_id)
+        """Move an order to the back of its queue, by way of a worse price."""
+        resting, tick = self._open[order.number], self.contracts[order.symbol].tick
+        away = (resting.price or 0) + (-tick if order.side == "buy" else tick)
+        move = partial(self._market.replace, self.member, resting.order_id, None)
+        if away > 0 and not move(away).reason and move(resting.price).reason:
+            self._cancel(order)
 
-    def finish(self, order: OwnOrder, *, was_filled: bool) -> None:
+    def finish(self, order: OwnOrder, *, was_filled: bool, reason: str = "") -> None:
         """Forget an order that has left the book."""
-        del self._venue.resting[self._open.pop(order.number)[0]]
-        if not was_filled:
-            self.reports.send(self.deliver_status, order, "canceled")
+        order_id = self._open.pop(order.number).order_id
+        del self._venue.resting[order_id]
+        if was_filled or order.tif == "ioc":
+            self._filled[order.number] = order_id
+            if len(self._filled) > LINKS_MAX:
+                self._filled.popitem(last=False)
+        if order.terms or not was_filled:
+            status = "filled" if was_filled else "canceled"
+            self.reports.send(self.deliver_status, order, status, reason)
 
     def _report_fill(self, order: OwnOrder, fill: Fill) -> None:
         if self.on_fill:
@@ -234,95 +452,72 @@ class SimulatedSession(Session):
     def _tick(self) -> None:
         if not self.is_stopped:
             self.publish_books()
-            self.feed.send(lambda: None if self.is_stopped else self.strategy.on_timer())
+            self.feed.send_after(self.contracts, self._deliver_timer)
             self._venue.clock.at(self.now_ns() + self.interval_ns, self._tick)
 
-    def _enter(self, order: OwnOrder) -> None:
-        terms = order.symbol, order.side, order.qty, order.price, order.tif
-        result = self._market.submit(self.member, *terms, "post_only" if order.post_only else None)
+    def _deliver_timer(self) -> None:
+        if not self.is_stopped:
+            self.strategy.on_timer()
+
+    def _in_engine_units(self, order: OwnOrder, terms: Mapping[str, Any]) -> dict[str, Any]:
+        unit = self.contracts[order.symbol].unit
+        return {k: a.number(k, v) * unit if k in _QUANTITIES else v for k, v in terms.items()}
+
+    def _client_id(self, order: OwnOrder) -> str:
+        """One that the engine does not know, if it does not know the order."""
+        found = self._open.get(order.number)
+        state = self._market.order(found.order_id if found else self._filled.get(order.number, 0))
+        return state.cl_ord_id if state else "unknown"
+
+    def enter(self, order: OwnOrder) -> None:
+        """Give an order to the engine."""
+        self._venue.prepare(order, order.price)
+        qty, flags = order.qty * self.contracts[order.symbol].unit, _POST_ONLY * order.post_only
+        basics = self.member, order.symbol, order.side, qty, order.price, order.tif
+        if order.terms:
+            terms = self._in_engine_units(order, order.terms)
+            terms |= {name: self._client_id(other) for name, other in order.links.items()}
+            result = self._market.submit(
+                *basics, flags | a.ALL_FLAGS(terms.pop("flags", 0)), **terms
+            )
+        else:
+            result = self._market.submit(*basics, flags)
         if result.reason:
             self.rejections[result.reason] += 1
             self.reports.send(self.deliver_status, order, "rejected", result.reason)
-            return
-        self._open[order.number] = result.order_id, order.qty
-        self._venue.resting[result.order_id] = self, order
-        self.reports.send(self.deliver_status, order, "open")
-        if order.post_only and order.tif == "gtc":  # it rests; decoding its events takes long
-            self._venue.publish_books()
         else:
-            self._venue.route(result)
+            self._open[order.number] = Resting(order, result.order_id, order.qty, order.price)
+            self._venue.resting[result.order_id] = self, order
+            self.reports.send(self.deliver_status, order, "open")
+        self._route(result, is_plain=order.post_only and order.tif == "gtc")
+
+    def _replace(self, order: OwnOrder, changes: dict[str, Any]) -> None:
+        if order.number in self.held:
+            self.reports.send(self.deliver_change, order, changes, "UNKNOWN_ORDER")
+        if not (resting := self._open.get(order.number)):
+            return
+        self._venue.prepare(order, changes.get("price", resting.price))
+        before, terms = self._market.order(resting.order_id), self._in_engine_units(order, changes)
+        result = self._market.replace(self.member, resting.order_id, **terms)
+        if result.reason:
+            self.rejections[result.reason] += 1
+        elif before and "qty" in changes:
+            resting.left = (terms["qty"] - before.filled) / self.contracts[order.symbol].unit
+        self.reports.send(self.deliver_change, order, changes, result.reason)
+        self._venue.route(result)
 
     def _cancel(self, order: OwnOrder) -> None:
-        if found := self._open.get(order.number):
-            self._market.cancel(self.member, found[0])
+        if resting := self._open.get(order.number):
+            result = self._market.cancel(self.member, resting.order_id)
             self.finish(order, was_filled=False)
+            self._route(result, is_plain=True)
+        elif order.number in self.held:
+            self.held.remove(order.number)
+            self.reports.send(self.deliver_status, order, "canceled")
+
+    def _route(self, result: Result, *, is_plain: bool) -> None:
+        """A plain command does nothing else, and decoding its events takes long."""
+        if self._venue.has_terms or not is_plain:
+            self._venue.route(result)
+        elif self._venue.watchers:
             self._venue.publish_books()
-
-
-class RecordedOrders:
-    """The `mirror.Venue` and `mirror.Guests` of one instrument of the simulated venue."""
-
-    def __init__(self, venue: SimulatedVenue, symbol: str) -> None:
-        self._venue, self._symbol, self._submit = venue, symbol, venue.market.submit
-        self._numbers = a.Memo(displayed)
-        self.cancel = partial(venue.market.cancel, MAKER)
-
-    def place(self, side: int, price: int, qty: int, flags: str | None = None) -> int:
-        """Enter a resting order, and return its order id."""
-        numbers = self._numbers
-        result = self._submit(
-            MAKER, self._symbol, SIDE_NAMES[side], numbers[qty], numbers[price], "gtc", flags
-        )
-        if result.trades or result.reason:
-            self._settle(result, price, qty)
-        return result.order_id
-
-    def resize(self, handle: int, total: int) -> int:
-        """Lower an order's total quantity."""
-        self._venue.market.replace(MAKER, handle, self._numbers[total])
-        return handle
-
-    def take(self, side: int, price: int, qty: int) -> None:
-        """Trade against a side."""
-        amounts = self._numbers[qty], self._numbers[price]
-        self._settle(
-            self._submit(TAKER, self._symbol, _AGGRESSORS[side], *amounts, "ioc"), price, qty
-        )
-
-    def report(self, side: int, price: int, qty: int) -> None:
-        """Put a recorded trade on the tape."""
-        self._venue.last_prices[self._symbol] = self._numbers[price]
-        if self._venue.listeners:
-            amounts = self._numbers[qty], self._numbers[price]
-            self._venue.publish_trade(self._symbol, *amounts, _AGGRESSORS[side])
-
-    def set_open(self, *, is_open: bool) -> None:
-        """Halt or resume the instrument."""
-        venue = self._venue
-        if self._symbol not in venue.expired:
-            (venue.closed.discard if is_open else venue.closed.add)(self._symbol)
-            venue.market.set_phase(self._symbol, "continuous" if is_open else "halted")
-
-    def rest_at(self, side: int, price: int) -> bool:
-        """Whether the strategy has an order at a price."""
-        return bool(self._venue.resting and self._own_at(side, price))
-
-    def requeue(self, side: int, price: int) -> None:
-        """Move the strategy's orders at a price to the back."""
-        if own := self._venue.own:
-            for order in self._own_at(side, price):
-                own.requeue(order)
-
-    def _own_at(self, side: int, price: int) -> list[OwnOrder]:
-        own, shown = self._venue.own, self._numbers[price]
-        resting = own.resting(self._symbol, SIDE_NAMES[side]) if own else []
-        return [order for order, _ in resting if order.price == shown]
-
-    def _settle(self, result: Result, price: int, qty: int) -> None:
-        if result.reason and self._symbol not in self._venue.expired:
-            raise DataError(
-                f"{self._symbol} at {show_moment(self._venue.clock.now_ns)}: the engine rejects "
-                f"the recorded order of {displayed(qty):f} at {displayed(price):f} with "
-                f"{result.reason}; check the file's scale and the instrument's terms"
-            )
-        self._venue.route_trades(result.trades)

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from decimal import Decimal
+from functools import partial
 from itertools import count
 from typing import Any
 
 import msgspec
 
+from exchange.backtest.bars import Bar, BarBuilder
 from exchange.backtest.messages import Contract
 from exchange.model.enums import TimeInForce
 from exchange.sim import Book, Level
@@ -18,6 +20,9 @@ from exchange.sim import arguments as a
 from exchange.sim.results import SIDE_NAMES
 
 INTERVAL_MIN_NS = 1_000
+_LINKS = ("oco", "parent")
+_WAITING = frozenset({"stop_price", "trail", "trail_bp", "peg"})
+_TIFS = a.Memo(lambda tif: TimeInForce(a.TIFS(tif)).name.lower())
 
 
 class OwnOrder(msgspec.Struct):
@@ -26,7 +31,8 @@ class OwnOrder(msgspec.Struct):
     Attributes:
         number: counts the strategy's orders from 1.
         status: "pending", "open", "canceling", "filled", "canceled" or "rejected".
-        reason: why it was rejected.
+        reason: why it or its last amendment was rejected, or why the venue canceled it.
+        terms: the further keywords of `Strategy.submit`.
     """
 
     number: int
@@ -39,6 +45,12 @@ class OwnOrder(msgspec.Struct):
     filled: Decimal = Decimal(0)
     status: str = "pending"
     reason: str = ""
+    terms: dict[str, Any] = {}
+
+    @property
+    def links(self) -> dict[str, OwnOrder]:
+        """The orders that its terms name."""
+        return {name: self.terms[name] for name in _LINKS if name in self.terms}
 
 
 class Fill(msgspec.Struct, frozen=True, gc=False):
@@ -100,11 +112,17 @@ class Strategy:
     def on_trade(self, trade: PublicTrade) -> None:
         """A trade was published."""
 
+    def on_bar(self, bar: Bar) -> None:
+        """A recorded bar has ended, or one that `request_bars` asked for."""
+
+    def on_funding(self, symbol: str, amount: Decimal) -> None:
+        """In a backtest, a position in a perpetual received funding, or paid it if negative."""
+
     def on_fill(self, fill: Fill) -> None:
         """One of the strategy's orders traded."""
 
     def on_order(self, order: OwnOrder) -> None:
-        """An order was accepted, rejected, canceled or completely filled."""
+        """An order was accepted, rejected, amended, canceled or completely filled."""
 
     def on_timer(self) -> None:
         """`interval` has passed."""
@@ -132,28 +150,46 @@ class Strategy:
 
     def orders(self, symbol: str | None = None) -> list[OwnOrder]:
         """The orders that may still trade, oldest first."""
-        return [one for one in self.session.orders.values() if symbol in {None, one.symbol}]
+        orders = self.session.orders.values()
+        return list(orders) if symbol is None else [one for one in orders if one.symbol == symbol]
+
+    def request_bars(self, length: a.Duration) -> None:
+        """Call this in `on_start` to get bars of the tape. A time without trades has none."""
+        if a.nanoseconds(length) < INTERVAL_MIN_NS:
+            raise ValueError(f"length: {length!r} is below 1us; write it like '1m'")
+        self.session.bar_ns = a.nanoseconds(length)
 
     def submit(
         self,
         symbol: str,
         side: str,
-        qty: a.Number,
+        qty: a.Number | None,
         price: a.Number | None = None,
         *,
         tif: str = "gtc",
         post_only: bool = False,
+        **terms: Any,
     ) -> OwnOrder:
-        """Send a limit order, or a market order without a price. `on_order` has the outcome."""
-        session, kind = self.session, TimeInForce(a.TIFS(tif)).name.lower()
+        """Send a limit order, or a market order without a price. `on_order` has the outcome.
+
+        `terms` are `flags` and the order terms of `Market.submit`, such as `stop_price`.
+        `oco` and `parent` take an order that this method returned.
+        """
+        session, kind = self.session, _TIFS(tif)
+        if terms := terms and {k: v for k, v in terms.items() if v is not None}:
+            for name in terms.keys() & _LINKS:
+                if not isinstance(terms[name], OwnOrder):
+                    raise ValueError(f"{name}: {terms[name]!r:.40} is not an order from `submit`")  # noqa: TRY004
+            kind = "gtd" if kind == "gtc" and terms.get("expire_ns") else kind
         order = OwnOrder(
             next(session.numbers),
             self._listed(symbol),
             SIDE_NAMES[a.SIDES(side)],
-            a.number("qty", qty),
-            None if price is None else a.number("price", price),
-            "ioc" if price is None and kind == "gtc" else kind,
+            _number("qty", qty or 0),
+            None if price is None else _number("price", price),
+            "ioc" if price is None and kind == "gtc" and _WAITING.isdisjoint(terms) else kind,
             post_only,
+            terms=terms,
         )
         session.send(order)
         session.orders[order.number] = order
@@ -165,10 +201,30 @@ class Strategy:
             order.status = "canceling"
             self.session.cancel(order)
 
+    def replace(
+        self,
+        order: OwnOrder,
+        qty: a.Number | None = None,
+        price: a.Number | None = None,
+        **terms: Any,
+    ) -> None:
+        """Ask to change an order's total quantity, price or terms, as `Market.replace` does.
+
+        `on_order` then gets it with the new values, or with the `reason` why it keeps the old.
+        """
+        if order.status in {"pending", "open"}:
+            amounts = {"qty": qty, "price": price}
+            terms |= {k: _number(k, v) for k, v in amounts.items() if v is not None}
+            self.session.replace(order, {k: v for k, v in terms.items() if v is not None})
+
     def _listed(self, symbol: str) -> str:
-        if symbol not in self.contracts:
+        if symbol not in self.session.contracts:
             a.check_names("symbol", [symbol], self.contracts)
         return symbol
+
+
+def _number(name: str, value: a.Number) -> Decimal:
+    return value if type(value) is Decimal and value.is_finite() else a.number(name, value)
 
 
 class Session(ABC):
@@ -184,6 +240,7 @@ class Session(ABC):
         self.orders: dict[int, OwnOrder] = {}
         self.numbers = count(1)
         self.is_stopped = False
+        self.bar_ns, self._bars, self._bars_until_ns = 0, BarBuilder(), dict[str, int]()
         strategy.session = self
 
     @abstractmethod
@@ -197,6 +254,19 @@ class Session(ABC):
     @abstractmethod
     def cancel(self, order: OwnOrder) -> None:
         """Start a cancel on its way."""
+
+    @abstractmethod
+    def replace(self, order: OwnOrder, changes: dict[str, Any]) -> None:
+        """Start an amendment on its way. Raises ValueError for values that cannot be sent."""
+
+    @abstractmethod
+    def after_trades(self, symbol: str, ts_ns: int, call: Callable[[], None]) -> None:
+        """Make a call when the trades before a time have arrived."""
+
+    @property
+    def wants_trades(self) -> bool:
+        """Whether the strategy needs the tape."""
+        return self.wants("on_trade") or bool(self.bar_ns)
 
     def wants(self, callback: str) -> bool:
         """Whether the strategy overrides a method."""
@@ -219,20 +289,54 @@ class Session(ABC):
 
     def deliver_trade(self, trade: PublicTrade) -> None:
         """A trade arrives."""
+        if self.bar_ns:
+            symbol, until_ns = trade.symbol, self._bars_until_ns.get(trade.symbol, 0)
+            if trade.ts_ns >= until_ns:
+                self._end_bar(symbol, until_ns)
+            start_ns = max(trade.ts_ns - trade.ts_ns % self.bar_ns, until_ns)
+            if self._bars.add(symbol, trade.price, trade.qty, start_ns):
+                end_ns = self._bars_until_ns[symbol] = start_ns + self.bar_ns
+                self.after_trades(symbol, end_ns, partial(self._end_bar, symbol, end_ns))
         if not self.is_stopped:
             self.strategy.on_trade(trade)
+
+    def _end_bar(self, symbol: str, end_ns: int) -> None:
+        self.deliver_bar(self._bars.finish(symbol, end_ns))
+
+    def deliver_bar(self, bar: Bar | None) -> None:
+        """A bar arrives."""
+        if bar and not self.is_stopped:
+            self.strategy.on_bar(bar)
+
+    def deliver_funding(self, symbol: str, amount: Decimal) -> None:
+        """The report of a funding payment arrives."""
+        if not self.is_stopped:
+            self.strategy.on_funding(symbol, amount)
+
+    def deliver_change(self, order: OwnOrder, changes: Mapping[str, Any], reason: str) -> None:
+        """The answer to an amendment arrives."""
+        order.reason = reason
+        for name, value in () if reason else changes.items():
+            if name in {"qty", "price", "tif"}:
+                setattr(order, name, value)
+            else:
+                order.terms[name] = value
+        if not self.is_stopped:
+            self.strategy.on_order(order)
 
     def deliver_fill(self, order: OwnOrder, fill: Fill) -> None:
         """A fill arrives."""
         self.positions[fill.symbol] += fill.signed_qty
         order.filled += fill.qty
-        if order.filled >= order.qty:
+        if 0 < order.qty <= order.filled:
             self.deliver_status(order, "filled")
         if not self.is_stopped:
             self.strategy.on_fill(fill)
 
     def deliver_status(self, order: OwnOrder, status: str, reason: str = "") -> None:
         """An order's acceptance or end arrives."""
+        if order.status == "filled":
+            return
         if status != "open":
             self.orders.pop(order.number, None)
         if status != "open" or order.status == "pending":

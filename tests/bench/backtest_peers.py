@@ -1,4 +1,4 @@
-"""The workload of `backtest_bench` on hftbacktest or nautilus_trader, in their own environment.
+"""The workloads of `backtest_bench` and `replay_bench` on peers, in their own environment.
 
 Prints one JSON object. Imports and compilation are not timed.
 """
@@ -12,10 +12,11 @@ import time
 START_NS = 1_703_545_205 * 10**9  # five seconds after the open of the ESH4 file
 STEP_NS = 4 * 10**9
 LATENCY_NS = 10**6
+GRID_LEVELS, GRID_STEP, GRID_WAKE_NS = 20, 0.25, 10**8
 
 
 def hft_events(path):
-    """By `ts_recv`, as Lockstep reads them. This is much faster than hftbacktest's converter."""
+    """With Lockstep's exchange times. This is much faster than hftbacktest's converter."""
     import databento
     import hftbacktest as h
     import numpy as np
@@ -33,7 +34,11 @@ def hft_events(path):
     )
     for action, kind in zip("ACMTF", kinds, strict=True):
         events["ev"][rows["action"] == action.encode()] |= kind | h.EXCH_EVENT | h.LOCAL_EVENT
-    events["exch_ts"] = events["local_ts"] = rows["ts_recv"]
+    is_untimed = rows["flags"] & (
+        databento.RecordFlags.F_SNAPSHOT | databento.RecordFlags.F_BAD_TS_RECV
+    )
+    times = np.where(is_untimed, rows["ts_recv"], np.minimum(rows["ts_event"], rows["ts_recv"]))
+    events["exch_ts"] = events["local_ts"] = np.maximum.accumulate(times)
     events["px"], events["qty"] = rows["price"] / 1e9, rows["size"]
     events["order_id"] = rows["order_id"]
     return events
@@ -73,6 +78,51 @@ def hftbacktest(path):
         "seconds": best_of(run),
         "converter_seconds": best_of(lambda: convert(path, None), 2),
     }
+
+
+def hft_grid(folder):
+    """A run starts from events in memory."""
+    import hftbacktest as h
+    from hftbacktest.data.utils import tardis
+    from numba import njit
+
+    @njit
+    def grid(bot):
+        sent, sells = 0, 10**9  # an order's id is its rung, plus this for a sell
+        while bot.elapse(GRID_WAKE_NS) == 0:
+            bot.clear_inactive_orders(0)
+            depth, orders = bot.depth(0), bot.orders(0)
+            if not depth.best_bid < depth.best_ask:
+                continue
+            bid = int(depth.best_bid / GRID_STEP) - GRID_LEVELS
+            ask = int(depth.best_ask / GRID_STEP) + 2 + sells
+            values = orders.values()
+            while values.has_next():
+                order = values.get()
+                first = bid if order.side == h.BUY else ask
+                if order.cancellable and not first <= order.order_id < first + GRID_LEVELS:
+                    bot.cancel(0, order.order_id, 0)
+            for n in range(GRID_LEVELS):
+                if bid + n not in orders:
+                    bot.submit_buy_order(0, bid + n, (bid + n) * GRID_STEP, 0.01, h.GTX, h.LIMIT, 0)
+                    sent += 1
+                if ask + n not in orders:
+                    price = (ask + n - sells) * GRID_STEP
+                    bot.submit_sell_order(0, ask + n, price, 0.01, h.GTX, h.LIMIT, 0)
+                    sent += 1
+        return sent
+
+    def convert():
+        files = [f"{folder}/{name}.csv.gz" for name in ("trades", "book")]
+        return tardis.convert(files, buffer_size=10**7)
+
+    def run():
+        asset = h.BacktestAsset().data([events]).linear_asset(1).tick_size(0.01).lot_size(0.001)
+        asset = asset.constant_order_latency(LATENCY_NS, LATENCY_NS).risk_adverse_queue_model()
+        return grid(h.HashMapMarketDepthBacktest([asset.no_partial_fill_exchange()]))
+
+    events = convert()
+    return {"orders": run(), "convert": best_of(convert, 3), "run": best_of(run)}
 
 
 def nautilus(path):
@@ -127,4 +177,5 @@ def best_of(run, rounds=7):
 
 
 if __name__ == "__main__":
-    print(json.dumps({"hftbacktest": hftbacktest, "nautilus": nautilus}[sys.argv[1]](sys.argv[2])))
+    workloads = {"hftbacktest": hftbacktest, "grid": hft_grid, "nautilus": nautilus}
+    print(json.dumps(workloads[sys.argv[1]](sys.argv[2])))

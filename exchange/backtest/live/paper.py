@@ -6,17 +6,19 @@ import asyncio
 import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from decimal import Decimal
+from functools import partial
 from itertools import count, repeat
 from typing import Any
 
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.backtest import messages as m
-from exchange.backtest.mirror import MAKER, TAKER, Mirror
+from exchange.backtest.mirror import MAKER, ORDERS_PER_ACCOUNT, TAKER, UNLIMITED, Mirror
 from exchange.backtest.readers.recording import Recording, merged
 from exchange.backtest.readers.source import Levels, level_changes
 from exchange.client import AsyncClient, cancel_order, instrument, new_id, new_order, replace_order
-from exchange.client.messages import AccountLimits
+from exchange.client.messages import AccountLimits, MarginTier, Mark, PerpetualTerms
 from exchange.model.enums import ExecType, OrderFlag, Phase
+from exchange.model.money.margin import MARK_VALID_MAX_NS
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S
@@ -27,6 +29,9 @@ GAP_MAX_S = 5.0
 """A longer silence in a recording, such as a night, is shortened to this."""
 FOLLOWED_LEVELS = 50
 REASON = "as in the replayed market"
+FUND = "insurance"
+LEVERAGE, LEVERAGE_MAX, MAINTENANCE_RATE = 10, 100, "0.004"
+INDEX_EVERY_S = 1.0
 _QTY_MAX = 10**15
 
 log = logging.getLogger("lockstep.paper")
@@ -36,27 +41,46 @@ class QueuedOrders:
     """The `mirror.Venue` of one instrument of a running venue. Handles are client order ids.
 
     A halt or resumption is queued as a pair of the symbol and whether it is open.
+    `unit` is that of the recording's `Contract`. `new_account` names one for a perpetual's orders.
     """
 
-    def __init__(self, listed: Instrument, queue: list[Any]) -> None:
+    def __init__(
+        self,
+        listed: Instrument,
+        queue: list[Any],
+        unit: int | Decimal = 1,
+        new_account: Callable[[], str] | None = None,
+    ) -> None:
         self._symbol, self._queue, self._scale = listed.symbol, queue, PriceScale.of(listed)
-        self._unit: int = 10 ** (m.DECIMALS - listed.qty_decimals)
+        self._factor, divisor = unit.as_integer_ratio()
+        self._unit: int = divisor * 10 ** (m.DECIMALS - listed.qty_decimals)
+        self._new_account, self._free, self._accounts = new_account, list[str](), dict[str, str]()
         prefix = new_id()[:13]
         self._ids = (f"{prefix}.{number}" for number in count())
 
     def place(self, side: int, price: int, qty: int, flags: str | None = None) -> str:
         """Queue a resting order."""
-        return self._new(side, price, qty, tif="gtc", flags=OrderFlag.HIDDEN if flags else 0)
+        if self._new_account and not self._free:
+            self._free = [self._new_account()] * ORDERS_PER_ACCOUNT
+        account, bits = self._free.pop() if self._free else "", OrderFlag.HIDDEN if flags else 0
+        name = self._new(side, price, qty, tif="gtc", flags=bits, account=account)
+        self._accounts[name] = account
+        return name
 
     def resize(self, handle: str, total: int) -> str:
         """Queue a replace."""
-        name, qty = next(self._ids), total // self._unit
-        self._queue.append(replace_order(handle, qty=qty, cl_ord_id=name, scale=self._scale))
+        name, qty = next(self._ids), total * self._factor // self._unit
+        account = self._accounts[name] = self._accounts.pop(handle)
+        self._queue.append(
+            replace_order(handle, qty=qty, cl_ord_id=name, scale=self._scale, account=account)
+        )
         return name
 
     def cancel(self, handle: str) -> None:
         """Queue a cancel."""
-        self._queue.append(cancel_order(handle, cl_ord_id=next(self._ids)))
+        if account := self._accounts.pop(handle, ""):
+            self._free.append(account)
+        self._queue.append(cancel_order(handle, cl_ord_id=next(self._ids), account=account))
 
     def take(self, side: int, price: int, qty: int) -> None:
         """Queue an aggressor. It has the same member, so that one session keeps the order."""
@@ -70,7 +94,7 @@ class QueuedOrders:
         self._queue.append((self._symbol, is_open))
 
     def _new(self, side: int, price: int, qty: int, **terms: Any) -> str:
-        name, amounts = next(self._ids), (qty // self._unit, m.displayed(price))
+        name, amounts = next(self._ids), (qty * self._factor // self._unit, m.displayed(price))
         order = new_order(self._symbol, side, *amounts, cl_ord_id=name, scale=self._scale, **terms)
         self._queue.append(order)
         return name
@@ -80,27 +104,59 @@ async def list_contracts(operator: AsyncClient, prices: Mapping[m.Contract, Deci
     """List the instruments that the venue lacks. Raises ValueError if one has coarser terms."""
     listed = {one.symbol: m.Contract.of(one) for one in await operator.list_instruments()}
     for one, reference in prices.items():
+        lot, is_future = one.lot * one.unit, one.kind in {"future", "perpetual"}
         if found := listed.get(one.symbol):
-            if one.tick % found.tick or one.lot % found.lot:
+            if one.tick % found.tick or lot % found.lot:
                 raise ValueError(
                     f"{one.symbol} is listed with tick {found.tick:f} and lot {found.lot:f}, but "
-                    f"the data needs {one.tick:f} and {one.lot:f}; use a new data directory"
+                    f"the data needs {one.tick:f} and {lot:f}; use a new data directory"
                 )
             continue
         new = instrument(
             one.symbol,
-            "crypto" if one.base_asset else "equity",
+            "future" if is_future else "crypto" if one.base_asset else "equity",
             currency=one.currency,
             mic="XSIM",
             tick_size=one.tick,
-            lot_size=one.lot,
-            qty_decimals=decimal_places(one.lot),
+            lot_size=lot,
+            qty_decimals=decimal_places(lot),
             max_order_qty=_QTY_MAX,
             reference_price=reference // one.tick * one.tick,
-            contract_multiplier=one.multiplier,
-            base_asset="" if one.inverse else one.base_asset,
+            contract_multiplier=int(one.multiplier // one.unit),
+            base_asset="" if one.inverse or is_future else one.base_asset,
         )
         await operator.create_instrument(new)
+        if one.kind == "perpetual":
+            await _make_perpetual(operator, one, reference)
+
+
+async def _make_perpetual(operator: AsyncClient, one: m.Contract, price: Decimal) -> None:
+    if FUND not in {member.name for member in await operator.list_members()}:
+        await operator.create_member(FUND)
+    await operator.adjust_cash(FUND, FUND, one.currency, UNLIMITED, reason=REASON)
+    tier = MarginTier(
+        notional_cap=str(UNLIMITED), max_leverage=LEVERAGE_MAX, maintenance_rate=MAINTENANCE_RATE
+    )
+    terms = PerpetualTerms(symbol=one.symbol, insurance_member=FUND, tiers=[tier])
+    terms.default_leverage, terms.price_band = LEVERAGE, "0.5"
+    await operator.set_perpetual(terms)
+    if price:
+        await _set_index(operator, one.symbol, price)
+
+
+async def _set_index(operator: AsyncClient, symbol: str, price: Decimal) -> None:
+    await operator.set_marks([Mark(symbol=symbol, index_price=f"{price:f}")], MARK_VALID_MAX_NS)
+
+
+async def add_margin(
+    operator: AsyncClient, owner: tuple[str, str], one: m.Contract, amount: Decimal
+) -> None:
+    """Deposit money into the perpetuals' wallet of a member's account, unless it has one."""
+    member, account = owner
+    wallets = (await operator.perpetual_account(account, member=member)).wallets
+    if all(wallet.currency != one.currency for wallet in wallets):
+        await operator.adjust_cash(member, account, one.currency, amount, reason="paper")
+        await operator.move_margin(one.symbol, amount, member=member, account=account)
 
 
 class PaperMarket:
@@ -112,8 +168,13 @@ class PaperMarket:
         self._mirrors: dict[str, Mirror] = {}
         self._contracts: dict[str, m.Contract] = {}
         self._warned: set[str] = set()
+        self._indexes: dict[
+            str, tuple[float, int]
+        ] = {}  # of perpetuals: when it was set, and to what
+        self._unfunded: list[tuple[str, str]] = []  # symbol and account
+        self._numbers = count(1)
 
-    async def open(self, symbols: Sequence[str]) -> None:
+    async def open(self, symbols: Sequence[str], recorded: Sequence[m.Contract] = ()) -> None:
         """Open listed instruments, and remove the orders of an earlier run."""
         operator = self._operator
         if MAKER not in {one.name for one in await operator.list_members()}:
@@ -123,10 +184,16 @@ class PaperMarket:
         for own in await operator.portfolios(MAKER):
             if own.limits.account_type:  # the venue makes every new account a cash account
                 await operator.set_account_limits(MAKER, own.account, AccountLimits())
+        perpetuals = {one.symbol for one in await operator.perpetuals()}
         for symbol in symbols:
             listed = await operator.get_instrument(symbol)
-            contract = self._contracts[symbol] = m.Contract.of(listed)
-            self._mirrors[symbol] = Mirror(QueuedOrders(listed, self._queue), contract)
+            contract = next((x for x in recorded if x.symbol == symbol), m.Contract.of(listed))
+            new_account = partial(self._new_account, symbol) if symbol in perpetuals else None
+            orders = QueuedOrders(listed, self._queue, contract.unit, new_account)
+            self._contracts[symbol], self._mirrors[symbol] = contract, Mirror(orders, contract)
+            if new_account:
+                self._indexes[symbol] = -INDEX_EVERY_S, 0
+                self._unfunded.append((symbol, TAKER))
             await self._member.mass_cancel(symbol=symbol)
             await self._set_open(symbol, is_open=True)
 
@@ -144,7 +211,7 @@ class PaperMarket:
                     await asyncio.sleep(due - now())
                 last_ns = message[0]
                 mirror.apply(message)
-            await self._flush(session.send)
+            await self._flush(session.send, 0)
 
     async def follow(self) -> None:
         """Mirror the consolidated book and tape of the opened instruments, until canceled."""
@@ -182,7 +249,29 @@ class PaperMarket:
             sums[price] = sums.get(price, 0) + int(Decimal(row.qty) * m.ONE)
         return ((price, qty - qty % lot) for price, qty in sums.items() if price > 0 and qty >= lot)
 
-    async def _flush(self, send: Callable[[list[Any]], Any]) -> None:
+    def _new_account(self, symbol: str) -> str:
+        self._unfunded.append((symbol, name := f"{MAKER}.{next(self._numbers)}"))
+        return name
+
+    async def _prepare_perpetuals(self, every_s: float) -> None:
+        """Fund the accounts of the queued orders. The index is the mirrored midpoint."""
+        operator, now = self._operator, asyncio.get_running_loop().time()
+        while self._unfunded:
+            symbol, account = self._unfunded.pop()
+            if account not in {one.account for one in await operator.portfolios(MAKER)}:
+                await operator.create_account(MAKER, account)
+            await add_margin(operator, (MAKER, account), self._contracts[symbol], UNLIMITED)
+        for symbol, (since, before) in self._indexes.items():
+            mirror = self._mirrors[symbol]
+            price = mirror.midpoint() or mirror.last_price or mirror.lone_price()
+            if price and price != before and now >= since + every_s:
+                self._indexes[symbol] = now, price
+                await _set_index(operator, symbol, m.displayed(price))
+
+    async def _flush(
+        self, send: Callable[[list[Any]], Any], index_every_s: float = INDEX_EVERY_S
+    ) -> None:
+        await self._prepare_perpetuals(index_every_s)
         queue = self._queue
         while queue:
             if isinstance(queue[0], tuple):

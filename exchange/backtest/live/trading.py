@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterable, Sequence
+from collections.abc import AsyncIterable, Callable, Sequence
 from contextlib import AsyncExitStack
 from decimal import Decimal
 from typing import Any
@@ -13,17 +13,30 @@ from exchange.api.v1.common_pb2 import LIQUIDITY_MAKER, Instrument
 from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.backtest.messages import Contract
 from exchange.backtest.strategy import Fill, OwnOrder, PublicTrade, Session, Strategy
-from exchange.client import AsyncClient, Command, cancel_order, new_id, new_order
+from exchange.client import (
+    AsyncClient,
+    Command,
+    Terms,
+    cancel_order,
+    new_id,
+    new_order,
+    replace_order,
+)
 from exchange.client.orders.session import OrderSession
 from exchange.errors import OperatorFault
-from exchange.model.enums import ExecType, Phase, Side
+from exchange.model.enums import ExecType, OrdStatus, Phase, Side, TrailUnit
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.term_table import NAMED_TERMS, Unit
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import NS_PER_S
-from exchange.sim import Book, Level
-from exchange.sim.directory import units_of
+from exchange.sim import Book, Level, commands
+from exchange.sim import arguments as a
+from exchange.sim.directory import Listing, units_of
 from exchange.sim.results import REASONS, SIDE_NAMES
 
 STOP_S = 30.0
+BAR_DELAY_S = 0.05
+"""A bar waits so long for its last trades. A later one counts in the next bar."""
 UNSENT_MAX = 100_000
 _STATUSES: dict[int, str] = {
     ExecType.NEW: "open",
@@ -34,7 +47,7 @@ _STATUSES: dict[int, str] = {
 
 
 class LiveSession(Session):
-    """Client order ids are a prefix of the run and the order's number."""
+    """Client order ids are a prefix of the run and the order's number, and then an amendment's."""
 
     def __init__(self, strategy: Strategy, instruments: Sequence[Instrument], account: str) -> None:
         super().__init__(strategy, {one.symbol: Contract.of(one) for one in instruments})
@@ -42,7 +55,9 @@ class LiveSession(Session):
         self._account, self._prefix = account, new_id()[:18] + "."
         self._unsent: list[tuple[OwnOrder, Command]] = []
         self._has_unsent, self._reported = asyncio.Event(), asyncio.Event()
-        self.sent = self.fills = 0
+        self.sent = self.fills = self._amended = 0
+        self._changes: dict[str, dict[str, Any]] = {}  # of unanswered amendments, by their id
+        self._due: asyncio.Queue[Callable[[], None]] = asyncio.Queue()
 
     def now_ns(self) -> int:
         """The wall clock."""
@@ -53,13 +68,21 @@ class LiveSession(Session):
         if len(self._unsent) >= UNSENT_MAX:
             raise ValueError(f"{UNSENT_MAX} orders wait for the venue; send fewer")
         units = self._units[order.symbol]
+        terms = order.terms | {k: f"{self._prefix}{v.number}" for k, v in order.links.items()}
+        basics = order.side, order.qty, order.price, order.tif, terms.pop("flags", 0), None
+        plain, _ = commands.new_order(Listing(0, order.symbol, units), basics, terms)
         command = new_order(
             order.symbol,
             order.side,
-            units.qty(str(order.qty)),
+            plain.order_qty,
             order.price,
             cl_ord_id=f"{self._prefix}{order.number}",
-            tif=order.tif,
+            tif=plain.time_in_force,
+            flags=plain.flags,
+            stp_mode=plain.stp or None,
+            expire_ns=plain.expire_ts_ns,
+            ord_type=plain.ord_type,
+            terms=_terms(terms).order_terms(units.qty_decimals, units.scale) if terms else None,
             account=self._account,
             post_only=order.post_only,
             scale=units.scale,
@@ -71,6 +94,38 @@ class LiveSession(Session):
         """Queue a cancel."""
         self._queue(order, cancel_order(f"{self._prefix}{order.number}", account=self._account))
 
+    def replace(self, order: OwnOrder, changes: dict[str, Any]) -> None:
+        """Queue an amendment."""
+        units, terms = self._units[order.symbol], dict(changes)
+        qty, price = terms.pop("qty", None), terms.pop("price", 0)
+        unit = TrailUnit.BASIS_POINTS if "trail_bp" in order.terms else TrailUnit.PRICE
+        checked = commands.changed_terms(units, terms, OrderTerms(trail_unit=unit))
+        self._amended += 1
+        command = replace_order(
+            f"{self._prefix}{order.number}",
+            qty=0 if qty is None else units.qty(qty),
+            price=price,
+            cl_ord_id=f"{self._prefix}{order.number}.{self._amended:x}",
+            terms=_terms(terms).changed_terms(units.qty_decimals, units.scale) if terms else None,
+            scale=units.scale,
+            account=self._account,
+            ord_type=checked.ord_type or None,
+            tif=checked.time_in_force or None,
+            expire_ns=checked.expire_ts_ns,
+        )
+        self._changes[command.cl_ord_id] = changes
+        self._queue(order, command)
+
+    def after_trades(self, symbol: str, ts_ns: int, call: Callable[[], None]) -> None:
+        """Make the call a little after that time."""
+        delay_s = (ts_ns - self.now_ns()) / NS_PER_S + BAR_DELAY_S
+        asyncio.get_running_loop().call_later(delay_s, self._due.put_nowait, call)
+
+    async def call_due(self) -> None:
+        """Make those calls in a task, so that an exception ends the run."""
+        while True:
+            (await self._due.get())()
+
     async def send_queued(self, session: OrderSession) -> None:
         """Send commands in their order. The session repeats them through a failover."""
         while await self._has_unsent.wait():
@@ -80,7 +135,9 @@ class LiveSession(Session):
             for (order, command), result in zip(batch, results, strict=True):
                 if not result.HasField("fault"):
                     continue
-                if command.cl_ord_id.startswith(self._prefix):
+                if self._changes.pop(command.cl_ord_id, None) is not None:
+                    self.deliver_change(order, {}, result.fault.reason)
+                elif command.cl_ord_id.startswith(self._prefix):
                     self.deliver_status(order, "rejected", result.fault.reason)
                     self._reported.set()
                 elif order.number in self.orders:  # a cancel that was over the rate limit
@@ -92,7 +149,7 @@ class LiveSession(Session):
             if isinstance(report, ExecutionReport):
                 names = report.cl_ord_id, report.orig_cl_ord_id
                 if name := next((one for one in names if one.startswith(self._prefix)), None):
-                    self._on_report(int(name.removeprefix(self._prefix)), report)
+                    self._on_report(int(name.removeprefix(self._prefix).partition(".")[0]), report)
                     self._reported.set()
 
     async def follow_book(self, symbol: str, books: AsyncIterable[Any]) -> None:
@@ -146,8 +203,11 @@ class LiveSession(Session):
             change = -report.last_qty if is_bust else report.last_qty - report.former_last_qty
             change *= 1 if int(report.side) == Side.BUY else -1
             self.positions[report.symbol] += self._units[report.symbol].shown_qty[change]
+        changes = self._changes.pop(report.cl_ord_id, None)
         if order is None:
             return
+        if changes is not None:
+            self.deliver_change(order, changes, REASONS.get(report.reject_reason, ""))
         units = self._units[order.symbol]
         if kind == ExecType.TRADE:
             self.fills += 1
@@ -162,12 +222,25 @@ class LiveSession(Session):
                 report.liquidity == LIQUIDITY_MAKER,
             )
             self.deliver_fill(order, fill)
+            if int(report.ord_status) == OrdStatus.FILLED:  # its quantity may be the venue's
+                self.deliver_status(order, "filled")
         elif kind == ExecType.RESTATED:
             order.price = units.shown_price[report.price]
             order.filled = Decimal(units.shown_qty[report.cum_qty])
             order.qty = order.filled + units.shown_qty[report.leaves_qty]
         elif kind in _STATUSES:
             self.deliver_status(order, _STATUSES[kind], REASONS.get(report.reject_reason, ""))
+
+
+def _terms(given: dict[str, Any]) -> Terms:
+    """The client's form of the keywords of `Market.submit`."""
+    found: dict[str, Any] = {"trail": f"{given['trail_bp']}bp"} if "trail_bp" in given else {}
+    for term in (one for one in NAMED_TERMS if one.sim in given):
+        value = given[term.sim]
+        if term.unit not in {Unit.CHOICE, Unit.ID}:
+            value = a.number(term.sim, value)
+        found[term.option] = int(value) if term.unit is Unit.COUNT else value
+    return Terms(**found)
 
 
 async def trade(
@@ -194,10 +267,15 @@ async def _run(client: AsyncClient, live: LiveSession, stop: asyncio.Event) -> N
         enter = stack.enter_async_context
         reports, session = await enter(client.executions()), await enter(client.order_session())
         books = {x: await enter(client.watch_book(x)) for x in live.contracts}
-        taped = live.contracts if live.wants("on_trade") else ()
+        taped = live.contracts if live.wants("on_trade") or live.wants("on_bar") else ()
         tapes = {x: await enter(client.trades(x, follow_moves=True)) for x in taped}
         live.strategy.on_start()
-        work = [live.send_queued(session), live.follow_reports(reports), live.tick()]
+        work = [
+            live.send_queued(session),
+            live.follow_reports(reports),
+            live.tick(),
+            live.call_due(),
+        ]
         work += [live.follow_book(*pair) for pair in books.items()]
         work += [live.follow_trades(*pair) for pair in tapes.items()]
         async with asyncio.TaskGroup() as group:

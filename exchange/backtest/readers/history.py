@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import chain
 
 from msgspec.structs import asdict
@@ -37,12 +37,6 @@ class History(Reader):
     """Reading begins at the selected start. A symbol is the instrument's last one."""
 
     unit = "event"
-    _progress = 0.0
-
-    @property
-    def progress(self) -> float:
-        """The share of the segments that was read."""
-        return self._progress
 
     def symbols(self) -> list[str]:
         """All that were ever listed."""
@@ -70,7 +64,7 @@ class History(Reader):
             raise OperatorFault(f"reading a history {NEEDS_NATIVE}")
         self._was_open = True
         yield from self._convert(market, key, market.queues.displayed(key, market.ts_ns))
-        for batch in chain.from_iterable(archive.after(market.seq, progress=self._counted)):
+        for batch in chain.from_iterable(archive.after(market.seq)):
             for *_, event in batch.of_kinds(_SPLITS):
                 if isinstance(event, InstrumentSplit) and event.instrument_id == key:
                     ts_ns = batch.head.ts_ns
@@ -78,11 +72,6 @@ class History(Reader):
                     cause = f"a split at {show_moment(ts_ns)}: end before it, or start after it"
                     raise self.error(batch.head.last_seq, cause)
             yield from self._convert(market, key, market.apply([batch]))
-
-    def _counted(self, names: Sequence[str]) -> Iterator[str]:
-        for count, name in enumerate(names, 1):
-            yield name
-            self._progress = count / len(names)
 
     def _convert(self, market: PublicMarket, key: int, changes: bytes) -> Iterator[m.Message]:
         instrument = market.directory.instrument(key)

@@ -53,6 +53,7 @@ class Itch(Reader):
     def messages(self) -> Iterator[m.Message]:
         """Follow the instrument by its stock locate."""
         self._orders: dict[int, tuple[int, int, int]] = {}
+        self.fresh_day = self.day()
         locate, midnight_ns, last_ns = b"", 0, 0
         for number, message in self._frames():
             kind = message[:1]

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from datetime import time
 from decimal import Decimal, InvalidOperation
+from itertools import islice
 from pathlib import Path
 
 from exchange.backtest import messages as m
@@ -27,6 +29,13 @@ def sibling(path: Path, old: str, new: str) -> Path | None:
     return other if other != path and other.is_file() else None
 
 
+def has_messages(path: Path) -> bool:
+    """Whether one of the first rows looks like a message. Newer files add a participant."""
+    rows = (",".join(map(str.strip, row)) for _, row in islice(DataFile(path).rows(), 3))
+    pattern = r"(?!(19|20)\d{6},)\d{1,8}(\.\d*)?,[1-7],-?\d+,\d+,[-\d.]+,[-+]?1(,[^,]*)?"
+    return any(re.fullmatch(pattern, row) for row in rows)
+
+
 class Lobster(Reader):
     """The book file supplies what rested before the first message, and levels that come into view.
 
@@ -44,6 +53,7 @@ class Lobster(Reader):
         """Read both files in step."""
         path = sibling(self.file.path, "message", "orderbook")
         if path is None:
+            self.fresh_day = self.day()
             yield from self._events()
             return
         books, number = _books(path), 0
@@ -55,7 +65,9 @@ class Lobster(Reader):
                 raise self.error(number, f"{path.name} has no row for it: that file is truncated")
             if known is None:
                 known = book | {key: max(book.get(key, 0) - change, 0)} if change else book
+                yield ts_ns, m.SNAPSHOT, 0, 0, 0, 0, number
                 yield from level_changes({}, known, ts_ns, number)
+                yield ts_ns, m.SNAPSHOT_END, 0, 0, 0, 0, number
             if change:
                 known[key] = known.get(key, 0) + change
                 if known[key] != book.get(key, 0):

@@ -1,95 +1,149 @@
-"""Recognise data files, group them by instrument, infer its terms and check every message."""
+"""Open market data as one recording for each instrument, with its name and terms."""
 
 from __future__ import annotations
 
 import heapq
-import re
-from collections.abc import Iterable, Iterator, Sequence
+import os
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
-from itertools import islice, takewhile
 from math import gcd
 from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from exchange.backtest import messages as m
-from exchange.backtest.messages import HIDDEN, TRADE, Contract, DataError, Message, displayed
-from exchange.backtest.readers import itch, lobster, tardis
-from exchange.backtest.readers.source import DataFile, Reader, Selection
-from exchange.model.notation.spelling import suggestion
-from exchange.model.units import TIMESTAMP_MAX_NS
-from exchange.schedule.moments import show_moment
-from exchange.sim import arguments as a
+from msgspec.structs import replace
 
-SAMPLE = 5_000
-"""The tick and the lot are inferred from so many messages of each file."""
-JUMP_MAX = 50
-"""A trade at this multiple or fraction of the one before is taken for a wrong scale."""
-_NAMED_MAX = 8
+from exchange.backtest import messages as m
+from exchange.backtest.events import blocks as b
+from exchange.backtest.events import overlap
+from exchange.backtest.instruments import (
+    Description,
+    Terms,
+    checked_terms,
+    listable,
+    plain,
+    read_definitions,
+)
+from exchange.backtest.messages import Contract, DataError, Message, displayed
+from exchange.backtest.readers import lobster
+from exchange.backtest.readers.conversion import Conversion, Found
+from exchange.backtest.readers.formats import reader_of
+from exchange.backtest.readers.source import Selection
+from exchange.model.notation.decimals import decimal_places
+from exchange.model.notation.spelling import suggestion
+from exchange.model.units import LARGE_QTY_MAX, SYMBOL_MAX, TIMESTAMP_MAX_NS
+from exchange.schedule.moments import show_moment
+
+_SHOWN_TERMS = ("kind", "tick", "lot", "multiplier", "currency")
 
 
 class Recording:
-    """One instrument's messages from one or more files, in time order. It can be read again.
+    """One instrument's events from one or more sources, in time order. It can be read again.
 
     Attributes:
         contract: the instrument's terms.
-        first_ns: the time of the first message.
-        first_price: the median price of the first messages.
+        guessed: the names of the terms that neither the user nor a file stated.
+        sources: the names of the files.
+        first_ns, last_ns: the times of the first and the last event.
+        first_price: a price from the start of the data.
+        has_book, has_trades, has_bars: what the data holds.
+        has_arrivals: the data says when its events arrived.
+        funding_step_ns: each recorded funding is at a multiple of this; 0 if there is none.
+        progress: how much has been replayed, from 0 to 1.
     """
 
-    def __init__(self, readers: Sequence[Reader], terms: dict[str, Any], end_ns: int) -> None:
-        self._end_ns = end_ns
-        samples = [list(islice(self._until_end(reader), SAMPLE)) for reader in readers]
-        self._readers = sorted(readers, key=lambda reader: not reader.is_tape)
-        symbol = readers[0].selection.symbol
-        rows = [row for sample in samples for row in sample if row[5]]
-        if not rows:
-            raise DataError(f"{readers[0].file.path} has no orders or trades of {symbol} to replay")
-        self.first_ns = min(sample[0][0] for sample in samples if sample)
-        self.first_price = displayed(sorted(row[4] for row in rows)[len(rows) // 2])
-        prices = {row[4] for row in rows if row[1] < TRADE} or {row[4] for row in rows}
-        sizes = str(gcd(m.ONE, *{row[5] for row in rows}))
-        found: dict[str, Any] = {
-            "symbol": re.sub(r"[^A-Z0-9.-]", "-", symbol.upper()),
-            "tick": displayed(gcd(readers[0].coarsest_tick, *prices)),
-            "lot": displayed(10 ** (len(sizes) - len(sizes.rstrip("0")))),
-        }
-        self.contract = Contract(**found | readers[0].terms | terms)
+    def __init__(self, found: Found, given: Terms) -> None:
+        tracks = self._tracks = overlap.in_replay_order(found.tracks)
+        priced = sorted((x.spans[0][0], x.first_price) for x in tracks if x.first_price)
+        if not priced:
+            path = found.reader.file.path
+            raise DataError(f"{path} has no orders or trades of {found.key.symbol} to replay")
+        self.sources, self.first_price = [x.name for x in tracks], displayed(priced[0][1])
+        trading = [x for x in tracks if x.first_price or not x.count(m.FUNDING, m.INDEX, m.MARK)]
+        self.first_ns = min(track.spans[0][0] for track in trading)
+        self.last_ns = max(track.spans[-1][1] for track in trading)
+        self._is_trimmed = len(trading) < len(tracks)  # a month of funding with a day of quotes
+        self.has_book = any(map(overlap.has_book, tracks))
+        self.has_trades = any(track.count(*m.TRADES) for track in tracks)
+        self.has_bars = any(track.count(*m.BARS) for track in tracks)
+        self.has_arrivals = any(track.has_arrivals for track in tracks)
+        self.funding_step_ns = gcd(*(track.funding_step_ns for track in tracks))
+        self.progress = 0.0
+        steps = self._steps(found, given)
+        stated = {k: v for k, v in found.stated.items() if steps.get(k, v) == v} | given
+        guessed = {"symbol": listable(found.key.symbol), "venue": found.key.venue}
+        guessed |= found.guessed | steps | ({"kind": "perpetual"} if self.funding_step_ns else {})
+        terms: Terms = guessed | stated
+        terms["kind"] = terms.get("kind") or ("spot" if terms.get("base_asset") else "equity")
+        self.contract = Contract(**terms)
+        self.guessed = [name for name in _SHOWN_TERMS if name not in stated]
+        self.description = Description(found.key, stated, guessed, tracks[-1].day)
+        self._check_steps()
 
-    @property
-    def progress(self) -> float:
-        """How much has been read, from 0 to 1."""
-        return sum(reader.progress for reader in self._readers) / len(self._readers)
+    def _steps(self, found: Found, given: Terms) -> Terms:
+        """The coarsest tick and lot that fit all events, and divide those that a file gives."""
+        tracks, known = self._tracks, found.guessed | found.stated
+        prices = gcd(*(x.book_step for x in tracks)) or gcd(*(x.trade_step for x in tracks))
+        tick = int(known.get("tick", 0) * m.ONE) or found.reader.coarsest_tick
+        decimals = max(track.qty_decimals for track in tracks)
+        size = (known | given).get("multiplier", 1)
+        while decimals and (  # a finer lot would not fit the engine; quantities are rounded down
+            max(x.largest_qty for x in tracks) * 10**decimals > LARGE_QTY_MAX
+            or size * 10 ** (m.DECIMALS - decimals) % 1
+        ):
+            decimals -= 1
+        lot, stated_lot = 10 ** (m.DECIMALS - decimals), int(found.stated.get("lot", 0) * m.ONE)
+        self._is_lot_stated = "lot" in given or bool(stated_lot and not stated_lot % lot)
+        lot = stated_lot if self._is_lot_stated else gcd(lot, stated_lot)
+        return {"tick": displayed(gcd(tick, prices)), "lot": given.get("lot") or displayed(lot)}
+
+    def _check_steps(self) -> None:
+        contract = self.contract
+        lot = int(contract.lot * m.ONE) if self._is_lot_stated else 1
+        decimals = decimal_places(contract.lot * contract.unit)
+        for track in self._tracks:
+            largest = track.largest_qty * float(contract.unit) * 10**decimals
+            if decimals > m.DECIMALS or largest > LARGE_QTY_MAX:
+                raise DataError(
+                    f"{contract.symbol}: the lot {contract.lot:f} is too fine for the multiplier "
+                    f"{contract.multiplier} and quantities up to {track.largest_qty:g}; raise it"
+                )
+            track.check_steps(int(contract.tick * m.ONE), lot)
+
+    def describe(self) -> str:
+        """The terms in words, and which of them were guessed."""
+        one = self.contract
+        return (
+            f"{'inverse ' * one.inverse}{one.kind}{f' at {one.venue}' * bool(one.venue)}, tick "
+            f"{one.tick:f}, lot {one.lot:f}, multiplier {one.multiplier}, currency {one.currency}"
+        ) + f" (guessed: {', '.join(self.guessed)})" * bool(self.guessed)
+
+    def blocks(self) -> Iterator[b.Block]:
+        """The events in columns. Bars have a side only if orders are to fill against them."""
+        for whole in overlap.combined(self._tracks):
+            block, times = whole, whole[b.TS]
+            if self._is_trimmed:
+                block = b.where(whole, (times >= self.first_ns) & (times <= self.last_ns))
+            if self.has_bars:
+                block[b.SIDE][b.is_kind(block, m.BARS)] = (
+                    0 if self.has_book or self.has_trades else m.BID
+                )
+            if block.size:
+                yield block
+                done_ns = int(block[b.TS, -1]) - self.first_ns
+                self.progress = (done_ns + 1) / (self.last_ns - self.first_ns + 1)
+
+    def in_lots(self) -> Iterator[b.Block]:
+        """As `blocks`, with quantities rounded down to the lot and in its decimals."""
+        decimals = decimal_places(self.contract.lot)
+        lot = int(self.contract.lot.scaleb(decimals))
+        for block in self.blocks():
+            block[b.QTY], block[b.SCALE] = b.in_decimals(block, decimals) // lot * lot, decimals
+            yield block
 
     def __iter__(self) -> Iterator[Message]:
-        return merged([self._checked(reader) for reader in self._readers])
-
-    def _until_end(self, reader: Reader) -> Iterator[Message]:
-        if self._end_ns == TIMESTAMP_MAX_NS:
-            return reader.messages()
-        return takewhile(lambda message: message[0] <= self._end_ns, reader.messages())
-
-    def _checked(self, reader: Reader) -> Iterator[Message]:
-        contract = self.contract
-        tick, lot = int(contract.tick * m.ONE), int(contract.lot * m.ONE)
-        last_ns = traded = 0
-        for message in self._until_end(reader):
-            ts_ns, kind, _, _, price, qty, number = message
-            if ts_ns < last_ns:
-                times = f"{show_moment(ts_ns)} is before {show_moment(last_ns)}"
-                raise reader.error(number, f"it is out of order: {times}")
-            last_ns = ts_ns
-            if qty and (qty % lot or qty < 0 or price <= 0 or (price % tick and kind < TRADE)):
-                raise reader.error(number, _misfit(contract, price, qty))
-            if kind in _TRADES and qty:
-                if traded and not traded // JUMP_MAX < price < traded * JUMP_MAX:
-                    jump = f"a trade at {displayed(price)} follows one at {displayed(traded)}"
-                    raise reader.error(number, f"{jump}: one of them is wrongly scaled")
-                traded = price
-            yield message
-
-
-_TRADES = frozenset({m.EXECUTE, m.FILL, TRADE, HIDDEN})
+        return (message for block in self.in_lots() for message in b.to_messages(block))
 
 
 def merged(streams: Sequence[Iterator[Any]], key: Any = itemgetter(0)) -> Iterator[Any]:
@@ -97,92 +151,75 @@ def merged(streams: Sequence[Iterator[Any]], key: Any = itemgetter(0)) -> Iterat
     return streams[0] if len(streams) == 1 else iter(heapq.merge(*streams, key=key))
 
 
-def _misfit(contract: Contract, price: int, qty: int) -> str:
-    if qty < 0 or price <= 0:
-        return f"{displayed(qty)} at {displayed(price)}: quantity and price must be positive"
-    what, value, name, step = "price", price, "tick", contract.tick
-    if qty % int(contract.lot * m.ONE):
-        what, value, name, step = "quantity", qty, "lot", contract.lot
-    return (
-        f"the {what} {displayed(value):f} is no multiple of the {name} {step:f}. "
-        f"It is wrongly scaled, or you need a smaller --{name}"
-    )
-
-
 def open_recordings(
-    *paths: str | Path,
+    *paths: Any,
     symbols: Iterable[str] = (),
     day: date | None = None,
     start_ns: int = 0,
     end_ns: int = TIMESTAMP_MAX_NS,
+    instruments: Mapping[str, Mapping[str, Any]] | None = None,
+    columns: Mapping[str, str] | None = None,
     **terms: Any,
 ) -> list[Recording]:
-    """One recording for each instrument in the files. Raises DataError.
+    """Convert market data, and return one recording for each instrument. Raises DataError.
 
     Args:
-        *paths: LOBSTER, ITCH, DBN or Tardis files, or the folder of a history store.
-        symbols: which instruments; needed if a file has several.
+        *paths: data files, definition files, the folder of a history store, or tables in memory.
+        symbols: which instruments, as SYMBOL or VENUE:SYMBOL; needed if a vendor's file has many.
         day: the date of LOBSTER and ITCH files that have none in their name.
         start_ns: a history store skips to here. Other formats need their start to build the book.
-        end_ns: later messages are not read.
-        **terms: fields of `Contract` that replace what the files state or suggest.
+        end_ns: later events are left out.
+        instruments: fields of `Contract`, by SYMBOL or VENUE:SYMBOL.
+        columns: a table's name for each of our columns that is not recognised.
+        **terms: fields of `Contract` for all instruments. `instruments` wins over them.
     """
-    a.check_names("term", terms, Contract.__struct_fields__)
-    terms = {name: value for name, value in terms.items() if value is not None}
-    for name in terms.keys() & {"tick", "lot"}:
-        terms[name] = displayed(a.unsigned(name, terms[name], decimals=m.DECIMALS))
-        if not terms[name]:
-            raise ValueError(f"{name}: 0 must be positive")
-    wanted = {_plain(symbol): symbol for symbol in symbols}
-    readers: dict[str, list[Reader]] = {}
-    seen: list[str] = []
-    named = (Path(path).resolve() for path in paths)
-    for path in dict.fromkeys(lobster.sibling(x, "orderbook", "message") or x for x in named):
-        kind = _recognise(path)
-        seen += (listed := kind(path, Selection()).symbols())
-        if not listed:
-            raise DataError(f"{path} names no instrument; it is empty or truncated")
-        if len(listed) > 1 and not wanted:
-            raise DataError(f"{path} has {_some(listed)}; choose with --symbol")
-        for symbol in listed:
-            if not wanted or _plain(symbol) in wanted:
-                reader = kind(path, Selection(symbol, day, start_ns))
-                readers.setdefault(_plain(symbol), []).append(reader)
-    for key, symbol in wanted.items():
-        if key not in readers:
-            hint = suggestion(symbol, seen) or f"; it has {_some(seen)}"
-            raise DataError(f"the data has no symbol {symbol!r}{hint}")
-    return [Recording(group, terms, end_ns) for group in readers.values()]
+    terms, symbols = checked_terms(terms), [symbols] if isinstance(symbols, str) else list(symbols)
+    stated, mapped, sources = list[tuple[str, Terms]](), dict[str, str](), dict[object, Any]()
+    for one in paths:
+        if not isinstance(one, str | os.PathLike):
+            sources[id(one)] = one
+        elif (path := Path(one).resolve()).suffix.lower() == ".toml":
+            definitions = read_definitions(path)
+            stated += definitions.instruments.items()
+            mapped |= definitions.columns
+        else:
+            path = lobster.sibling(path, "orderbook", "message") or path
+            sources[path] = path
+    if paths and not sources:
+        raise DataError(f"{paths[0]} has terms, so add a file of market data")
+    stated += [(name, checked_terms(given)) for name, given in (instruments or {}).items()]
+    unnamed = symbols[0] if len(symbols) == 1 else terms.get("symbol", "")
+    selection = Selection(unnamed, day, start_ns, end_ns, mapped | dict(columns or {}))
+    conversion = Conversion(symbols, end_ns)
+    for source in sources.values():
+        conversion.read(reader_of(source, selection))
+    found = conversion.instruments()
+    _check_names([name for name, _ in stated], instruments or (), found)
+    recordings = []
+    for one in found:
+        own = (given for x in one.key.names() for name, given in stated if plain(name) == x)
+        recordings.append(Recording(one, terms | {k: v for x in own for k, v in x.items()}))
+    _tell_apart(recordings, found)
+    return recordings
 
 
-def _plain(symbol: str) -> str:
-    return re.sub(r"[-_/ ]", "", symbol.upper())
+def _check_names(stated: list[str], needed: Iterable[str], found: Sequence[Found]) -> None:
+    """A definition file may have other instruments, but not only others."""
+    known, symbols = {x for one in found for x in one.key.names()}, [x.key.symbol for x in found]
+    for name in needed if known.intersection(map(plain, stated)) else stated:
+        if plain(name) not in known:
+            hint = suggestion(name, symbols) or f"; it has {', '.join(symbols):.200}"
+            raise DataError(f"there are terms for {name!r}, which is not in the data{hint}")
 
 
-def _some(symbols: Sequence[str]) -> str:
-    more = f" and {len(symbols) - _NAMED_MAX} more" if len(symbols) > _NAMED_MAX else ""
-    return ", ".join(symbols[:_NAMED_MAX]) + more
-
-
-def _recognise(path: Path) -> type[Reader]:
-    if path.is_dir():
-        if not (path / "events").is_dir():
-            raise DataError(f"{path} is no history store; name files, or DATA/services/history")
-        from exchange.backtest.readers.history import History  # noqa: PLC0415 - loads the services
-
-        return History
-    with DataFile(path).open() as stream:
-        head = stream.read(3)
-    if head == b"DBN":
-        from exchange.backtest.readers.dbn import Dbn  # noqa: PLC0415 - an optional library
-
-        return Dbn
-    if head in itch.STARTS:
-        return itch.Itch
-    first = next((row for _, row in DataFile(path).rows()), [])
-    if {cell.strip().lower() for cell in first} >= tardis.HEADINGS:
-        return tardis.Tardis
-    if len(first) in {lobster.COLUMNS, lobster.COLUMNS + 1}:  # newer files add a participant
-        return lobster.Lobster
-    start = f"it starts with {','.join(first)!r:.60}" if first else "it is empty"
-    raise DataError(f"{path} is not LOBSTER messages, ITCH 5.0, DBN or Tardis CSV: {start}")
+def _tell_apart(recordings: Sequence[Recording], found: Sequence[Found]) -> None:
+    """Add the first day to the contracts of a symbol that rolls, and the venue to a shared one."""
+    names = [
+        one.contract.symbol + f":{show_moment(x.since_ns)[:10]}" * bool(x.since_ns)
+        for one, x in zip(recordings, found, strict=True)
+    ]
+    counts = Counter(names)
+    for one, name in zip(recordings, names, strict=True):
+        venue = listable(one.contract.venue) * (counts[name] > 1)
+        symbol = f"{venue}:{name}"[-SYMBOL_MAX:] if venue else name
+        one.contract = replace(one.contract, symbol=symbol)

@@ -6,19 +6,24 @@ import codecs
 import csv
 import io
 import re
+import zipfile
+import zlib
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import IO, Any
+from typing import Any, NamedTuple
 
 import pyarrow as pa
 
+from exchange.backtest.events import blocks as b
+from exchange.backtest.instruments import Key, Terms
 from exchange.backtest.messages import LEVEL, ONE, DataError, Message
+from exchange.model.units import TIMESTAMP_MAX_NS
 
 LINE_MAX = 65_536
 CHUNK_BYTES = 1 << 18
@@ -31,30 +36,38 @@ _UNKNOWN_DAY = date(2026, 1, 5)
 
 
 class DataFile:
-    """A file that may be compressed, and how far it has been read."""
+    """A file that may be compressed."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self._raw: IO[bytes] | None = None
-
-    @property
-    def progress(self) -> float:
-        """From 0 to 1."""
-        if self._raw is None or self._raw.closed:
-            return float(self._raw is not None)
-        return self._raw.tell() / max(self.path.stat().st_size, 1)
 
     @contextmanager
     def open(self) -> Iterator[io.BufferedReader[Any]]:
         """The uncompressed bytes. A failure to read them is a DataError."""
         try:
             with self.path.open("rb") as raw:
-                self._raw, head = raw, raw.peek(4)
+                head = raw.peek(4)
+                if head.startswith(b"PK\x03\x04"):
+                    with zipfile.ZipFile(raw) as archive, self._only_member(archive) as member:
+                        yield io.BufferedReader(member)
+                    return
                 codec = next((v for k, v in _COMPRESSION.items() if head.startswith(k)), None)
                 yield io.BufferedReader(pa.CompressedInputStream(raw, codec)) if codec else raw
         except OSError as error:
             cause = error.strerror or f"{error}; download it again"
             raise DataError(f"{self.path}: {cause}") from error
+        except (zipfile.BadZipFile, zlib.error) as error:
+            raise DataError(f"{self.path}: {error}; download it again") from error
+
+    def _only_member(self, archive: zipfile.ZipFile) -> Any:
+        names = [x for x in archive.namelist() if not x.endswith("/") and "__MACOSX" not in x]
+        if len(names) != 1:
+            cause = f"an archive of {len(names)} files; unpack it, or save a workbook as CSV"
+            raise DataError(f"{self.path} is {cause}")
+        try:
+            return archive.open(names[0])
+        except RuntimeError as error:  # encrypted, or an unknown compression
+            raise DataError(f"{self.path}: {error}; unpack it") from error
 
     def rows(self) -> Iterator[tuple[int, list[str]]]:
         """The line number and cells of each CSV row that is not blank."""
@@ -83,24 +96,42 @@ class Selection:
     symbol: str = ""
     day: date | None = None
     start_ns: int = 0
+    end_ns: int = TIMESTAMP_MAX_NS
+    columns: Mapping[str, str] = field(default_factory=dict)
+
+
+class Part(NamedTuple):
+    """The next events of an instrument. `layout` is as in `Track`."""
+
+    key: Key
+    layout: str
+    block: b.Block
+
+
+Wanted = Callable[[Key], bool]
 
 
 class Reader(ABC):
-    """One instrument of one file.
+    """One file. A format whose messages depend on each other is read symbol by symbol.
 
     Attributes:
         terms: fields of `Contract` that the file states; complete after the first message.
         coarsest_tick: an upper bound for a tick that is inferred from prices.
-        is_tape: it has trades and no book, so it goes first among messages of one time.
+        stated, guessed: terms by instrument; complete after `parts`.
+        needs_choice: the file may hold a whole market, so the user must name symbols.
+        fresh_day: the file's day, if the book is empty when that begins.
     """
 
     unit = "line"
     coarsest_tick = ONE
-    is_tape = False
+    needs_choice = True
+    fresh_day: date | None = None
 
     def __init__(self, path: Path, selection: Selection) -> None:
         self.file, self.selection = DataFile(path), selection
         self.terms: dict[str, Any] = {}
+        self.stated: dict[Key, Terms] = {}
+        self.guessed: dict[Key, Terms] = {}
 
     @abstractmethod
     def symbols(self) -> list[str]:
@@ -110,10 +141,32 @@ class Reader(ABC):
     def messages(self) -> Iterator[Message]:
         """The selected instrument's messages, from the start."""
 
-    @property
-    def progress(self) -> float:
-        """How much has been read, from 0 to 1."""
-        return self.file.progress
+    def parts(self, wanted: Wanted) -> Iterator[Part]:
+        """The events of the wanted instruments. Those before a fault come before its error."""
+        for key in [key for symbol in self.symbols() if wanted(key := Key("", symbol))]:
+            self.selection, self.terms = replace(self.selection, symbol=key.symbol), {}
+            some: list[Message] = []
+            try:
+                for message in self.messages():
+                    if message[0] > self.selection.end_ns:
+                        break
+                    some.append(message)
+                    if len(some) == b.ROWS:
+                        full, some = some, []
+                        yield self._part(key, full)
+            except DataError:
+                if some:
+                    yield self._part(key, some)
+                raise
+            yield self._part(key, some)
+
+    def _part(self, key: Key, some: list[Message]) -> Part:
+        self.stated[key] = self.terms
+        try:
+            return Part(key, type(self).__name__, b.from_messages(some))
+        except OverflowError:
+            number = max(some, key=lambda message: max(map(abs, message)))[-1]
+            raise self.error(number, "a number is too large; check its scale") from None
 
     def error(self, number: int, cause: object) -> DataError:
         """The error for a line or record."""
@@ -126,6 +179,23 @@ class Reader(ABC):
                 with suppress(ValueError):  # digits, but no date
                     return date(*map(int, found.group("y", "m", "d")))
         return self.selection.day or _UNKNOWN_DAY
+
+
+class ColumnReader(Reader):
+    """A format that is converted in columns, for all instruments in one pass."""
+
+    @abstractmethod
+    def parts(self, wanted: Wanted) -> Iterator[Part]:
+        """The events of the wanted instruments."""
+
+    def symbols(self) -> list[str]:
+        """Those that have events."""
+        return list(dict.fromkeys(part.key.symbol for part in self.parts(lambda _: True)))
+
+    def messages(self) -> Iterator[Message]:
+        """The selected instrument's messages."""
+        for part in self.parts(lambda key: key.symbol.upper() == self.selection.symbol.upper()):
+            yield from b.to_messages(part.block)
 
 
 Levels = Mapping[tuple[int, int], int]

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+from decimal import Decimal
 
 import pytest
 
 from exchange.backtest import Backtest, Strategy, open_recordings
 from exchange.backtest.live.paper import PaperMarket, list_contracts
+from exchange.backtest.live.traders import add_trader
 from exchange.backtest.live.trading import trade
 from exchange.backtest.loading import load_strategy
 from exchange.backtest.mirror import MAKER
 from exchange.model.enums import Phase
+from exchange.model.reject import RejectReason
 from tests.backtest_rig import (
     ADD,
     BOOK,
@@ -20,12 +23,16 @@ from tests.backtest_rig import (
     DELETE,
     EXECUTE,
     HALT,
+    LEVELS,
     MAKER_FILE,
+    QUOTES,
     SELL,
+    TRADES,
     Once,
     levels,
     lobster,
     replayed,
+    tardis,
 )
 from tests.service_rig import venue
 from tests.waiting import eventually
@@ -59,8 +66,9 @@ class Part(list):
 
 async def paper_of(rig, recordings):
     await list_contracts(rig.operator(), {one.contract: one.first_price for one in recordings})
+    contracts = [one.contract for one in recordings]
     paper = PaperMarket(rig.operator(), rig.client(MAKER))
-    await paper.open([one.contract.symbol for one in recordings])
+    await paper.open([one.symbol for one in contracts], contracts)
     return paper
 
 
@@ -121,3 +129,78 @@ async def test_a_paper_venue_halts_with_its_recording_and_its_history_replays(tm
 
     assert levels(backtest.market.depth("TEST")) == levels(replayed(path)[0].depth("TEST"))
     assert [(x.qty, x.aggressor) for x in strategy.tape] == [(20, "sell"), (5, "sell"), (2, "buy")]
+
+
+async def test_paper_traders_spend_only_what_they_have_and_the_tape_is_whole(tmp_path):
+    quotes = tardis(tmp_path / "q.csv", QUOTES, [(0, "5000,3001,3000,5000")])
+    beyond_the_book = tardis(
+        tmp_path / "t.csv", TRADES, [(1, "1,sell,3002,7"), (1, "2,buy,3001,2")]
+    )
+    recordings = open_recordings(quotes, beyond_the_book)
+    async with venue(tmp_path / "venue", demo=False, edition=None) as rig:
+        paper, bob = await paper_of(rig, recordings), rig.client("bob")
+        await add_trader(rig.admin, "bob", [recordings[0].contract])
+        async with bob.trades("ETH-USDT") as tape:
+            await paper.replay(recordings, speed=1000)
+            assert [(await anext(tape)).qty for _ in range(2)] == [7, 2]
+
+        for order in (("sell", 1001), ("buy", 4000, "2999")):
+            refused = await bob.submit_order("ETH-USDT", *order)
+            assert "INSUFFICIENT" in RejectReason(refused.reports[0].reject_reason).name
+        assert (await bob.submit_order("ETH-USDT", "sell", 1000)).cum_qty == 1000
+
+
+@pytest.mark.parametrize(("kind", "multiplier"), [("perpetual", "0.1"), ("future", 50)])
+async def test_a_paper_venue_lists_a_derivative_with_its_terms(tmp_path, kind, multiplier):
+    rows = [(0, f"true,ask,{3001 + n},5") for n in range(250)] + [(1, "false,ask,3250,2")]
+    path = tardis(tmp_path / "b.csv", LEVELS, rows)
+    recordings = open_recordings(path, kind=kind, multiplier=multiplier)
+    async with venue(tmp_path / "venue", demo=False) as rig:
+        for _ in range(2):  # as after a restart
+            paper, bob = await paper_of(rig, recordings), rig.client("bob")
+            await add_trader(rig.admin, "bob", [recordings[0].contract])
+            await paper.replay(recordings, speed=1000)
+
+        listed, book = (
+            await bob.get_instrument("ETH-USDT"),
+            await bob.order_book("ETH-USDT", depth=0),
+        )
+        assert Decimal(listed.contract_multiplier).scaleb(-listed.qty_decimals) == Decimal(
+            multiplier
+        )
+        assert len(await bob.perpetuals()) == (kind == "perpetual")
+        assert [x.qty for x in book.asks] == [5] * 249 + [2]
+        assert (await bob.submit_order("ETH-USDT", "buy", 7)).cum_qty == 7
+        assert (await bob.submit_order("ETH-USDT", "buy", 10**7, "3010")).cum_qty == 0
+
+
+async def test_terms_amendments_and_bars_work_on_a_running_venue(tmp_path):
+    class Amends(Strategy):
+        def on_start(self):
+            self.request_bars("10ms")
+            self.stop = self.submit("ABC", "buy", 1, stop_price=105)
+            self.bid = self.submit("ABC", "buy", 10, 98, display_qty=2)
+            self.replace(self.stop, stop_price=106.5)
+            self.replace(self.bid, price="98.005")
+            self.replace(self.bid, 20, 99)
+
+        def on_order(self, order):
+            reasons.append(order.reason)
+
+        def on_bar(self, bar):
+            bars.append((bar.close, bar.volume))
+            stop.set()
+
+    strategy, stop, reasons, bars = Amends(), asyncio.Event(), [], []
+    async with venue(tmp_path) as rig:
+        alice = rig.client("alice")
+        trading = asyncio.create_task(trade(alice, strategy, ["ABC"], stop))
+        await eventually(lambda: len(reasons) == 5)
+        waiting, bid = sorted(await alice.list_orders(live_only=True), key=lambda x: x.order_id)
+        await rig.client("bob").submit_order("ABC", "sell", 1)
+        await trading
+
+        assert (waiting.terms.stop_price, bid.terms.display_qty) == (106.5e9, 2)
+        assert (strategy.bid.qty, strategy.bid.price, strategy.bid.filled) == (20, 99, 1)
+        assert (list(map(bool, reasons[2:5])), bars) == ([False, True, False], [(99, 1)])
+        assert await alice.list_orders(live_only=True) == []

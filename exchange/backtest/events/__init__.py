@@ -1,0 +1,1 @@
+"""The event table: its blocks, their storage, and how several sources become one stream."""

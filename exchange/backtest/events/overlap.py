@@ -1,0 +1,104 @@
+"""Merge the sources of one instrument, so that what several of them recorded counts once."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import chain
+
+import numpy as np
+
+from exchange.backtest import messages as m
+from exchange.backtest.events import blocks as b
+from exchange.backtest.events.blocks import SOURCE, TS, Block, Column
+from exchange.backtest.events.track import Track
+
+_BOOK = (m.ADD, m.REDUCE, m.LEVEL, m.CLEAR, m.SNAPSHOT, m.SNAPSHOT_END)
+_COUNTED = (m.ADD, m.REDUCE, m.FUNDING, *m.TRADES)
+
+
+def has_book(track: Track) -> bool:
+    """Whether it has orders or levels."""
+    return bool(track.count(m.ADD, m.LEVEL))
+
+
+def in_replay_order(tracks: Sequence[Track]) -> list[Track]:
+    """At one time, a trade goes before the change of the book that it caused."""
+    return sorted(tracks, key=lambda track: (has_book(track), track.spans[0][0]))
+
+
+def combined(tracks: Sequence[Track]) -> Iterator[Block]:
+    """All events in time order. SOURCE is the position of an event's track."""
+    ranked = sorted(tracks, key=lambda track: _rank(track, tracks))
+    streams, twins = [], set()
+    for source, track in enumerate(tracks):
+        better = [one for one in ranked[: ranked.index(track)] if _overlap(one, track)]
+        for one in better:
+            if one.layout == track.layout or one.count(m.FUNDING):
+                twins |= {source, tracks.index(one)}
+        blocks = track.blocks()
+        days = [one.day for one in tracks[:source] if one.day]
+        if track.day and days and track.day > max(days):
+            blocks = chain([b.marker(track.spans[0][0], m.CLEAR)], blocks)
+        streams.append(_uncovered(blocks, source, track, better))
+    for block in b.merge(streams):
+        yield _without_copies(block, twins) if twins else block
+
+
+def _rank(track: Track, tracks: Sequence[Track]) -> tuple[float, ...]:
+    """Orders, then the deepest book, then the most events, then the earliest of a layout."""
+    counts = np.sum([one.counts for one in tracks if one.layout == track.layout], axis=0)
+    depth = round(counts[m.LEVEL] / max(counts[m.SNAPSHOT], 1))
+    return not counts[m.ADD], -depth, -counts.sum(), track.spans[0][0]
+
+
+def _overlap(one: Track, other: Track) -> bool:
+    return one.spans[0][0] <= other.spans[-1][1] and other.spans[0][0] <= one.spans[-1][1]
+
+
+def _uncovered(
+    blocks: Iterator[Block], source: int, track: Track, better: Sequence[Track]
+) -> Iterator[Block]:
+    for block in blocks:
+        block[SOURCE] = source
+        covered = np.zeros(block.shape[1], bool)
+        for other in better:
+            covered |= _covered(block, track, other)
+        yield b.where(block, ~covered)
+
+
+def _covered(block: Block, track: Track, other: Track) -> Column:
+    """The events for which a better source stands."""
+    by_arrival = track.has_arrivals and other.has_arrivals
+    times = b.seen_at(block) if by_arrival else block[TS]
+    firsts, lasts = np.array(other.spans).T[2:] if by_arrival else np.array(other.spans).T[:2]
+    if other.count(m.OPEN) and not (has_book(other) or other.count(*m.TRADES)):
+        firsts, lasts = firsts[:1], lasts[-1:]  # a bar may be longer than a gap
+    at = np.searchsorted(firsts, times, "right") - 1
+    within = (at >= 0) & (times <= lasts[at])
+    inner = within & (times < lasts[at])
+    found = np.zeros(len(times), bool)
+    if other.count(m.OPEN):  # one bar closes when the next opens
+        is_open = block[b.KIND] == m.OPEN
+        found |= b.is_kind(block, m.BARS) & np.where(is_open, inner, within & (times > firsts[at]))
+    if other.layout != track.layout:
+        kinds = [*_BOOK * has_book(other), *m.TRADES * bool(other.count(*m.TRADES))]
+        found |= within & b.is_kind(block, kinds)
+    elif has_book(other):  # the last instant may go on in the next file
+        found |= inner & b.is_kind(block, [*_BOOK, *m.TRADES])
+    return found
+
+
+def _without_copies(block: Block, twins: set[int]) -> Block:
+    """Equal events count as often as the source that has most of them."""
+    places = np.flatnonzero(b.is_kind(block, _COUNTED) & np.isin(block[SOURCE], list(twins)))
+    times, sources = block[TS, places], block[SOURCE, places]
+    places = places[np.isin(times, times[1:][(np.diff(times) == 0) & (np.diff(sources) != 0)])]
+    keep = np.ones(block.shape[1], bool)
+    seen, kept = Counter[object](), Counter[object]()
+    for at, message in zip(places, b.to_messages(block[:, places]), strict=True):
+        event, source = message[:-1], block[SOURCE, at]
+        seen[event, source] += 1
+        keep[at] = seen[event, source] > kept[event]
+        kept[event] += int(keep[at])
+    return b.where(block, keep)

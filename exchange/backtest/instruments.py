@@ -1,0 +1,135 @@
+"""Which instrument a row belongs to, and its terms: stated by the user or a file, or guessed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from datetime import date
+from decimal import Decimal
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import msgspec
+
+from exchange.backtest import messages as m
+from exchange.errors import OperatorFault
+from exchange.files import documents
+from exchange.model.notation.spelling import choose
+from exchange.sim import arguments as a
+
+KINDS = ("equity", "spot", "future", "perpetual", "option")
+METADATA_KEY = b"lockstep.instruments.1"
+TRUTH = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
+Terms = dict[str, Any]
+
+_QUOTES = "FDUSD|USDT|USDC|USD|EUR|GBP|JPY|BTC|ETH"
+_PAIR = re.compile(rf"([A-Z0-9]{{2,}}?)[-_/]?({_QUOTES})")
+_LINEAR = re.compile(rf"([A-Z0-9]{{2,}}?)[-_/]?({_QUOTES})[-_:](SWAP|PERP|PERPETUAL|\2|\d{{6}})")
+_INVERSE = re.compile(
+    r"bitmex:(XBT)(?:USD|[A-Z]\d\d)|deribit:([A-Z]+)-(?:PERPETUAL|\d+[A-Z]{3}\d\d)"
+    r"|bybit:([A-Z]+)USD|binance-delivery:([A-Z]+)USD_\w+|okex-\w+:([A-Z]+)-USD-\w+"
+    r"|huobi-dm-swap:([A-Z]+)-USD|huobi-dm:([A-Z]+)_[CN][WQ]"
+)
+_PERPETUAL_VENUES = re.compile(r".*-(futures|swap|derivatives)|bybit|hyperliquid|dydx.*")
+
+
+class Key(NamedTuple):
+    """An instrument as its source names it.
+
+    Attributes:
+        contract: tells apart the contracts for which a symbol such as ES.c.0 stands in turn.
+    """
+
+    venue: str
+    symbol: str
+    contract: str = ""
+
+    def names(self) -> list[str]:
+        """What a user may call it, in plain form, the most specific last."""
+        return [plain(self.symbol), plain(f"{self.venue}:{self.symbol}")]
+
+
+class Description(msgspec.Struct, frozen=True):
+    """What a saved event table keeps of an instrument. `day` is as in `Track`."""
+
+    key: Key
+    stated: Terms
+    guessed: Terms
+    day: date | None = None
+
+
+def plain(symbol: str) -> str:
+    """A name without case and separators."""
+    return re.sub(r"[-_/ ]", "", symbol.upper())
+
+
+def listable(name: str) -> str:
+    """A name in the characters of a symbol."""
+    return re.sub(r"[^A-Z0-9.-]", "-", name.upper())
+
+
+def guess_terms(key: Key) -> Terms:
+    """What the names of a crypto venue and symbol suggest."""
+    symbol = key.symbol.upper()
+    kind = "future" if re.search(r"(\d|_[CN][WQ])$", symbol) else "perpetual"
+    if found := _INVERSE.fullmatch(f"{key.venue}:{symbol}"):
+        coin, size = "".join(found.groups("")), 1
+        if key.venue.startswith(("binance", "okex", "huobi")):  # these count contracts
+            size = 100 if coin == "BTC" else 10
+        return {"inverse": True, "base_asset": coin, "kind": kind, "multiplier": size}
+    if found := _LINEAR.fullmatch(symbol):
+        return {"base_asset": found[1], "currency": found[2], "kind": kind}
+    is_derivative = _PERPETUAL_VENUES.fullmatch(key.venue)
+    if found := _PAIR.fullmatch(symbol):
+        names = {"symbol": "-".join(found.groups()), "base_asset": found[1], "currency": found[2]}
+        return names | {"kind": kind if is_derivative else "spot"}
+    return {"kind": kind} if is_derivative else {}
+
+
+def checked_terms(given: Mapping[str, Any]) -> Terms:
+    """Fields of `Contract` from a user's values. Raises ValueError."""
+    terms = {name.strip().lower().replace("-", "_"): value for name, value in given.items()}
+    a.check_names("term", terms, m.Contract.__struct_fields__)
+    return {name: _term(name, value) for name, value in terms.items() if value is not None}
+
+
+def _term(name: str, value: Any) -> object:
+    if name in {"tick", "lot", "multiplier"}:
+        units = a.unsigned(name, value, decimals=m.DECIMALS)
+        if not units:
+            raise ValueError(f"{name}: 0 must be positive")
+        return units // m.ONE if name == "multiplier" and not units % m.ONE else m.displayed(units)
+    if name == "expiry_ns":
+        return a.unsigned(name, value)
+    text = str(value).strip()
+    try:
+        if name == "inverse":
+            return TRUTH[choose(text, TRUTH)]
+        if name == "kind":
+            return text and choose(text, KINDS)
+    except ValueError as error:
+        raise ValueError(f"{name}: {error}") from None
+    return text.lower() if name == "venue" else text.upper()
+
+
+class Definitions(msgspec.Struct, forbid_unknown_fields=True):
+    """A definition file: terms by instrument, and the source's name for each of our columns."""
+
+    instruments: dict[str, Terms] = {}
+    columns: dict[str, str] = {}
+
+
+def read_definitions(path: Path) -> Definitions:
+    """A TOML file. Raises DataError."""
+    try:
+        found = documents.load(path, Definitions, parse_float=Decimal)
+    except OperatorFault as error:
+        raise m.DataError(str(error)) from error
+    for name, terms in found.instruments.items():
+        try:
+            if any(isinstance(value, dict) for value in terms.values()):
+                raise ValueError('put a symbol with dots in quotes, as in [instruments."ES.c.0"]')
+            found.instruments[name] = checked_terms(terms)
+        except ValueError as error:
+            raise m.DataError(f"{path}, instrument {name}: {error}") from None
+    return found

@@ -1,0 +1,45 @@
+"""Members with play money, whose orders are checked against it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from decimal import Decimal
+
+from exchange.backtest.live.paper import add_margin
+from exchange.backtest.messages import Contract
+from exchange.client import AsyncClient
+from exchange.client.messages import AccountLimits
+
+CASH, COINS = "10000000", "1000"
+
+
+async def add_trader(
+    operator: AsyncClient,
+    name: str,
+    contracts: Collection[Contract],
+    funds: Mapping[str, str] | None = None,
+) -> None:
+    """Create a member if it is new, and give it each asset that it has never had.
+
+    With a spot pair it has a cash account, and otherwise a margin account, which can sell short
+    and hold futures. The wallet for perpetuals gets the same amount as the account.
+    """
+    listed = {one.symbol: one for one in await operator.list_instruments()}
+    coins = {listed[one.symbol].base_asset for one in contracts} - {""}
+    if funds is None:
+        funds = dict.fromkeys(coins, COINS) | {one.currency: CASH for one in contracts}
+    if is_new := name not in {one.name for one in await operator.list_members()}:
+        await operator.create_member(name)
+    own = (await operator.portfolios(name))[0]
+    if is_new:
+        is_cash = coins and all(one.kind != "future" for one in contracts)
+        limits = AccountLimits(
+            account_type="ACCOUNT_TYPE_CASH" if is_cash else "ACCOUNT_TYPE_MARGIN"
+        )
+        await operator.set_account_limits(name, own.account, limits)
+    for asset in sorted(funds.keys() - {one.currency for one in own.balances}):
+        await operator.adjust_cash(name, own.account, asset, funds[asset], reason="paper")
+    perpetuals = {one.symbol for one in await operator.perpetuals()}
+    for one in contracts:
+        if one.symbol in perpetuals and one.currency in funds:
+            await add_margin(operator, (name, own.account), one, Decimal(funds[one.currency]))

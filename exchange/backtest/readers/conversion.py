@@ -1,0 +1,142 @@
+"""Read each source once, and group its events by instrument."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from itertools import pairwise
+
+from exchange.backtest import messages as m
+from exchange.backtest.events import blocks as b
+from exchange.backtest.events.track import Spool, Track
+from exchange.backtest.instruments import Key, Terms, plain
+from exchange.backtest.messages import DataError
+from exchange.backtest.readers.source import Reader
+from exchange.model.notation.spelling import suggestion
+
+SAMPLE = 5_000
+"""A fault among so many events of a source is raised at once, and a later one by the replay."""
+_NAMED_MAX = 8
+
+
+@dataclass
+class Found:
+    """What the sources have of one instrument. `since_ns` is set where its symbol rolls."""
+
+    key: Key
+    reader: Reader
+    tracks: list[Track] = field(default_factory=list)
+    stated: Terms = field(default_factory=dict)
+    guessed: Terms = field(default_factory=dict)
+    since_ns: int = 0
+
+
+class Conversion:
+    """Converts the chosen symbols, or all, up to a time."""
+
+    def __init__(self, symbols: Iterable[str], end_ns: int) -> None:
+        self._wanted, self._end_ns = {plain(symbol): symbol for symbol in symbols}, end_ns
+        self._spool, self._seen = Spool(), dict[Key, bool]()
+        self._found: dict[Key, Found] = {}
+        self._stated: dict[tuple[str, str], Terms] = {}
+        self._unused: list[Reader] = []
+
+    def read(self, reader: Reader) -> None:
+        """Convert a source. Raises DataError."""
+        tracks: dict[tuple[Key, str], Track] = {}
+        symbols: dict[str, None] = {}
+
+        def wanted(key: Key) -> bool:
+            symbols[key.symbol] = None
+            if key not in self._seen:
+                self._seen[key] = not self._wanted or bool(self._wanted.keys() & key.names())
+            return self._seen[key]
+
+        def check_choice() -> None:
+            if len(symbols) > 1 and reader.needs_choice and not self._wanted:
+                tracks.clear()
+                raise DataError(f"{reader.file.path} has {_some([*symbols])}; choose with --symbol")
+
+        try:
+            ended = set()
+            for key, layout, block in reader.parts(wanted):
+                check_choice()
+                kept = b.where(block, block[b.TS] <= self._end_ns)
+                if kept.size:
+                    new = Track(self._spool, reader.file.path.name, layout, reader.error)
+                    tracks.setdefault((key, layout), new).append(kept)
+                elif block.size and reader.needs_choice:  # such a source is in time order
+                    ended.add((key, layout))
+                    if ended >= tracks.keys() and len(ended) >= len(self._wanted):
+                        break
+            check_choice()
+        except DataError as error:
+            if not tracks or any(track.counts.sum() < SAMPLE for track in tracks.values()):
+                raise
+            for track in tracks.values():
+                track.fault = error
+        self._keep(reader, tracks)
+        if not (symbols or reader.stated):
+            raise DataError(f"{reader.file.path} has no rows of any instrument")
+
+    def _keep(self, reader: Reader, tracks: dict[tuple[Key, str], Track]) -> None:
+        for key, terms in reader.stated.items():
+            self._stated.setdefault((key.venue, key.contract or plain(key.symbol)), {}).update(
+                terms
+            )
+        for (key, _), track in tracks.items():
+            track.day = reader.fresh_day
+            one = self._found.setdefault(key._replace(symbol=plain(key.symbol)), Found(key, reader))
+            one.tracks.append(track)
+            one.guessed = reader.guessed.get(key, {}) | one.guessed
+        if not tracks:
+            self._unused.append(reader)
+
+    def instruments(self) -> list[Found]:
+        """All that were read. Rows without a venue join their symbol's only venue."""
+        known = {name for key in self._seen for name in key.names()}
+        seen = list(dict.fromkeys(key.symbol for key in self._seen))
+        for name, symbol in self._wanted.items():
+            if name not in known and (seen or not self._unused):
+                hint = suggestion(symbol, seen) or f"; it has {_some(seen)}"
+                raise DataError(f"the data has no symbol {symbol!r}{hint}")
+        if self._unused and not self._found:
+            hint = " before the end" if seen else "; it has terms, so add a file of market data"
+            raise DataError(f"{self._unused[0].file.path} has no orders or trades to replay{hint}")
+        families: dict[tuple[str, str], list[Found]] = defaultdict(list)
+        for key, one in list(self._found.items()):
+            one.stated = self._stated.get((key.venue, key.contract or key.symbol), {})
+            if key.contract:
+                families[key.venue, key.symbol].append(one)
+            elif not key.venue:
+                named = [v for k, v in self._found.items() if k.venue and k.symbol == key.symbol]
+                if len(named) == 1:
+                    named[0].tracks += self._found.pop(key).tracks
+        for family in families.values():
+            self._roll(family)
+        return list(self._found.values())
+
+    def _roll(self, family: Sequence[Found]) -> None:
+        """Halt each contract of a continuous symbol while the data follows another."""
+        starts = sorted(
+            (span[0], at)
+            for at, one in enumerate(family)
+            for track in one.tracks
+            for span in (track.spans[:1] if track.count(m.HALT) else track.spans)
+            if track.first_price
+        )
+        halts = [Track(self._spool, "", "roll", one.reader.error) for one in family]
+        for (_, old), (ts_ns, new) in pairwise(starts):
+            if old != new:
+                halts[old].append(b.marker(ts_ns, m.HALT))
+                if halts[new].spans:
+                    halts[new].append(b.marker(ts_ns, m.RESUME))
+        for one, track in zip(family, halts, strict=True):
+            one.since_ns = min(x.spans[0][0] for x in one.tracks) * (len(family) > 1)
+            one.tracks += [track] * bool(track.spans)
+
+
+def _some(symbols: Sequence[str]) -> str:
+    more = f" and {len(symbols) - _NAMED_MAX} more" if len(symbols) > _NAMED_MAX else ""
+    return ", ".join(symbols[:_NAMED_MAX]) + more

@@ -1,0 +1,117 @@
+"""Recognise a table by its column names, or by its first row if it has none."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+
+from exchange.sim import arguments as a
+
+ALIASES = {
+    "time": "timestamp ts ts_event exchange_time transaction_time transact_time open_time "
+    "calc_time datetime date __index_level_0__",
+    "arrival": "local_timestamp arrival_time ts_recv",
+    "date": "",
+    "venue": "exchange",
+    "symbol": "ticker instrument pair",
+    "event": "",
+    "side": "aggressor",
+    "is_buyer_maker": "buyer_maker",
+    "is_snapshot": "",
+    "price": "px",
+    "qty": "amount size quantity volume vol",
+    "id": "trade_id agg_trade_id",
+    "bid_price": "bid best_bid best_bid_price bid_px",
+    "ask_price": "ask best_ask best_ask_price ask_px",
+    "bid_qty": "bid_size bid_amount bid_volume best_bid_qty bid_sz",
+    "ask_qty": "ask_size ask_amount ask_volume best_ask_qty ask_sz",
+    "open": "",
+    "high": "",
+    "low": "",
+    "close": "",
+    "volume": "vol qty",
+    "close_time": "",
+    "funding_rate": "last_funding_rate",
+    "funding_time": "funding_timestamp next_funding_time",
+    "index_price": "",
+    "mark_price": "",
+}
+"""Our column names, and the others under which they are found."""
+SHAPES = {
+    "events": ("event", "side", "price", "qty"),
+    "bars": ("open", "high", "low", "close"),
+    "quotes": ("bid_price", "bid_qty", "ask_price", "ask_qty"),
+    "levels": ("is_snapshot", "side", "price", "qty"),
+    "trades": ("price", "qty"),
+    "funding": ("funding_rate",),
+    "index": ("index_price",),
+    "marks": ("mark_price",),
+}
+_DEEP = (
+    re.compile(r"(?P<side>bid|ask)s?(?P<n>\d+)(?P<what>price|amount|size|qty)"),
+    re.compile(r"(?P<side>bid|ask)(?P<what>price|px|amount|size|sz|qty)(?P<n>\d+)"),
+)
+_BAR = "time open high low close volume"
+_UNNAMED = {  # by the cells of a row: a Time, a Number or a Boolean. All but the last are Binance's
+    "TN{4}[NT]T[NT]{5}": f"{_BAR} close_time",
+    "[NT]N[NT]{3}TBB?": "agg_trade_id price qty first last time is_buyer_maker",
+    "[NT]N[NT]{2}TBB?": "id price qty value time is_buyer_maker",
+    "TN{4}[NT]{0,2}": _BAR,
+}
+_SHOWN_MAX = 30
+
+
+def _bare(name: str) -> str:
+    return re.sub(r"[\W_]", "", name.lower())
+
+
+def names_for(row: Sequence[str]) -> list[str] | None:
+    """Column names for a file that starts with data; None if the row is its heading."""
+    kinds = "".join(map(_cell_kind, row))
+    if not set(kinds) & set("NT"):
+        return None
+    known = next((v.split() for k, v in _UNNAMED.items() if re.fullmatch(k, kinds)), [])
+    return [*known, *map(str, range(len(known) + 1, len(row) + 1))][: len(row)]
+
+
+def _cell_kind(cell: str) -> str:
+    patterns = {"T": r"\d{8,}(\.0)?|\d{4}[-/.]\d\d[-/.]\d\d.*", "N": r"-?[\d.]+(e[-+]?\d+)?"}
+    patterns["B"] = "true|false"
+    return next((k for k, v in patterns.items() if re.fullmatch(v, cell.strip().lower())), "?")
+
+
+def places_of(names: Sequence[str], mapped: Mapping[str, str]) -> dict[str, int]:
+    """The position of each of our columns. `mapped` has the user's names, or positions from 1."""
+    a.check_names("column", mapped, ALIASES)
+    found = {_bare(name): at for at, name in reversed(list(enumerate(names)))}
+    usable = {str(at + 1): at for at in range(len(names))} | found
+    places = {k: usable[_bare(str(v))] for k, v in mapped.items() if _bare(str(v)) in usable}
+    found = {name: at for name, at in found.items() if at not in places.values()}
+    for ours, others in ALIASES.items():
+        for name in map(_bare, (ours, *others.split())):
+            if name in found:
+                places.setdefault(ours, found[name])
+    deep = {at: x for name, at in found.items() for one in _DEEP if (x := one.fullmatch(name))}
+    for at, level in deep.items():
+        depth = int(level["n"]) - min(int(x["n"]) for x in deep.values())
+        what = "price" if level["what"].startswith("p") else "qty"
+        places.setdefault(f"{level['side']}_{what}{depth or ''}", at)
+    if found.get("") == 0:  # pandas writes its index without a name
+        places.setdefault("time", 0)
+    return places
+
+
+def shape_of(columns: Collection[str]) -> str:
+    """The kind of table that has these of our columns, or ""."""
+    return next((k for k, v in SHAPES.items() if {"time", *v} <= set(columns)), "")
+
+
+def how_to_map(names: Sequence[str]) -> str:
+    """The refusal of a table of an unknown kind."""
+    shown = ", ".join(f"{name!r:.40}" for name in names[:_SHOWN_MAX])
+    needs = "; ".join(f"{k}: {', '.join(SHAPES[k])}" for k in list(SHAPES)[1:6])
+    return (
+        f"is not LOBSTER, ITCH 5.0, DBN or a known table. Its columns are {shown}. A table needs "
+        f"time, and for {needs}. Map yours by name or position, as in --column price=last or "
+        '--column time=1 (in Python, columns={"price": "last"})'
+    )

@@ -1,0 +1,1 @@
+"""Play recordings on the engine of a backtest."""

@@ -1,0 +1,37 @@
+"""The market as the user of a backtest has it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from exchange.engine.build import AUTO
+from exchange.sim import Market
+from exchange.sim.log import Log
+
+
+class SharedMarket(Market):
+    """Native replay defers recorded orders that nothing can meet yet.
+
+    Limits, other members' orders and queries could meet any of them. So each use of this market,
+    except for fees and deposits, first calls `on_use`, which ends the deferral.
+    """
+
+    _context = None  # no native shortcuts, which would not read `_log`
+
+    def __init__(self, market: Market, log: Log, on_use: Callable[[], None]) -> None:
+        self._shared, self._on_use = log, on_use
+        vars(self).update(set_fees=market.set_fees, deposit=market.deposit)
+
+    @property
+    def _log(self) -> Log:  # type: ignore[override]
+        self._on_use()
+        return self._shared
+
+    @classmethod
+    def restore(cls, snapshot: bytes, engine: str = AUTO, *, record: bool = False) -> Any:
+        """A copy is an ordinary market."""
+        return Market.restore(snapshot, engine, record=record)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Market.restore, (self.snapshot(),)

@@ -1,0 +1,79 @@
+"""What a report says about its run: the settings, and the limits of the data."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import Any
+
+from msgspec.structs import asdict
+
+from exchange.backtest.readers.recording import Recording
+from exchange.backtest.results import Results
+from exchange.backtest.strategy import Strategy
+from exchange.model.money.risk import FIXED_FEE_DECIMALS, FeeSchedule
+from exchange.model.notation.decimals import decimal_of, trimmed_text
+from exchange.schedule.moments import show_length
+from exchange.sim import Market
+from exchange.sim import arguments as a
+
+
+def settings(
+    strategy: Strategy,
+    recordings: Sequence[Recording],
+    market: Market,
+    latencies: tuple[a.Duration | None, a.Duration],
+) -> dict[str, Any]:
+    """As plain values. The latencies are those of the feed and of orders."""
+    feed, orders = latencies
+    if feed is None:
+        kinds = {"as recorded" if one.has_arrivals else "1ms" for one in recordings}
+        feed = " or ".join(sorted(kinds)) or "1ms"
+    symbols = {x.instrument.instrument_id: x.instrument.symbol for x in market.engine.instruments()}
+    schedules = market.engine.risk_settings().fee_schedules
+    return {
+        "parameters": {k: f"{getattr(strategy, k)!s:.200}" for k in strategy.parameters()},
+        "files": list(dict.fromkeys(name for one in recordings for name in one.sources if name)),
+        "terms": {one.contract.symbol: one.describe() for one in recordings},
+        "fee_rates": {symbols.get(one.instrument_id, "all"): _rates(one) for one in schedules},
+        "feed_latency": _duration(feed),
+        "order_latency": _duration(orders),
+    }
+
+
+def _duration(value: a.Duration) -> str:
+    return value if isinstance(value, str) else show_length(a.nanoseconds(value))
+
+
+def _rates(one: FeeSchedule) -> str:
+    fixed = (
+        f", {name.replace('_', ' ')} {decimal_of(units, FIXED_FEE_DECIMALS):f}"
+        for name, units in asdict(one).items()
+        if units and "per_" in name
+    )
+    return f"maker {one.maker_ppm} ppm, taker {one.taker_ppm} ppm{''.join(fixed)}"
+
+
+def notes(
+    results: Results, recordings: Sequence[Recording], margined: Collection[str]
+) -> Iterator[str]:
+    """One sentence for each thing that a reader of the figures should know."""
+    for symbol, qty in results.unfilled.items():
+        yield (
+            f"{symbol}: market orders for {trimmed_text(qty)} did not fill, as the book had no "
+            "more; use deeper data or smaller orders"
+        )
+    for one in recordings:
+        symbol, key = one.contract.symbol, one.description.key
+        if not one.has_book:
+            price = "the next trade's price" if one.has_trades else "the open of their bar"
+            yield f"{symbol}: the data has no book, so market orders fill whole at {price}"
+        elif not one.has_trades:
+            yield f"{symbol}: the data has no trades, so orders fill only when the book crosses"
+        if one.contract.kind == "perpetual" and not one.funding_step_ns:
+            paid = "the engine computes them" if symbol in margined else "none is paid"
+            yield f"{symbol}: the data has no funding rates, so {paid}"
+        family = (x for x in recordings if x.description.key[:2] == key[:2])
+        if results.positions[symbol] and any(
+            x.first_ns >= one.last_ns > one.first_ns for x in family
+        ):
+            yield f"{symbol}: the position was open at the roll, and is valued at its last price"
