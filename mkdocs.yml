@@ -99,6 +99,7 @@ nav:
       - back-office/kyc.md
   - Research:
       - research/backtesting.md
+      - research/market-data.md
       - research/paper-trading.md
       - research/simulation.md
       - research/history.md

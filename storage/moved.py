@@ -135,6 +135,12 @@ GROUPED = {
 
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
+    "cli.local.paper_venue:CASH COINS": "exchange.backtest.live.traders",
+    "exchange.backtest.readers.recording:JUMP_MAX": "exchange.backtest.events.track",
+    "exchange.backtest.readers.recording:SAMPLE": ".conversion",
+    "exchange.backtest.readers.tardis": ".table",
+    "exchange.backtest.readers.tardis:Tardis": ".table:Table",
+    "exchange.backtest.simulated:RecordedOrders": ".replay.recorded_orders",
     "exchange.client.orders.session:COMMAND_BYTES_SPARE": "exchange.client.channel.machine",
     "exchange.client.orders.session:MESSAGE_BYTES_SPARE": "exchange.client.channel.machine",
     "exchange.client.orders.session:SILENT_LOOKS SILENT_S SessionCall": ".carriers",

@@ -59,6 +59,9 @@ DEFAULTS: Final = {
     "binance_resends": Default(
         _FROM_04, "an exact copy of a signed Binance transfer or withdrawal moves nothing"
     ),
+    "tested_ccxt_venues": Default(
+        _FROM_04, "the router refuses to start with a ccxt exchange that has no tested profile"
+    ),
     "fix_order_source": Default(
         _FROM_03, "a FIX order records its session, so only that can retry it"
     ),
