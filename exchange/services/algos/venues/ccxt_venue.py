@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
 import time
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
@@ -17,6 +16,7 @@ from exchange.redaction import describe
 from exchange.services.algos.execution.parent import UNVERIFIED, Child, Outcome
 from exchange.services.algos.execution.router import Levels
 from exchange.services.algos.units import SIDE_NAMES, qty_text, qty_units, value_units
+from exchange.services.algos.venues.ccxt_profiles import PROFILES, Profile
 from exchange.services.algos.venues.connector import DEPTH, well_formed
 from exchange.services.runtime.outbound.outside_venue import ANSWER_S, OutsideVenue
 
@@ -31,6 +31,7 @@ class CcxtVenue:
 
     def __init__(self, venue: OutsideVenue, symbols: Mapping[str, str]) -> None:
         self._ccxt, self._client, self._symbols = venue.ccxt, venue.ccxt_client(), symbols
+        self._profile = PROFILES.get(self._client.id, Profile())
         self._loading: asyncio.Task[Any] | None = None
         self._order_ids: dict[str, str] = {}
 
@@ -60,7 +61,7 @@ class CcxtVenue:
                     SIDE_NAMES[child.sign],
                     qty_text(instrument, child.qty),
                     shown_price(instrument, child.price),
-                    {"timeInForce": "IOC", **_named(child)},
+                    {"timeInForce": "IOC", **self._profile.named(child)},
                 )
             except (
                 errors.InvalidOrder,
@@ -76,12 +77,16 @@ class CcxtVenue:
         async with self._market(instrument) as symbol:
             known = self._order_ids.get(child.id)
             try:
-                order = await self._client.fetch_order(
-                    known, symbol, {} if known else _named(child)
-                )
+                order = await self._profile.find(self._client, symbol, child, known)
             except self._ccxt.OrderNotFound:
+                order = None
+            except (self._ccxt.ArgumentsRequired, self._ccxt.NotSupported):  # no retry would help
+                return Outcome(reject=UNVERIFIED)
+            if order is None:
                 if known or time.time_ns() - child.sent_ns < GIVEN_UP_NS:
-                    raise
+                    raise ConnectionError(
+                        f"OrderNotFound: {self._client.id} does not show {child.id}"
+                    )
                 return Outcome(reject=UNVERIFIED)
             if order["status"] == "open":  # the venue has ignored the time in force
                 await self._client.cancel_order(order["id"], symbol)
@@ -122,8 +127,3 @@ class CcxtVenue:
             return Outcome()
         price = parse_decimal(str(order["cost"])) / parse_decimal(str(order["filled"]))
         return Outcome(filled, value_units(instrument, price, filled))
-
-
-def _named(child: Child) -> dict[str, str]:
-    """Exchanges differ in the characters and lengths that they take in an id."""
-    return {"clientOrderId": hashlib.sha256(child.id.encode()).hexdigest()[:32]}

@@ -15,8 +15,10 @@ from exchange.errors import OperatorFault
 from exchange.model.enums import AssetClass, Phase
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
+from exchange.model.venue.editions import default_of
 from exchange.services.algos.config import Config, VenueConfig
 from exchange.services.algos.execution.router import LIT, VenueBook, View
+from exchange.services.algos.venues.ccxt_profiles import PROFILES
 from exchange.services.algos.venues.ccxt_venue import CcxtVenue
 from exchange.services.algos.venues.connector import DEPTH, VENUE_ERRORS, Connector
 from exchange.services.algos.venues.fix_venue import FixVenue
@@ -182,6 +184,7 @@ async def _connector(ctx: Context[Config], config: VenueConfig) -> Connector:
     if config.protocol == "fix":
         venue = FixVenue(outside, config.symbols)
     elif config.protocol == "ccxt":
+        _check_profile(ctx, config)
         venue = CcxtVenue(outside, config.symbols)
     elif outside.token or config.member:
         venue = GrpcVenue(outside.grpc_client(), config.symbols)
@@ -191,3 +194,15 @@ async def _connector(ctx: Context[Config], config: VenueConfig) -> Connector:
         )
     ctx.cleanup.push_async_callback(venue.close)
     return venue
+
+
+def _check_profile(ctx: Context[Config], config: VenueConfig) -> None:
+    if config.exchange in PROFILES:
+        return
+    text = (
+        f"algos.venues {config.name}: routing to {config.exchange!r} is not tested, so a fill "
+        f"there may never be booked; use one of {', '.join(PROFILES)}"
+    )
+    if default_of(ctx.home.directory.edition, "tested_ccxt_venues"):
+        raise OperatorFault(text)
+    ctx.log.warning("%s", text)

@@ -1,0 +1,90 @@
+"""How a child order is named and found again at each ccxt exchange that the router is tested on."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass
+from typing import Any
+
+from exchange.model.units import NS_PER_MS
+from exchange.services.algos.execution.parent import Child
+
+Order = dict[str, Any]
+WINDOW_MS = 120_000
+"""Where orders must be listed, those within this time of the child are."""
+
+
+@dataclass(frozen=True)
+class Profile:
+    """For an exchange whose `fetch_order` takes a client order id."""
+
+    id_length: int = 32
+    id_parameter: str = "clientOrderId"
+    no_order_id: str | None = None
+
+    def client_id(self, child: Child) -> str:
+        """Exchanges differ in the characters and lengths that they take."""
+        return hashlib.sha256(child.id.encode()).hexdigest()[: self.id_length]
+
+    def named(self, child: Child) -> dict[str, str]:
+        """The parameter that carries that id."""
+        return {self.id_parameter: self.client_id(child)}
+
+    async def find(self, client: Any, symbol: str, child: Child, known: str | None) -> Order | None:
+        """A child, by the exchange's id if that is known. May also raise ccxt's OrderNotFound."""
+        named = {} if known else self.named(child)
+        order: Order = await client.fetch_order(known or self.no_order_id, symbol, named)
+        return order if order["id"] else None
+
+    def _among(self, orders: list[Order], child: Child) -> Order | None:
+        wanted = self.client_id(child)  # it may come back as a UUID
+        return next((x for x in orders if str(x["clientOrderId"]).replace("-", "") == wanted), None)
+
+
+class _Bybit(Profile):
+    """Recent orders and older ones are in two lists."""
+
+    async def find(self, client: Any, symbol: str, child: Child, known: str | None) -> Order | None:
+        for fetch in (client.fetch_open_orders, client.fetch_canceled_and_closed_orders):
+            orders = await fetch(symbol, params={"orderLinkId": self.client_id(child)})
+            if order := self._among(orders, child):
+                return order
+        return None
+
+
+class _Kraken(Profile):
+    """Only the lists take a client order id."""
+
+    async def find(self, client: Any, symbol: str, child: Child, known: str | None) -> Order | None:
+        if known:
+            return await super().find(client, symbol, child, known)
+        for fetch in (client.fetch_closed_orders, client.fetch_open_orders):
+            if order := self._among(await fetch(symbol, params=self.named(child)), child):
+                return order
+        return None
+
+
+class _Coinbase(Profile):
+    """No query takes a client order id."""
+
+    async def find(self, client: Any, symbol: str, child: Child, known: str | None) -> Order | None:
+        if known:
+            return await super().find(client, symbol, child, known)
+        sent_ms = child.sent_ns // NS_PER_MS
+        window = {"until": sent_ms + WINDOW_MS, "paginate": True, "maxRetries": 0}
+        return self._among(
+            await client.fetch_orders(symbol, sent_ms - WINDOW_MS, None, window), child
+        )
+
+
+PROFILES = {
+    "binance": Profile(),
+    "binanceus": Profile(),
+    "bitget": Profile(no_order_id=""),  # with None, ccxt fails to word OrderNotFound
+    "bybit": _Bybit(),
+    "coinbase": _Coinbase(id_parameter="client_order_id"),
+    "gate": Profile(id_length=26),
+    "kraken": _Kraken(),
+    "kucoin": Profile(),
+    "okx": Profile(),
+}
