@@ -36,6 +36,7 @@ ORDERS_AT_ONCE_MAX = 20_000
 LINKS_MAX = 10_000
 """`oco` and `parent` can name an open order, or one of so many that were filled last."""
 _POST_ONLY = int(OrderFlag.POST_ONLY)
+_make: Any = tuple.__new__  # a named tuple, in a third of the time of its constructor
 _ENDED = {"filled", "canceled", "expired"}
 _QUANTITIES = {"qty", *(term.sim for term in NAMED_TERMS if term.unit is Unit.QUANTITY)}
 
@@ -377,7 +378,10 @@ class SimulatedSession(Session):
                 self._published[symbol] = depth
                 prices, qtys = self._units[symbol].shown_price, self._qtys[symbol]
                 sides = depth or ((), ())
-                book = Book(*[[Level(prices[p], qtys[q], n) for p, q, n in x] for x in sides])
+                book: Book[Level] = _make(Book, ([], []))
+                for shown, side in zip(book, sides, strict=True):
+                    for price, qty, count in side:
+                        shown.append(_make(Level, (prices[price], qtys[qty], count)))
                 self.feed.send(symbol, self.deliver_book, symbol, book)
                 if watch := self.watches.get(symbol):
                     watch(*_deepest(depth, levels))

@@ -107,7 +107,7 @@ def merge(streams: Sequence[Iterator[Block]]) -> Iterator[Block]:
                 if (block := next(stream, None)) is None:
                     del unread[at]
                     break
-                held[at] = np.hstack([held[at], block])
+                held[at] = np.hstack([held[at], block]) if held[at].size else block
         horizon = min((held[at][TS, -1] for at in unread), default=INT_MAX)
         cuts = [int(np.searchsorted(block[TS], horizon)) for block in held]
         due = np.hstack([block[:, :cut] for block, cut in zip(held, cuts, strict=True)])

@@ -114,36 +114,42 @@ class Mirror {
   struct Level {
     int side = 0;
     int64_t price = 0, qty = 0;
-    std::list<Order> orders;
+    Level* next_in_bucket = nullptr;
+    std::list<Order> orders{};
   };
 
   int64_t best(int side) const {
     return levels_[side].empty() ? farthest(side) : levels_[side].begin()->second.price;
   }
-  Level*& cached(int side, int64_t price) {
-    return cache_[(uint64_t(rank(side, price)) * 0x9E3779B97F4A7C15ull >> 40) & (cache_.size() - 1)];
-  }
-  // It may be empty.
-  Level* find_level(int side, int64_t price) {
-    Level*& level = cached(side, price);
-    if (level && level->price == price && level->side == side) return level;
-    auto found = levels_[side].find(rank(side, price));
-    return found == levels_[side].end() ? nullptr : level = &found->second;
+  // The link to a level, which may be empty, or the null link where it belongs.
+  Level*& link_to(int side, int64_t price) {
+    constexpr uint64_t kOdd = 0x9E3779B97F4A7C15;
+    uint64_t mixed = uint64_t(rank(side, price)) * kOdd;  // prices are multiples of a tick
+    Level** link = &buckets_[(mixed ^ mixed >> 32) * kOdd >> (64 - bucket_bits_)];
+    while (*link && ((*link)->price != price || (*link)->side != side)) link = &(*link)->next_in_bucket;
+    return *link;
   }
   Level* level_at(int side, int64_t price) {
-    Level* level = find_level(side, price);
+    Level* level = link_to(side, price);
     return level && level->qty ? level : nullptr;
   }
   Level* new_level(int side, int64_t price) {
-    if (Level* empty = find_level(side, price)) return --empty_levels_, empty;
-    if (levels_[side].size() * 8 > cache_.size()) cache_.assign(cache_.size() * 2, nullptr);
-    return &levels_[side].try_emplace(rank(side, price), Level{side, price, 0, {}}).first->second;
+    if (Level* empty = link_to(side, price)) return --empty_levels_, empty;
+    if (levels_[side].size() * 4 > buckets_.size()) {
+      for (Level* level : std::exchange(buckets_, std::vector<Level*>(size_t{1} << ++bucket_bits_)))
+        while (level) {
+          Level* next = std::exchange(level->next_in_bucket, nullptr);
+          link_to(level->side, level->price) = level;
+          level = next;
+        }
+    }
+    return link_to(side, price) = &levels_[side].try_emplace(rank(side, price), Level{side, price}).first->second;
   }
   // An empty level is soon needed again, so it stays, but never as the first or the last.
   void retire(Level& level) {
     auto& levels = levels_[level.side];
     auto erase = [&](auto place) {
-      cached(place->second.side, place->second.price) = nullptr;
+      link_to(place->second.side, place->second.price) = place->second.next_in_bucket;
       levels.erase(place);
       --empty_levels_;
     };
@@ -364,7 +370,8 @@ class Mirror {
   Venue& venue_;
   int64_t tick_, gone_[3] = {0, 0, kNoAsk};
   std::map<int64_t, Level> levels_[3];  // by side and rank; side 0 stays empty
-  std::vector<Level*> cache_ = std::vector<Level*>(64);
+  int bucket_bits_ = 6;
+  std::vector<Level*> buckets_ = std::vector<Level*>(size_t{1} << bucket_bits_);  // the levels by a hash
   std::list<Order> spare_;
   size_t empty_levels_ = 0, deferred_[3] = {};
   std::unordered_map<int64_t, Place> named_;
