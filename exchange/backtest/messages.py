@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import heapq
+from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
+from operator import itemgetter
 from typing import Any, Final
 
 import msgspec
@@ -108,3 +111,24 @@ class Contract(msgspec.Struct, frozen=True):
 def displayed(units: int) -> Decimal:
     """A message's price or quantity as a number."""
     return decimal_of(units, DECIMALS)
+
+
+def merged(streams: Sequence[Iterator[Any]], key: Any = itemgetter(0)) -> Iterator[Any]:
+    """Streams in time order; at one time, the earlier stream goes first."""
+    return streams[0] if len(streams) == 1 else iter(heapq.merge(*streams, key=key))
+
+
+Levels = Mapping[tuple[int, int], int]
+"""Quantities by side and price."""
+
+
+def level_changes(before: Levels, after: Levels, ts_ns: int, number: int) -> Iterator[Message]:
+    """The messages that turn one snapshot into the next.
+
+    Unchanged levels are repeated, because a trade may have taken from them in between.
+    """
+    for side, price in before:
+        if (side, price) not in after:
+            yield ts_ns, LEVEL, 0, side, price, 0, number
+    for (side, price), qty in after.items():
+        yield ts_ns, LEVEL, 0, side, price, qty, number

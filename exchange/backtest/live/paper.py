@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
 from itertools import count, repeat
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.backtest import messages as m
+from exchange.backtest.messages import Levels, level_changes, merged
 from exchange.backtest.mirror import MAKER, ORDERS_PER_ACCOUNT, TAKER, UNLIMITED, Mirror
-from exchange.backtest.readers.recording import Recording, merged
-from exchange.backtest.readers.source import Levels, level_changes
 from exchange.client import AsyncClient, cancel_order, instrument, new_id, new_order, replace_order
 from exchange.client.messages import AccountLimits, MarginTier, Mark, PerpetualTerms
 from exchange.model.enums import ExecType, OrderFlag, Phase
@@ -24,6 +23,9 @@ from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S
 from exchange.sim.results import REASONS
 
+if TYPE_CHECKING:
+    from exchange.backtest.readers.recording import Recording
+
 BATCH = 500
 GAP_MAX_S = 5.0
 """A longer silence in a recording, such as a night, is shortened to this."""
@@ -31,7 +33,7 @@ FOLLOWED_LEVELS = 50
 REASON = "as in the replayed market"
 FUND = "insurance"
 LEVERAGE, LEVERAGE_MAX, MAINTENANCE_RATE = 10, 100, "0.004"
-INDEX_EVERY_S = 1.0
+INDEX_EVERY_S, FAR = 1.0, 0.45
 _QTY_MAX = 10**15
 
 log = logging.getLogger("lockstep.paper")
@@ -159,6 +161,11 @@ async def add_margin(
         await operator.move_margin(one.symbol, amount, member=member, account=account)
 
 
+def in_time_order(recordings: Sequence[Recording]) -> Iterator[tuple[m.Message, str]]:
+    """The messages of all, each with its symbol."""
+    return merged([zip(x, repeat(x.contract.symbol)) for x in recordings], lambda pair: pair[0][0])
+
+
 class PaperMarket:
     """Sends a mirrored market as the member `MAKER`, whose accounts have no limits."""
 
@@ -168,9 +175,7 @@ class PaperMarket:
         self._mirrors: dict[str, Mirror] = {}
         self._contracts: dict[str, m.Contract] = {}
         self._warned: set[str] = set()
-        self._indexes: dict[
-            str, tuple[float, int]
-        ] = {}  # of perpetuals: when it was set, and to what
+        self._indexed: dict[str, tuple[float, int]] = {}  # time and price, by perpetual
         self._unfunded: list[tuple[str, str]] = []  # symbol and account
         self._numbers = count(1)
 
@@ -192,7 +197,7 @@ class PaperMarket:
             orders = QueuedOrders(listed, self._queue, contract.unit, new_account)
             self._contracts[symbol], self._mirrors[symbol] = contract, Mirror(orders, contract)
             if new_account:
-                self._indexes[symbol] = -INDEX_EVERY_S, 0
+                self._indexed[symbol] = -INDEX_EVERY_S, 0
                 self._unfunded.append((symbol, TAKER))
             await self._member.mass_cancel(symbol=symbol)
             await self._set_open(symbol, is_open=True)
@@ -200,18 +205,28 @@ class PaperMarket:
     async def replay(self, recordings: Sequence[Recording], speed: float = 1.0) -> None:
         """Send recordings at a multiple of their pace. The last book stays."""
         now = asyncio.get_running_loop().time
-        streams = [zip(x, repeat(self._mirrors[x.contract.symbol])) for x in recordings]
         async with self._member.order_session() as session:
             last_ns, due = 0, now()
-            for number, (message, mirror) in enumerate(merged(streams, lambda pair: pair[0][0])):
+            for number, (message, symbol) in enumerate(in_time_order(recordings)):
                 if last_ns and any(one.is_open for one in self._mirrors.values()):
                     due += min((message[0] - last_ns) / NS_PER_S, GAP_MAX_S) / speed
                 if (message[0] != last_ns and due > now()) or not number % BATCH:
                     await self._flush(session.send)
                     await asyncio.sleep(due - now())
                 last_ns = message[0]
-                mirror.apply(message)
+                self._mirrors[symbol].apply(message)
             await self._flush(session.send, 0)
+
+    async def play(self, messages: Iterable[tuple[m.Message, str]]) -> set[str]:
+        """Send messages at once, and return the reasons for which any were rejected."""
+        self._warned = set()
+        async with self._member.order_session() as session:
+            for message, symbol in messages:
+                self._mirrors[symbol].apply(message)
+                if len(self._queue) >= BATCH:
+                    await self._flush(session.send, 0)
+            await self._flush(session.send, 0)
+        return self._warned
 
     async def follow(self) -> None:
         """Mirror the consolidated book and tape of the opened instruments, until canceled."""
@@ -253,25 +268,36 @@ class PaperMarket:
         self._unfunded.append((symbol, name := f"{MAKER}.{next(self._numbers)}"))
         return name
 
-    async def _prepare_perpetuals(self, every_s: float) -> None:
-        """Fund the accounts of the queued orders. The index is the mirrored midpoint."""
-        operator, now = self._operator, asyncio.get_running_loop().time()
+    async def _fund_accounts(self) -> None:
+        """Fund the accounts of the queued orders."""
+        operator = self._operator
         while self._unfunded:
             symbol, account = self._unfunded.pop()
             if account not in {one.account for one in await operator.portfolios(MAKER)}:
                 await operator.create_account(MAKER, account)
             await add_margin(operator, (MAKER, account), self._contracts[symbol], UNLIMITED)
-        for symbol, (since, before) in self._indexes.items():
+
+    async def _follow_indexes(self, every_s: float, *, only_far: bool = False) -> None:
+        """Set each to the mirrored midpoint.
+
+        That comes after the orders, so that a liquidation meets the new book, unless they are so
+        far from the old index that its price band would reject them.
+        """
+        now = asyncio.get_running_loop().time()
+        for symbol, (since, before) in self._indexed.items():
             mirror = self._mirrors[symbol]
             price = mirror.midpoint() or mirror.last_price or mirror.lone_price()
-            if price and price != before and now >= since + every_s:
-                self._indexes[symbol] = now, price
-                await _set_index(operator, symbol, m.displayed(price))
+            if price and (
+                abs(price - before) > before * FAR if only_far else now >= since + every_s
+            ):
+                self._indexed[symbol] = now, price
+                await _set_index(self._operator, symbol, m.displayed(price))
 
     async def _flush(
         self, send: Callable[[list[Any]], Any], index_every_s: float = INDEX_EVERY_S
     ) -> None:
-        await self._prepare_perpetuals(index_every_s)
+        await self._fund_accounts()
+        await self._follow_indexes(index_every_s, only_far=True)
         queue = self._queue
         while queue:
             if isinstance(queue[0], tuple):
@@ -288,6 +314,7 @@ class PaperMarket:
                     self._warned.add(reason)
                     log.warning("the venue rejects replayed orders with %s", reason)
             del queue[:size]
+        await self._follow_indexes(index_every_s)
 
     async def _set_open(self, symbol: str, *, is_open: bool) -> None:
         phase = int((await self._operator.get_instrument(symbol)).phase)

@@ -36,7 +36,8 @@ async def add_trader(
         limits = AccountLimits(
             account_type="ACCOUNT_TYPE_CASH" if is_cash else "ACCOUNT_TYPE_MARGIN"
         )
-        await operator.set_account_limits(name, own.account, limits)
+        if own.limits.account_type != limits.account_type:
+            await operator.set_account_limits(name, own.account, limits)
     for asset in sorted(funds.keys() - {one.currency for one in own.balances}):
         await operator.adjust_cash(name, own.account, asset, funds[asset], reason="paper")
     perpetuals = {one.symbol for one in await operator.perpetuals()}

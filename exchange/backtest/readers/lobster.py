@@ -10,7 +10,8 @@ from itertools import islice
 from pathlib import Path
 
 from exchange.backtest import messages as m
-from exchange.backtest.readers.source import DataFile, Reader, level_changes
+from exchange.backtest.messages import level_changes
+from exchange.backtest.readers.source import DataFile, Reader
 from exchange.model.units import NS_PER_S
 from exchange.schedule.moments import local_moment, zone_of
 

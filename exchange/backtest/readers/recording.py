@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import heapq
 import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
 from math import gcd
-from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -144,11 +142,6 @@ class Recording:
 
     def __iter__(self) -> Iterator[Message]:
         return (message for block in self.in_lots() for message in b.to_messages(block))
-
-
-def merged(streams: Sequence[Iterator[Any]], key: Any = itemgetter(0)) -> Iterator[Any]:
-    """Streams in time order; at one time, the earlier stream goes first."""
-    return streams[0] if len(streams) == 1 else iter(heapq.merge(*streams, key=key))
 
 
 def open_recordings(

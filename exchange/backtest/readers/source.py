@@ -22,7 +22,7 @@ import pyarrow as pa
 
 from exchange.backtest.events import blocks as b
 from exchange.backtest.instruments import Key, Terms
-from exchange.backtest.messages import LEVEL, ONE, DataError, Message
+from exchange.backtest.messages import ONE, DataError, Message
 from exchange.model.units import TIMESTAMP_MAX_NS
 
 LINE_MAX = 65_536
@@ -196,19 +196,3 @@ class ColumnReader(Reader):
         """The selected instrument's messages."""
         for part in self.parts(lambda key: key.symbol.upper() == self.selection.symbol.upper()):
             yield from b.to_messages(part.block)
-
-
-Levels = Mapping[tuple[int, int], int]
-"""Quantities by side and price."""
-
-
-def level_changes(before: Levels, after: Levels, ts_ns: int, number: int) -> Iterator[Message]:
-    """The messages that turn one snapshot into the next.
-
-    Unchanged levels are repeated, because a trade may have taken from them in between.
-    """
-    for side, price in before:
-        if (side, price) not in after:
-            yield ts_ns, LEVEL, 0, side, price, 0, number
-    for (side, price), qty in after.items():
-        yield ts_ns, LEVEL, 0, side, price, qty, number

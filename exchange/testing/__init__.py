@@ -1,0 +1,7 @@
+"""A venue that a bot's tests control. See docs/research/bot-testing.md."""
+
+from __future__ import annotations
+
+from exchange.testing.venue import Key, Order, Venue, lockstep_venue
+
+__all__ = ["Key", "Order", "Venue", "lockstep_venue"]

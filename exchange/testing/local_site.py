@@ -1,0 +1,91 @@
+"""A node and its gateways on this event loop, which can go back to a copy of their first data."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from contextlib import AsyncExitStack
+from pathlib import Path
+
+from exchange.backtest.mirror import MAKER
+from exchange.client import AsyncClient
+from exchange.config.node_config import ChaosConfig, NodeConfig
+from exchange.model.venue.editions import NEWEST_EDITION
+from exchange.node.composition import Node
+from exchange.services.runtime.definition import load_service
+from exchange.services.runtime.hosting.host import ServiceHost
+from exchange.services.runtime.settings import make_plan
+
+SERVICES = ("marketdata", "orders", "web", "fix")
+TIMEOUT_S, POLL_S = 60.0, 0.002
+_ANY_PORT = "127.0.0.1:0"
+
+
+class Site:
+    """Its data is in a folder that the caller removes."""
+
+    def __init__(self, folder: Path) -> None:
+        self._data, self._copy = folder / "data", folder / "copy"
+        self._clock_file = self._data / "clock"
+        self._running = AsyncExitStack()
+
+    async def start_node(self, *, from_copy: bool) -> None:
+        """Start from the copy, or empty."""
+        if self._data.exists():
+            shutil.rmtree(self._data)
+        if from_copy:
+            shutil.copytree(self._copy, self._data)
+        self._data.mkdir(exist_ok=True)
+        config = NodeConfig(
+            str(self._data / "node"),
+            listen=_ANY_PORT,
+            edition=NEWEST_EDITION,
+            order_path="python",  # it reads the clock for each entry
+            chaos=ChaosConfig(str(self._clock_file)),
+        )
+        self.node, enter = Node(config), self._running.enter_async_context
+        await self.node.start()
+        self._running.push_async_callback(self.node.stop)
+        endpoint = self.node.endpoint
+        self.operator = await enter(AsyncClient(endpoint, operator="test", timeout=TIMEOUT_S))
+        self.maker = await enter(AsyncClient(endpoint, member=MAKER, timeout=TIMEOUT_S))
+
+    async def start_services(self) -> dict[str, str]:
+        """Returns the addresses by protocol."""
+        table = {"endpoints": self.node.endpoint, "data_dir": "services"}
+        own = {"web": {"listen": _ANY_PORT, "read_rate": 10_000}, "fix": {"listen": _ANY_PORT}}
+        services = {name: load_service(name) for name in SERVICES}
+        self._host = ServiceHost(make_plan(services, table | own, self._data))
+        self._running.push_async_callback(self._host.stop)
+        await self._host.start()
+        await self._host.settle(TIMEOUT_S)
+        await self.caught_up()
+        return self._host.endpoints | {"grpc": self.node.endpoint}
+
+    async def caught_up(self) -> None:
+        """Wait until the services have all events so far. Raises what made one of them fail."""
+        seq = self.node.core.last_seq
+        async with asyncio.timeout(TIMEOUT_S):
+            await self._host.shared.reference.reach(seq)
+            for one in self._host.runners.values():
+                while not one.error and one.context.seq is not None and one.context.seq < seq:  # noqa: ASYNC110
+                    await asyncio.sleep(POLL_S)
+                if one.error:
+                    raise RuntimeError(f"{one.context.name}: {one.error}") from one.error
+
+    async def set_clock(self, offset_ns: int) -> int:
+        """Put the market's time ahead, run what is due, and return that time."""
+        new = self._clock_file.with_suffix(".new")
+        new.write_text(str(offset_ns))
+        new.replace(self._clock_file)
+        return (await self.node.core.submit(b"", 0)).batch.head.ts_ns
+
+    async def stop(self) -> None:
+        """Stop whatever runs."""
+        await self._running.aclose()
+
+    def keep_copy(self) -> None:
+        """Make the data of the stopped site the copy."""
+        if self._copy.exists():
+            shutil.rmtree(self._copy)
+        self._data.rename(self._copy)
