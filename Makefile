@@ -26,7 +26,7 @@ BIOME_VERSION := 2.6.11
 BIOME_HOME := $(VENV)/biome-$(BIOME_VERSION)
 BIOME := $(BIOME_HOME)/node_modules/.bin/biome
 CONSOLE := exchange/services/web/console
-SOURCE := exchange storage replication cli chaos examples
+SOURCE := exchange storage replication cli chaos examples pytest_lockstep.py
 CODE := $(SOURCE) tests
 SITE := env NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 # These add network interfaces. Chromium then aborts its requests, so no browser runs beside them.

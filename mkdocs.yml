@@ -27,6 +27,7 @@ nav:
       - tutorials/crypto-venue.md
       - tutorials/connecting.md
       - tutorials/backtest.md
+      - tutorials/bot-testing.md
       - tutorials/demo.md
       - tutorials/walkthrough.md
       - examples/README.md
@@ -101,6 +102,7 @@ nav:
       - research/backtesting.md
       - research/market-data.md
       - research/paper-trading.md
+      - research/bot-testing.md
       - research/simulation.md
       - research/history.md
       - research/scenarios.md

@@ -16,6 +16,9 @@ TABLE = {
     "bench": Lazy("cli.commands.local.bench", "bench_command", "Plot latency against load."),
     "certify": Lazy("cli.commands.local.certify", "certify_command", "Test a FIX or OUCH client."),
     "backtest": Lazy("cli.commands.local.backtest", "backtest_command", "Test a strategy on data."),
+    "test-venue": Lazy(
+        "cli.commands.local.venue_for_tests", "venue_command", "Run a venue for a bot's tests."
+    ),
     "scenario": Lazy("cli.commands.local.scenario", "scenario", "Run market scenarios offline."),
 }
 

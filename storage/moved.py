@@ -138,6 +138,8 @@ MOVED = {
     "cli.local.paper_venue:CASH COINS": "exchange.backtest.live.traders",
     "exchange.backtest.readers.recording:JUMP_MAX": "exchange.backtest.events.track",
     "exchange.backtest.readers.recording:SAMPLE": ".conversion",
+    "exchange.backtest.readers.recording:merged": "exchange.backtest.messages",
+    "exchange.backtest.readers.source:Levels level_changes": "exchange.backtest.messages",
     "exchange.backtest.readers.tardis": ".table",
     "exchange.backtest.readers.tardis:Tardis": ".table:Table",
     "exchange.backtest.simulated:RecordedOrders": ".replay.recorded_orders",

@@ -21,7 +21,7 @@ from exchange.services.web.app import declare
 from exchange.services.web.http.openapi import document
 from tests.tidy_source import ROOT
 
-PACKAGES = ("exchange.client", "exchange.sim", "exchange.backtest")
+PACKAGES = ("exchange.client", "exchange.sim", "exchange.backtest", "exchange.testing")
 MESSAGES, ENUMS, SERVICES, MEMBERS, NESTED, NESTED_ENUMS = 4, 5, 6, 2, 3, 4  # of descriptor.proto
 FIELD = descriptor_pb2.FieldDescriptorProto
 _ROUTING = ShardDelivery, OrderRouting, FanOut

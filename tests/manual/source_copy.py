@@ -13,6 +13,13 @@ def copy_source(target: Path) -> Path:
     compiled = shutil.ignore_patterns("*.so", "__pycache__")
     for folder in (*PACKAGES, "proto"):
         shutil.copytree(ROOT / folder, target / folder, ignore=compiled)
-    for file in ("pyproject.toml", "setup.py", "MANIFEST.in", "README.md", "LICENSE"):
+    for file in (
+        "pyproject.toml",
+        "setup.py",
+        "pytest_lockstep.py",
+        "MANIFEST.in",
+        "README.md",
+        "LICENSE",
+    ):
         shutil.copy(ROOT / file, target)
     return target
