@@ -11,6 +11,8 @@ namespace {
 
 enum Column { kTs, kKind, kOrder, kSide, kPrice, kQty, kLine, kScale, kArrival, kSource, kWidth };
 
+constexpr size_t kStep = 4;  // rows between the stages of prefetching
+
 struct Instrument {
   Venue venue;
   Mirror mirror;
@@ -58,7 +60,13 @@ Ref play(Player& player, py::Buffer block, PyObject* move_to) {
   Host& host = player.host;
   size_t count = block.bytes().size() / sizeof(int64_t) / kWidth;
   for (size_t row = 0; row < count; ++row) {
-    auto at = [&](size_t column) { return load<int64_t>(block.bytes().data() + (column * count + row) * sizeof(int64_t)); };
+    auto at = [&](size_t column, size_t ahead = 0) {
+      return load<int64_t>(block.bytes().data() + (column * count + row + ahead) * sizeof(int64_t));
+    };
+    for (size_t steps = 1, ahead = kStep; steps <= 3 && row + ahead < count; ++steps, ahead += kStep) {
+      const Mirror& later = player.instruments.at(size_t(at(kSource, ahead)))->mirror;
+      __builtin_prefetch(later.needed(int(at(kSide, ahead)), at(kPrice, ahead), steps));
+    }
     Instrument& one = *player.instruments.at(size_t(at(kSource)));
     if (at(kSide) < 0 || at(kSide) > kAsk) py::raise(PyExc_ValueError, "an event's side is not 0, 1 or 2");
     if (int64_t ts_ns = at(kTs); ts_ns != host.now_ns) {

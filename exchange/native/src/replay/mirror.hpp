@@ -98,6 +98,13 @@ class Mirror {
     defers_ = false;
     expose_all();
   }
+  // What a change of a level will read: its bucket 3 steps before it, then the level, then its last order.
+  const void* needed(int side, int64_t price, size_t steps) const {
+    Level* const& level = buckets_[bucket_of(side, price)];
+    if (steps == 3) return &level;
+    if (steps == 2 || !level || !level->qty) return level;
+    return &level->orders.back();
+  }
   static int64_t farthest(int side) { return side == kBid ? 0 : kNoAsk; }
 
  private:
@@ -121,11 +128,14 @@ class Mirror {
   int64_t best(int side) const {
     return levels_[side].empty() ? farthest(side) : levels_[side].begin()->second.price;
   }
+  size_t bucket_of(int side, int64_t price) const {
+    constexpr uint64_t kOdd = 0x9E3779B97F4A7C15;
+    uint64_t mixed = (uint64_t(price) + uint64_t(side)) * kOdd;  // prices are multiples of a tick
+    return (mixed ^ mixed >> 32) * kOdd >> (64 - bucket_bits_);
+  }
   // The link to a level, which may be empty, or the null link where it belongs.
   Level*& link_to(int side, int64_t price) {
-    constexpr uint64_t kOdd = 0x9E3779B97F4A7C15;
-    uint64_t mixed = uint64_t(rank(side, price)) * kOdd;  // prices are multiples of a tick
-    Level** link = &buckets_[(mixed ^ mixed >> 32) * kOdd >> (64 - bucket_bits_)];
+    Level** link = &buckets_[bucket_of(side, price)];
     while (*link && ((*link)->price != price || (*link)->side != side)) link = &(*link)->next_in_bucket;
     return *link;
   }
