@@ -54,6 +54,10 @@ class PaperVenue:
         with refusing_bad_input():
             if not self._listings:
                 raise Refusal(f"{self.follow} has no [[consolidator.feeds]] with such symbols")
+        for one in self._recordings:
+            click.echo(
+                f"{one.contract.symbol}: {one.describe()}{_listed_as(one.contract)}", err=True
+            )
 
     async def set_up(self, data: Path, endpoints: str) -> None:
         """List the instruments. The first start adds the traders and their funds."""
@@ -63,8 +67,6 @@ class PaperVenue:
         from exchange.model.venue.venue_settings import BINANCE_STRICT
 
         (data / MARK_FILE).touch()
-        for one in self._recordings:
-            click.echo(f"{one.contract.symbol}: {one.describe()}{_listed_as(one.contract)}")
         async with AsyncClient(endpoints, operator="local", timeout=TIMEOUT_S) as client:
             await list_contracts(client, self._listings)
             members = {one.name for one in await client.list_members()}

@@ -50,12 +50,13 @@ class Key(NamedTuple):
 
 
 class Description(msgspec.Struct, frozen=True):
-    """What a saved event table keeps of an instrument. `day` is as in `Track`."""
+    """What a saved event table keeps of an instrument. `day` and `layout` are as in `Track`."""
 
     key: Key
     stated: Terms
     guessed: Terms
     day: date | None = None
+    layout: str = ""
 
 
 def plain(symbol: str) -> str:

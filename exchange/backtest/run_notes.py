@@ -68,7 +68,10 @@ def notes(
             price = "the next trade's price" if one.has_trades else "the open of their bar"
             yield f"{symbol}: the data has no book, so market orders fill whole at {price}"
         elif not one.has_trades:
-            yield f"{symbol}: the data has no trades, so orders fill only when the book crosses"
+            yield (
+                f"{symbol}: the data has no trades, so stops do not trigger, and a resting order "
+                "fills only when the book crosses it"
+            )
         if one.contract.kind == "perpetual" and not one.funding_step_ns:
             paid = "the engine computes them" if symbol in margined else "none is paid"
             yield f"{symbol}: the data has no funding rates, so {paid}"

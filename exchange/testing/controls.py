@@ -65,7 +65,7 @@ class Controls:
             self._setup, self._recordings, self._contracts = setup, recordings, list(listings)
             self._keys: dict[str, dict[str, str]] = keys
         finally:
-            if self._setup:
+            if self._setup is not None:
                 await self.reset()
         return await self.describe()
 

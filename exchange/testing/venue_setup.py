@@ -50,12 +50,13 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         """Each instrument with its first price, or 0. Raises ValueError."""
         found = {one.contract: one.first_price for one in recordings}
         for name in self.markets or (() if found else USUAL_MARKETS):
-            terms = {"symbol": name.upper()} | guess_terms(Key("", name))
+            terms: dict[str, Any] = {"symbol": name.upper()} | guess_terms(Key("", name))
             terms |= checked_terms(
                 self.markets[name] if isinstance(self.markets, dict) and self.markets else {}
             )
             lot = Decimal("0.00001" if terms.get("base_asset") else 1)
-            found[Contract(**{"tick": Decimal("0.01"), "lot": lot} | terms)] = Decimal(0)
+            terms = {"tick": Decimal("0.01"), "lot": lot} | terms
+            found[Contract(**terms)] = Decimal(0)
         return found
 
     async def apply(

@@ -81,11 +81,11 @@ def _covered(block: Block, track: Track, other: Track) -> Column:
     if other.count(m.OPEN):  # one bar closes when the next opens
         is_open = block[b.KIND] == m.OPEN
         found |= b.is_kind(block, m.BARS) & np.where(is_open, inner, within & (times > firsts[at]))
+    kinds = [*_BOOK * has_book(other), *m.TRADES * bool(other.count(*m.TRADES))]
     if other.layout != track.layout:
-        kinds = [*_BOOK * has_book(other), *m.TRADES * bool(other.count(*m.TRADES))]
         found |= within & b.is_kind(block, kinds)
     elif has_book(other):  # the last instant may go on in the next file
-        found |= inner & b.is_kind(block, [*_BOOK, *m.TRADES])
+        found |= inner & b.is_kind(block, kinds)
     return found
 
 

@@ -27,7 +27,7 @@ from exchange.backtest.messages import Contract, DataError, Message, displayed
 from exchange.backtest.readers import lobster
 from exchange.backtest.readers.conversion import Conversion, Found
 from exchange.backtest.readers.formats import reader_of
-from exchange.backtest.readers.source import Selection
+from exchange.backtest.readers.source import Reader, Selection
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.notation.spelling import suggestion
 from exchange.model.units import LARGE_QTY_MAX, SYMBOL_MAX, TIMESTAMP_MAX_NS
@@ -51,7 +51,9 @@ class Recording:
         progress: how much has been replayed, from 0 to 1.
     """
 
-    def __init__(self, found: Found, given: Terms) -> None:
+    def __init__(self, readers: Sequence[Reader] | Found, terms: Terms, end_ns: int) -> None:
+        """`readers` have one symbol selected, unless they are converted already."""
+        found, given = readers if isinstance(readers, Found) else _converted(readers, end_ns), terms
         tracks = self._tracks = overlap.in_replay_order(found.tracks)
         priced = sorted((x.spans[0][0], x.first_price) for x in tracks if x.first_price)
         if not priced:
@@ -72,11 +74,12 @@ class Recording:
         stated = {k: v for k, v in found.stated.items() if steps.get(k, v) == v} | given
         guessed = {"symbol": listable(found.key.symbol), "venue": found.key.venue}
         guessed |= found.guessed | steps | ({"kind": "perpetual"} if self.funding_step_ns else {})
-        terms: Terms = guessed | stated
+        terms = guessed | stated
         terms["kind"] = terms.get("kind") or ("spot" if terms.get("base_asset") else "equity")
         self.contract = Contract(**terms)
         self.guessed = [name for name in _SHOWN_TERMS if name not in stated]
-        self.description = Description(found.key, stated, guessed, tracks[-1].day)
+        layout = " + ".join(sorted({track.layout for track in tracks}))
+        self.description = Description(found.key, stated, guessed, tracks[-1].day, layout)
         self._check_steps()
 
     def _steps(self, found: Found, given: Terms) -> Terms:
@@ -144,6 +147,16 @@ class Recording:
         return (message for block in self.in_lots() for message in b.to_messages(block))
 
 
+def _converted(readers: Sequence[Reader], end_ns: int) -> Found:
+    conversion = Conversion([symbol := readers[0].selection.symbol], end_ns)
+    for reader in readers:
+        conversion.read(reader)
+    first, *others = conversion.instruments()
+    if others:
+        raise DataError(f"{symbol} stands for several instruments; use open_recordings")
+    return first
+
+
 def open_recordings(
     *paths: Any,
     symbols: Iterable[str] = (),
@@ -191,7 +204,7 @@ def open_recordings(
     recordings = []
     for one in found:
         own = (given for x in one.key.names() for name, given in stated if plain(name) == x)
-        recordings.append(Recording(one, terms | {k: v for x in own for k, v in x.items()}))
+        recordings.append(Recording(one, terms | {k: v for x in own for k, v in x.items()}, end_ns))
     _tell_apart(recordings, found)
     return recordings
 

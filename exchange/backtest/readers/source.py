@@ -144,7 +144,9 @@ class Reader(ABC):
     def parts(self, wanted: Wanted) -> Iterator[Part]:
         """The events of the wanted instruments. Those before a fault come before its error."""
         for key in [key for symbol in self.symbols() if wanted(key := Key("", symbol))]:
-            self.selection, self.terms = replace(self.selection, symbol=key.symbol), {}
+            if self.stated:  # the terms are those of the symbol before
+                self.terms = {}
+            self.selection = replace(self.selection, symbol=key.symbol)
             some: list[Message] = []
             try:
                 for message in self.messages():

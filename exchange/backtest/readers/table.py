@@ -33,13 +33,17 @@ class Table(ColumnReader):
         self, path: Path, selection: Selection, source: CsvSource | ArrowSource | None = None
     ) -> None:
         super().__init__(path, selection)
-        self._source = source = source or CsvSource(path)
+        self._source = source = source or CsvSource(path, selection.columns)
         self._places = headings.places_of(source.names, selection.columns)
         self._shape, self.unit = headings.shape_of(self._places), source.unit
         names = {name.strip().lower() for name in source.names}
-        is_doubtful = self._shape == "trades" and names & _NOT_TRADES and not selection.columns
-        if not self._shape or is_doubtful:
+        if not self._shape:
             raise DataError(f"{path} {headings.how_to_map(source.first_row)}")
+        if self._shape == "trades" and (odd := names & _NOT_TRADES) and not selection.columns:
+            raise DataError(
+                f"{path} has the column {min(odd)!r}, so its rows may be changes of a book. If all "
+                "are trades, leave that column out; otherwise write them as an event table"
+            )
         self._unit_ns = _US if names >= HEADINGS and isinstance(source, CsvSource) else 0
         self.needs_choice = bool(self._unit_ns)
         self._layout, self._unnamed = ",".join(sorted(names)), self._key_of_file()
@@ -52,7 +56,7 @@ class Table(ColumnReader):
     def parts(self, wanted: Wanted) -> Iterator[Part]:
         """Split the rows by venue and symbol."""
         found: dict[Key, TableRows] = {}
-        layouts: dict[Key, str] = {}
+        layouts = {one.key: one.layout for one in self._saved.values()}
         for columns, lines in self._source.pieces(self._places):
             cells = Cells(columns, lines, self.error)
             if not found and self._shape == "trades" and "id" not in columns:

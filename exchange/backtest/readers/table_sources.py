@@ -18,6 +18,7 @@ from exchange.backtest.readers.source import LINE_MAX, DataFile
 
 Piece = tuple[dict[str, pa.Array], Column]
 """Columns under our names, and the line of each row."""
+TITLE_ROWS_MAX = 10
 CSV_BYTES = 1 << 20
 _CELLS_MAX = 16 * ROWS
 _WORDS = {"venue", "symbol", "event", "side", "is_snapshot", "is_buyer_maker"}
@@ -29,10 +30,12 @@ class CsvSource:
 
     unit = "line"
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, mapped: Mapping[str, str]) -> None:
         self._file = DataFile(path)
         self.metadata: dict[bytes, bytes] = {}
-        number, self.first_row = next(self._file.rows(), (0, []))
+        rows = list(islice(self._file.rows(), TITLE_ROWS_MAX + 1)) or [(0, [])]
+        known = (x for x in rows if headings.shape_of(headings.places_of(x[1], mapped)))
+        number, self.first_row = next(known, rows[0])
         if not self.first_row:
             raise DataError(f"{path} is no market data: it is empty")
         self.names = headings.names_for(self.first_row) or self.first_row
@@ -69,7 +72,7 @@ class CsvSource:
                 if b"\0" in data or b'"' in data:
                     return done
                 converting = csv.ConvertOptions(column_types=types, include_columns=used)
-                parsing = csv.ParseOptions(ignore_empty_lines=False)
+                parsing = csv.ParseOptions(quote_char=False, ignore_empty_lines=False)
                 try:
                     table = csv.read_csv(pa.BufferReader(data), reading, parsing, converting)
                 except pa.ArrowInvalid:

@@ -7,10 +7,12 @@ import zipfile
 import databento_dbn as dbn
 import pytest
 
-from exchange.backtest import Backtest, DataError, Strategy, event_table, open_recordings
+from exchange.backtest import Backtest, DataError, Recording, Strategy, event_table, open_recordings
 from exchange.backtest.events import blocks, track
 from exchange.backtest.readers import dbn as dbn_reader
 from exchange.backtest.readers import table_sources
+from exchange.backtest.readers.source import Selection
+from exchange.backtest.readers.table import Table
 from tests.backtest_rig import (
     LEVELS,
     QUOTES,
@@ -118,6 +120,7 @@ def test_data_arrives_when_it_was_recorded(tmp_path, latency, seen):
         "agg_trade_id,price,qty,transact_time,is_buyer_maker\n1,9.5,2,1709596800500,true",
         "Time,Side,Price,Size\r\n\r\n2024-03-05T01:00:00.5+01:00,SELL,9.5,2\r\n,,,\r\n",
         "Date;Time;Side;Price;Qty\n2024/03/05;00:00:00.500;s;9,5;2",
+        "# Exported today\n\ndate,time,side,price,qty\n2024-03-05,00:00:00.5,sell,9.5,2",
         'timestamp, side, price, amount\n1709596800.5, "sell", 9.5, 2',
     ],
 )
@@ -209,3 +212,36 @@ def test_a_run_may_end_before_a_late_fault(tmp_path):
     assert Backtest(recordings).run(Strategy(), duration="1s").messages == 1001
     with pytest.raises(DataError, match="line 6001"):
         Backtest(recordings).run(Strategy())
+
+
+def test_event_tables_merge_as_their_sources_do(tmp_path):
+    quotes = tardis(tmp_path / "q", QUOTES, [(0, "1,11,9,3"), (2, "1,11,9,3")])
+    book = tardis(tmp_path / "b", LEVELS, [(n, f"false,bid,{n},1") for n in range(1, 5)])
+    paths = quotes, book, tardis(tmp_path / "t", TRADES, [(1.5, "1,buy,11,1")])
+
+    (again,) = open_recordings(*(event_table(open_recordings(one)) for one in paths))
+
+    assert [x[:6] for x in again] == [x[:6] for x in open_recordings(*paths)[0]]
+
+
+@pytest.mark.parametrize("heading", ["date,time", "Date,Timestamp"])
+def test_a_date_and_a_time_of_day_are_joined(tmp_path, heading):
+    (path := tmp_path / "a.csv").write_text(f"{heading},price,qty\n2024-03-05,00:01:00,9,2\n")
+
+    assert tape(path) == [(60, 2, "")]
+
+
+def test_a_recording_can_be_made_from_readers(tmp_path):
+    path = tardis(tmp_path / "t", TRADES, [(0, "1,buy,9,1"), (2, "2,buy,9,1")])
+
+    recording = Recording([Table(path, Selection("ETHUSDT"))], {"multiplier": 5}, at(1))
+
+    assert (len(list(recording)), recording.contract.multiplier) == (1, 5)
+
+
+def test_data_without_arrival_times_takes_a_millisecond():
+    quote = {"time": [T0], "bid": [9], "bid_size": [1], "ask": [11], "ask_size": [1]}
+
+    Backtest(open_recordings(quote)).run(strategy := Once())
+
+    assert strategy.seen[0][0] == at(0.001)

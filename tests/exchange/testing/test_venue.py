@@ -17,6 +17,8 @@ import psutil
 import pytest
 
 from exchange import testing
+from exchange.services.web.market.order_entry import OrderEntry
+from exchange.testing.faults import Faults
 from tests.backtest_rig import QUOTES, tardis
 from tests.waiting import TIMEOUT_S, eventually
 
@@ -53,6 +55,13 @@ import exchange.testing
 assert not {"grpc", "aiohttp", "numpy", "msgspec"} & sys.modules.keys()"""
 
     assert subprocess.call([sys.executable, "-c", program]) == 0
+
+
+def test_the_gateways_have_the_fault_hooks_only_in_a_test_venue():
+    before = OrderEntry.send
+    with Faults().hooked():
+        assert OrderEntry.send is not before
+    assert OrderEntry.send is before
 
 
 @slow
