@@ -72,9 +72,10 @@ def _module(name, only, *, imported):
     module = importlib.import_module(name)
     if only:
         return {key: _python(getattr(module, key)) for key in only.split(",")}
+    exported = {key: getattr(module, key) for key in getattr(module, "__all__", ())}  # may be lazy
     return {
         key: _python(value)
-        for key, value in vars(module).items()
+        for key, value in (vars(module) | exported).items()
         if key[0] != "_"
         and not inspect.ismodule(value)
         and (

@@ -56,6 +56,9 @@ def test_commands_flags_config_keys_and_python_names_remain(release, present):
         default = python["exchange.client"]["instrument"]["max_order_qty"].pop("default")
         coin = instrument("A", "crypto", currency="USD", mic="XLCK", tick_size=1)
         assert coin.max_order_qty == default
+    if release == "0.3.0":  # it showed data before its recorded arrival; without one it still holds
+        del released["python"]["exchange.backtest"]["Backtest"]["()"]["feed_latency"]["default"]
+        del released["commands"]["exchange"]["backtest"]["--feed-latency"]["default"]
     if release == "0.3.0":  # these now follow the edition, which must give the released default
         for key in ("strict", "day_events"):
             default = released["config"]["ouch"]["keys"][key].pop("default")
