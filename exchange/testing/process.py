@@ -26,6 +26,7 @@ def run(setup: dict[str, Any], *, until_input_ends: bool) -> None:
 
 
 async def _serve(setup: dict[str, Any], *, until_input_ends: bool) -> None:
+    from exchange.node.composition import COLLECT_AFTER  # noqa: PLC0415 - with the collector off
     from exchange.testing.control_api import serving  # noqa: PLC0415 - needs the extra
 
     stop = asyncio.Event()
@@ -35,6 +36,7 @@ async def _serve(setup: dict[str, Any], *, until_input_ends: bool) -> None:
         threading.Thread(target=_stop_after_input, daemon=True).start()
     async with serving(setup) as description:
         gc.freeze()
+        gc.set_threshold(*COLLECT_AFTER)
         gc.enable()
         _print(description)
         await stop.wait()
