@@ -69,7 +69,9 @@ def apply(app: App, file: Path, dry_run: bool, yes: bool) -> None:
 
 @click.command("export", cls=Verb)
 @click.option(
-    "--template", type=click.Choice(["equity", "crypto"]), help="Write an example instead."
+    "--template",
+    type=click.Choice(["equity", "crypto", "public", "public-services"]),
+    help="Write an example instead. public-services is the services.toml that goes with public.",
 )
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), help="Default: stdout.")
 @with_app
@@ -85,13 +87,15 @@ def export(app: App, template: str | None, out: Path | None) -> None:
     """
     import tomli_w
 
+    from exchange.venue.brand import export_brand
     from exchange.venue.clearing import export_clearing
     from exchange.venue.document import TEMPLATES
     from exchange.venue.state import export as export_venue
 
     async def read(client: AsyncClient) -> dict[str, Any]:
         venue, rules = await export_venue(client), await export_clearing(client, warn)
-        return venue | ({"clearing": rules} if rules else {})
+        tables = {"clearing": rules, "brand": await export_brand(client)}
+        return venue | {name: table for name, table in tables.items() if table}
 
     app.is_strict = True
     if app.output.form == CSV:

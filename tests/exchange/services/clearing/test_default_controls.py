@@ -131,6 +131,7 @@ async def test_kyc_and_party_data_govern_the_customers_newest_account(bank, desk
     assert await refusal(approval) == "FAILED_PRECONDITION"
     await bank.staff("DecideReview", status="rejected", note="by its old name", **ANN)
     assert await has_status("rejected")
+    await bank.admin.set_edition("0.3")  # which erases an account that is not closed
     await bank.staff("EraseProfile", **newest)
     (review,) = (await bank.staff("ListReviews", status="rejected")).reviews
     assert (review.profile.full_name, await parties()) == ("", [])
@@ -143,6 +144,8 @@ async def test_notices_reach_a_customer_right_after_its_move(bank, desk, monkeyp
         lambda db: save_contact(db, "ann", Identities(ctx.records).user("ann"))
     )
     await desk.do("DeclareDefault", **ALICE)
-    monkeypatch.setattr(Outbox, "_routes", lambda _, to, _topic: reached.append(to.user) or [])
+    monkeypatch.setattr(
+        Outbox, "_routes", lambda _, to, topic, **_more: reached.append((to.user, topic)) or []
+    )
     await bank.staff("DecideReview", status="suspended", note="x", **PORTED)
-    assert reached == ["ann"]
+    assert ("ann", "account") in reached

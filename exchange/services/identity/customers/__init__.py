@@ -1,0 +1,1 @@
+"""What joins a customer: its accounts, users, state and history."""
