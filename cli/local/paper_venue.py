@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.strategies import Refusal, refusing_bad_input
+from cli.local.own_clients import own_client
 from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import SETTINGS
 
@@ -48,7 +49,7 @@ class PaperVenue:
         if bool(self.replay) == bool(self.follow):
             raise click.UsageError("a paper venue needs either --replay or --follow")
         if not is_plain:
-            raise click.UsageError("a paper venue runs without --demo, --auth and --shards")
+            raise click.UsageError("a paper venue runs without --demo and --shards")
         if not (is_new or (data / MARK_FILE).exists()):
             raise Refusal(f"{data} holds an exchange that is no paper venue; choose another --data")
         with refusing_bad_input():
@@ -63,11 +64,10 @@ class PaperVenue:
         """List the instruments. The first start adds the traders and their funds."""
         from exchange.backtest.live.paper import list_contracts
         from exchange.backtest.live.traders import add_trader
-        from exchange.client import AsyncClient
         from exchange.model.venue.venue_settings import BINANCE_STRICT
 
         (data / MARK_FILE).touch()
-        async with AsyncClient(endpoints, operator="local", timeout=TIMEOUT_S) as client:
+        async with own_client(endpoints, timeout=TIMEOUT_S) as client:
             await list_contracts(client, self._listings)
             members = {one.name for one in await client.list_members()}
             if not members:
@@ -80,11 +80,10 @@ class PaperVenue:
         from exchange.backtest import DataError
         from exchange.backtest.live.paper import PaperMarket
         from exchange.backtest.mirror import MAKER
-        from exchange.client import AsyncClient
 
         async with (
-            AsyncClient(endpoints, operator="local", timeout=TIMEOUT_S) as operator,
-            AsyncClient(endpoints, member=MAKER, timeout=TIMEOUT_S) as member,
+            own_client(endpoints, timeout=TIMEOUT_S) as operator,
+            own_client(endpoints, MAKER, timeout=TIMEOUT_S) as member,
         ):
             market = PaperMarket(operator, member)
             await market.open(self.symbols, [one.contract for one in self._recordings])

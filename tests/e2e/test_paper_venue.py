@@ -70,4 +70,4 @@ def test_a_directory_that_already_has_authentication_is_refused(tmp_path):
 
     done = exchange("up", "--single", f"--data={tmp_path}/d", f"--replay={lobster(tmp_path, BOOK)}")
 
-    assert "runs without --demo, --auth" in done.stderr
+    assert "runs without --demo and" in done.stderr
