@@ -1,5 +1,5 @@
 // Amend and cancel orders, and close positions.
-import { api, ask, format, toast } from "../kit.js";
+import { api, ask, confirmed, format, toast } from "../kit.js";
 import { units } from "../lib/decimal.js";
 import { announce } from "./notices.js";
 import { AMENDABLE_TERMS } from "./order-terms.js";
@@ -16,6 +16,24 @@ function canChange(order, name) {
   return name === "pegLimit" ? order.peg : order[name];
 }
 
+/** The ticket's checks, with the present prices of the order's own instrument. */
+async function passesChecks(order, desk, { isSized = true } = {}) {
+  const symbol = encodeURIComponent(order.symbol);
+  const [quote, book] = await Promise.allSettled([
+    api("GET", `/market-data/quote/${symbol}`),
+    api("GET", `/market-data/order-book/${symbol}?depth=1000`),
+  ]);
+  const failure = quote.reason ?? book.reason;
+  if (failure)
+    return confirmed({
+      title: "Send it without a price check?",
+      text: failure.message,
+      submit: "Send order",
+    });
+  const now = { ...desk, quote: quote.value, book: book.value };
+  return mayPlace(order, isSized ? estimate(order, now).value : 0, now);
+}
+
 export function amend(order, desk) {
   const fields = Object.entries(LABELS)
     .filter(([name]) => canChange(order, name))
@@ -29,13 +47,9 @@ export function amend(order, desk) {
     async onSubmit(values, clientOrderId) {
       const changes = Object.entries(values).filter(([name, value]) => value !== order[name]);
       if (!changes.length) return;
-      const quote = await api("GET", `/market-data/quote/${encodeURIComponent(order.symbol)}`);
-      const [amended, now] = [
-        { ...order, ...values },
-        { ...desk, quote },
-      ];
-      const grows = Number(amended.quantity) > order.quantity;
-      if (!(await mayPlace(amended, grows ? estimate(amended, now).value : 0, now))) return false;
+      const amended = { ...order, ...values };
+      const grows = ["quantity", "price"].some((name) => Number(amended[name]) > order[name]);
+      if (!(await passesChecks(amended, desk, { isSized: grows }))) return false;
       await api("PATCH", `/orders/${order.orderId}`, {
         ...Object.fromEntries(changes),
         clientOrderId,
@@ -60,17 +74,23 @@ export function cancelAll(account) {
 }
 
 /** Trade a signed holding away at the market. */
-export function close(account, instrument, holding) {
+export function close(desk, instrument, holding) {
+  const { account } = desk.portfolio;
   const { symbol, baseAsset } = instrument;
   const side = holding > 0 ? "SELL" : "BUY";
   const quantity = wholeLots(units(holding.replace("-", "")), instrument);
   const order = { account, symbol, side, quantity, orderType: "MARKET", reduceOnly: !baseAsset };
+  let sent; // a retry only asks for the outcome
   ask({
     title: `${format.words(side)} ${format.number(quantity)} ${symbol} at the market?`,
     text: `This closes the holding of account ${account}, as far as the book allows.`,
     submit: "Close position",
     tone: side.toLowerCase(),
-    onSubmit: (_, clientOrderId) =>
-      api("POST", "/orders", { ...order, clientOrderId }).then(announce),
+    async onSubmit(_, clientOrderId) {
+      if (sent !== clientOrderId && !(await passesChecks(order, { ...desk, instrument })))
+        return false;
+      sent = clientOrderId;
+      announce(await api("POST", "/orders", { ...order, clientOrderId }));
+    },
   });
 }
