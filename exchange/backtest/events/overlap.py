@@ -97,7 +97,10 @@ def _without_copies(block: Block, twins: set[int]) -> Block:
     keep = np.ones(block.shape[1], bool)
     seen, kept = Counter[object](), Counter[object]()
     for at, message in zip(places, b.to_messages(block[:, places]), strict=True):
-        event, source = message[:-1], block[SOURCE, at]
+        event: tuple[int, ...] = message[:-1]
+        source = block[SOURCE, at]
+        if message[1] == m.FUNDING:  # one source has the last forecast, another the final rate
+            event = message[:2]
         seen[event, source] += 1
         keep[at] = seen[event, source] > kept[event]
         kept[event] += int(keep[at])

@@ -40,6 +40,7 @@ class Conversion:
         self._spool, self._seen = Spool(), dict[Key, bool]()
         self._found: dict[Key, Found] = {}
         self._stated: dict[tuple[str, str], Terms] = {}
+        self._guessed: dict[tuple[str, str], Terms] = {}
         self._unused: list[Reader] = []
 
     def read(self, reader: Reader) -> None:
@@ -82,9 +83,9 @@ class Conversion:
 
     def _keep(self, reader: Reader, tracks: dict[tuple[Key, str], Track]) -> None:
         for key, terms in reader.stated.items():
-            self._stated.setdefault((key.venue, key.contract or plain(key.symbol)), {}).update(
-                terms
-            )
+            name = key.venue, key.contract or plain(key.symbol)
+            self._stated.setdefault(name, {}).update(terms)
+            self._guessed.setdefault(name, {}).update(reader.guessed.get(key, {}))
         for (key, _), track in tracks.items():
             track.day = reader.fresh_day
             one = self._found.setdefault(key._replace(symbol=plain(key.symbol)), Found(key, reader))
@@ -106,7 +107,9 @@ class Conversion:
             raise DataError(f"{self._unused[0].file.path} has no orders or trades to replay{hint}")
         families: dict[tuple[str, str], list[Found]] = defaultdict(list)
         for key, one in list(self._found.items()):
-            one.stated = self._stated.get((key.venue, key.contract or key.symbol), {})
+            defined = key.venue, key.contract or key.symbol
+            one.stated = self._stated.get(defined, {})
+            one.guessed = self._guessed.get(defined, {}) | one.guessed
             if key.contract:
                 families[key.venue, key.symbol].append(one)
             elif not key.venue:

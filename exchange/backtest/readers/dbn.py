@@ -143,8 +143,10 @@ class Dbn(ColumnReader):
                 self._spans[key] = [(0, INT_MAX, Key(self._venue, record.stype_out_symbol))]
                 return
             terms = _terms(record)
-            self.stated[Key(self._venue, record.raw_symbol)] = terms
-            self.stated[Key(self._venue, str(key))] = terms
+            size = record.unit_of_measure_qty
+            guessed = {} if size in _UNDEFINED else checked_terms({"multiplier": m.displayed(size)})
+            for name in (Key(self._venue, record.raw_symbol), Key(self._venue, str(key))):
+                self.stated[name], self.guessed[name] = terms, guessed
         except (dbn.DBNError, ValueError) as error:
             raise self.error(number, f"it is damaged: {error}") from None
 
@@ -154,6 +156,7 @@ def _midnight(day: date) -> int:
 
 
 def _terms(record: Any) -> Terms:
+    """A contract's size counts as its multiplier only if the value of a tick confirms it."""
     kind = _KINDS.get(str(record.instrument_class))
     terms: Terms = {"kind": kind, "currency": record.currency or None}
     if record.min_price_increment not in _UNDEFINED:
@@ -161,12 +164,11 @@ def _terms(record: Any) -> Terms:
     if kind == "equity":
         terms["multiplier"] = 1
     elif record.unit_of_measure_qty not in _UNDEFINED:
-        terms["multiplier"] = m.displayed(record.unit_of_measure_qty)
         tick_value = record.min_price_increment_amount, record.display_factor
         if "tick" in terms and not _UNDEFINED.intersection(tick_value):
             # Grain is quoted in cents and bonds in percent, which shows in the value of a tick.
             per_point = m.displayed(tick_value[0]) / m.displayed(tick_value[1]) / terms["tick"]
-            if per_point * 100 == terms["multiplier"]:
+            if m.displayed(record.unit_of_measure_qty) in {per_point, per_point * 100}:
                 terms["multiplier"] = per_point
     if kind == "future" and record.expiration and record.expiration < INT_MAX:
         terms["expiry_ns"] = record.expiration

@@ -144,3 +144,49 @@ def test_a_coin_may_have_trillions_of_units(tmp_path):
     path = tardis(tmp_path / "a.csv", QUOTES, [(0, "1234567890123.45,0.00000102,1.01e-6,0.01")])
 
     assert replayed(path)[0].depth("ETH-USDT").asks[0].qty == Decimal("1234567890123.45")
+
+
+@pytest.mark.parametrize(
+    ("size", "tick", "tick_value", "factor", "multiplier", "is_guessed"),
+    [
+        pytest.param(50, 0.25, 0.125, 0.01, 50, False, id="index points"),
+        pytest.param(5000, 0.25, 12.5, 1, 50, False, id="cents"),
+        pytest.param(100_000, 1 / 64, 15.625, 1, 1000, False, id="percent"),
+        pytest.param(5000, 0.25, 0, 1, 5000, True, id="no tick value"),
+        pytest.param(10**6, 0.005, 0.125, 0.01, 10**6, True, id="a rate"),
+    ],
+)
+def test_a_defined_size_is_a_guess_unless_the_tick_value_confirms_it(
+    tmp_path, *, size, tick, tick_value, factor, multiplier, is_guessed
+):
+    definition = dbn.InstrumentDefMsg(
+        publisher_id=1,
+        instrument_id=7,
+        ts_event=at(0),
+        ts_recv=at(0),
+        min_price_increment=round(tick * 10**9),
+        min_price_increment_amount=round(tick_value * 10**9),
+        display_factor=round(factor * 10**9),
+        raw_symbol="X",
+        asset="X",
+        security_type="FUT",
+        instrument_class=dbn.InstrumentClass.FUTURE,
+        unit_of_measure_qty=size * 10**9,
+        security_update_action=dbn.SecurityUpdateAction.ADD,
+    )
+    terms = dbn_file(tmp_path / "a", {"X": [7]}, [definition], dbn.Schema.DEFINITION)
+
+    (one,) = open_recordings(terms, dbn_file(tmp_path / "b", {"X": [7]}, [dbn_quote(0, 7, 30)]))
+
+    assert (one.contract.multiplier, "multiplier" in one.guessed) == (multiplier, is_guessed)
+
+
+def test_two_sources_of_one_funding_pay_once(tmp_path):
+    book = tardis(tmp_path / "q", QUOTES, [(s, "50,101,99,50") for s in (0, 20)])
+    forecast = [(s, f"{at(10) // 1000},0.00101") for s in (0, 11)]
+    ticker = tardis(tmp_path / "a", "funding_timestamp,funding_rate", forecast)
+    final = tardis(tmp_path / "b", "funding_rate", [(10, "0.001")])
+
+    _, results = replayed(book, final, ticker, strategy=sends("buy", 10))
+
+    assert results.funding == -1
