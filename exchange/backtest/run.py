@@ -314,6 +314,7 @@ class Backtest:
 
         def move_to(ts_ns: int, has_changed: bool) -> int:  # noqa: FBT001 - native code calls it
             nonlocal due_ns
+            venue.played_ns = clock.now_ns
             if has_changed and venue.watchers:
                 venue.publish_books()
             if ts_ns >= due_ns:
@@ -334,6 +335,7 @@ class Backtest:
                 break
         else:
             self._is_exhausted = bool(self._recordings)
+        venue.played_ns = clock.now_ns
         for perpetual in self._margined.values():
             perpetual.supply()
         venue.publish_books()

@@ -59,6 +59,7 @@ class SimulatedVenue:
         has_terms: orders may change or end by themselves, so all events must be read.
         defers: recorded orders may be kept from the engine until something can meet them.
         player, numbers: the `Player` of a run, and its number for each recorded symbol.
+        played_ns: the time of the last recorded event.
         last_prices: of trades in which the strategy had no part.
         own: the strategy's session.
         resting: the sessions' open orders by order id.
@@ -73,7 +74,7 @@ class SimulatedVenue:
         self.player: Any = None
         self.numbers: dict[str, int] = {}
         self.on_funding: Callable[[Decimal], None] = lambda _: None
-        self._timer_ns = 0
+        self._timer_ns = self.played_ns = 0
         self._bars = BarBuilder()
         self.contracts: dict[str, Contract] = {}
         self.closed: set[str] = set()

@@ -12,8 +12,11 @@ from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import OwnOrder
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.units import NS_PER_S
 from exchange.sim import arguments as a
 
+OPEN_VALID_NS = NS_PER_S
+"""Data of other instruments from so long after a bar's open may reveal how that bar goes on."""
 _STOPS = {"stop_price", "trail", "trail_bp"}
 _OPPOSITE = {"buy": "sell", "sell": "buy"}
 
@@ -37,12 +40,13 @@ class Bookless:
         self._scale = PriceScale.of(venue.market.instrument(self._contract.symbol))
         self._waiting: list[OwnOrder] = orders.waiting  # those held back, and stops
         self._price: Decimal | None = None  # at which orders fill now
+        self._priced_ns = 0
         orders.followers.append(self._follow)
         own.gates[self._contract.symbol] = self._admit
 
     def end(self, last_price: Decimal) -> None:
         """No trade will come, so orders fill at the last price."""
-        self._price = last_price
+        self._price, self._priced_ns = last_price, self._venue.clock.now_ns
         self._release(last_price)
 
     @contextmanager
@@ -63,6 +67,9 @@ class Bookless:
             market.cancel(MAKER, result.order_id)
 
     def _admit(self, order: OwnOrder) -> None:
+        venue = self._venue
+        if len(venue.numbers) > 1 and venue.played_ns >= self._priced_ns + OPEN_VALID_NS:
+            self._price = None
         is_stop = bool(_STOPS & order.terms.keys())
         is_immediate = not is_stop and (order.price is None or order.tif in {"ioc", "fok"})
         is_behind = any(one.number in self._own.held for one in order.links.values())
@@ -93,12 +100,18 @@ class Bookless:
         if kind > m.CLOSE or (kind in m.BARS and not self.uses_bars):
             return
         self._price = price if kind == m.OPEN else None
-        self._release(price)
+        self._priced_ns = self._venue.clock.now_ns
+        if kind <= m.OPEN:  # a trade or an open, not a bar's high, low or close
+            self._release(price)
         for order in sorted(self._waiting, key=lambda one: -abs(self._stop_price(one) - price)):
             stop = self._stop_price(order)
             if stop and (price >= stop if order.side == "buy" else price <= stop):
                 self._trigger(order, stop if kind > m.OPEN else price)
-        self._waiting[:] = [x for x in self._waiting if x.terms and self._own.in_engine(x)]
+        self._waiting[:] = [
+            x
+            for x in self._waiting
+            if x.number in self._own.held or (x.terms and self._own.in_engine(x))
+        ]
 
     def _stop_price(self, order: OwnOrder) -> Decimal:
         """Of a stop that has not been triggered; otherwise 0."""

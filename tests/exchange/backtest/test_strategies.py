@@ -219,3 +219,13 @@ def test_the_command_saves_events_sweeps_and_states_its_settings(tmp_path):
         assert stated in text
     assert [one["pnl"] for one in runs] == ["-0.9", "-2.7"]
     assert command(saved, "--sweep=lots=3").splitlines()[1].split()[:2] == ["3", "-2.7"]
+
+
+def test_faster_data_of_another_instrument_cannot_buy_at_a_past_open():
+    slow = bars((100, 120, 90, 120), (121, 121, 121, 121), (130, 130, 130, 130))
+    fast = {"time": [T0, T0 + 30], "symbol": ["B"] * 2, "price": [100, 120], "qty": [1, 1]}
+
+    def bought(after):
+        return trades_of(replayed(slow, fast, strategy=sends("buy", 1, interval=after))[1])
+
+    assert (bought("20s"), bought("40s")) == ([(1, 100)], [(1, 121)])
