@@ -51,11 +51,24 @@ class Restless(Once):
             self.cancel(self.orders()[0])
 
 
-def outcome(recordings, seed, *, defers=False):
+class Polling(Restless):
+    """Without `on_book`, books are read in the middle of an event, at each fill and trade."""
+
+    on_book = Strategy.on_book
+
+    def on_timer(self):
+        super().on_timer()
+        self.replace(self.chance.choice(self.orders()), price=self.chance.randint(94, 106))
+
+    def on_fill(self, fill):
+        self.seen.append(self.book(fill.symbol))
+
+
+def outcome(recordings, seed, kind, *, defers=False):
     backtest = Backtest(recordings, capital=500, leverage=20 * (seed % 5 == 1))
     if not defers:
         backtest.market.depth("A")
-    results = backtest.run(strategy := Restless(seed=seed, depth=seed % 11 % 4))
+    results = backtest.run(strategy := kind(seed=seed, depth=seed % 11 % 4))
     assert results.fills
     assert (strategy.orders(), backtest.market.open_orders("strategy")) == ([], [])
     for symbol, one in results.contracts.items():
@@ -74,14 +87,15 @@ def outcome(recordings, seed, *, defers=False):
 @pytest.mark.parametrize(
     "seed", [*range(6), *(pytest.param(n, marks=pytest.mark.slow) for n in range(6, 120))]
 )
-def test_random_events_and_orders_have_the_same_outcome(seed, monkeypatch):
+@pytest.mark.parametrize("kind", [Restless, Polling])
+def test_random_events_and_orders_have_the_same_outcome(seed, kind, monkeypatch):
     terms = {"kind": "perpetual", "tick": 1, "multiplier": "0.1" if seed % 7 == 5 else 1}
     recordings = open_recordings(events(seed, 500), **terms)
-    native = outcome(recordings, seed)
-    assert outcome(recordings, seed, defers=True)[:-1] == native[:-1]
+    native = outcome(recordings, seed, kind)
+    assert outcome(recordings, seed, kind, defers=True)[:-1] == native[:-1]
     monkeypatch.setattr(player, "REPLAY", None)
 
-    assert outcome(recordings, seed) == native
+    assert outcome(recordings, seed, kind) == native
 
 
 def test_changes_behind_the_watched_levels_call_no_python(tmp_path):
