@@ -55,10 +55,8 @@ class PaperVenue:
         with refusing_bad_input():
             if not self._listings:
                 raise Refusal(f"{self.follow} has no [[consolidator.feeds]] with such symbols")
-        for one in self._recordings:
-            click.echo(
-                f"{one.contract.symbol}: {one.describe()}{_listed_as(one.contract)}", err=True
-            )
+            for one in self._recordings:
+                click.echo(f"{one.contract.symbol}: {one.describe()}{_listed_as(one)}", err=True)
 
     async def set_up(self, data: Path, endpoints: str) -> None:
         """List the instruments. The first start adds the traders and their funds."""
@@ -136,7 +134,15 @@ class PaperVenue:
         return listings
 
 
-def _listed_as(one: Contract) -> str:
-    if one.inverse:
-        return f"; the venue has no inverse contracts, so P&L here is linear in {one.currency}"
+def _listed_as(recording: Recording) -> str:
+    """Refuses an inverse contract, except from Tardis's files, which release 0.3.0 replayed."""
+    from exchange.backtest.live.paper import refuse_inverse
+
+    one, source = recording.contract, recording.description
+    if one.inverse and "local_timestamp" in source.layout and "inverse" not in source.stated:
+        return (
+            f"\nwarning: {one.symbol} is inverse, but is listed as linear in {one.currency}. Its "
+            "P&L, fees and margin here are not the real contract's; `exchange backtest` has its P&L"
+        )
+    refuse_inverse(one)
     return f"; one contract is a quantity of {one.unit} here" * (one.unit != 1)

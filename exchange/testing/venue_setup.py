@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import msgspec
 
 from exchange.backtest.instruments import Key, checked_terms, guess_terms
-from exchange.backtest.live.paper import list_contracts
+from exchange.backtest.live.paper import list_contracts, refuse_inverse
 from exchange.backtest.live.traders import add_trader
 from exchange.backtest.messages import Contract
 from exchange.client import AsyncClient
@@ -57,6 +57,8 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             lot = Decimal("0.00001" if terms.get("base_asset") else 1)
             terms = {"tick": Decimal("0.01"), "lot": lot} | terms
             found[Contract(**terms)] = Decimal(0)
+        for contract in found:
+            refuse_inverse(contract)
         return found
 
     async def apply(

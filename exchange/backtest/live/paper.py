@@ -102,8 +102,18 @@ class QueuedOrders:
         return name
 
 
+def refuse_inverse(one: m.Contract) -> None:
+    """Raise ValueError for an inverse contract, which the engine would settle as a linear one."""
+    if one.inverse:
+        raise ValueError(
+            f"{one.symbol} is an inverse contract, and a venue has only linear ones, so its P&L, "
+            "fees and margin would be wrong. Use `exchange backtest`, or state inverse = false "
+            "in its terms to trade a linear contract at these prices"
+        )
+
+
 async def list_contracts(operator: AsyncClient, prices: Mapping[m.Contract, Decimal]) -> None:
-    """List the instruments that the venue lacks. Raises ValueError if one has coarser terms."""
+    """List the instruments that the venue lacks. Raises ValueError if one has other terms."""
     listed = {one.symbol: m.Contract.of(one) for one in await operator.list_instruments()}
     for one, reference in prices.items():
         lot, is_future = one.lot * one.unit, one.kind in {"future", "perpetual"}
@@ -112,6 +122,12 @@ async def list_contracts(operator: AsyncClient, prices: Mapping[m.Contract, Deci
                 raise ValueError(
                     f"{one.symbol} is listed with tick {found.tick:f} and lot {found.lot:f}, but "
                     f"the data needs {one.tick:f} and {lot:f}; use a new data directory"
+                )
+            size = one.multiplier // one.unit
+            if one.multiplier != 1 and not one.inverse and size != found.multiplier:
+                raise ValueError(
+                    f"{one.symbol} is listed with the multiplier {found.multiplier}, but the "
+                    f"data has {one.multiplier}; use a new data directory"
                 )
             continue
         new = instrument(

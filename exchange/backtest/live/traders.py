@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from copy import copy
 from decimal import Decimal
 
 from exchange.backtest.live.paper import add_margin
@@ -31,10 +32,11 @@ async def add_trader(
     if is_new := name not in {one.name for one in await operator.list_members()}:
         await operator.create_member(name)
     own = (await operator.portfolios(name))[0]
-    if is_new:
+    if is_new or not own.limits.account_type:  # release 0.3.0 left its traders unchecked
         is_cash = coins and all(one.kind != "future" for one in contracts)
-        limits = AccountLimits(
-            account_type="ACCOUNT_TYPE_CASH" if is_cash else "ACCOUNT_TYPE_MARGIN"
+        limits = copy(own.limits)
+        limits.MergeFrom(
+            AccountLimits(account_type="ACCOUNT_TYPE_CASH" if is_cash else "ACCOUNT_TYPE_MARGIN")
         )
         if own.limits.account_type != limits.account_type:
             await operator.set_account_limits(name, own.account, limits)

@@ -7,12 +7,15 @@ from decimal import Decimal
 
 import pytest
 
+from cli.framework.strategies import Refusal
+from cli.local.paper_venue import PaperVenue
 from exchange.backtest import Backtest, Strategy, open_recordings
 from exchange.backtest.live.paper import PaperMarket, list_contracts
 from exchange.backtest.live.traders import add_trader
 from exchange.backtest.live.trading import trade
 from exchange.backtest.loading import load_strategy
 from exchange.backtest.mirror import MAKER
+from exchange.client.messages import AccountLimits
 from exchange.model.enums import Phase
 from exchange.model.reject import RejectReason
 from tests.backtest_rig import (
@@ -204,3 +207,35 @@ async def test_terms_amendments_and_bars_work_on_a_running_venue(tmp_path):
         assert (strategy.bid.qty, strategy.bid.price, strategy.bid.filled) == (20, 99, 1)
         assert (list(map(bool, reasons[2:5])), bars) == ([False, True, False], [(99, 1)])
         assert await alice.list_orders(live_only=True) == []
+
+
+async def test_an_older_paper_venue_gets_funds_checks_and_refuses_another_multiplier(tmp_path):
+    quotes = tardis(tmp_path / "q.csv", QUOTES, [(0, "5000,3001,3000,5000")])
+    recordings = open_recordings(quotes)
+    async with venue(tmp_path / "venue", demo=False, edition=None) as rig:
+        paper, bob = await paper_of(rig, recordings), rig.client("bob")
+        await paper.replay(recordings)
+        await rig.admin.create_member("bob")
+        await rig.admin.set_account_limits("bob", "bob", AccountLimits(max_position=7000))
+        assert (await bob.submit_order("ETH-USDT", "sell", 1500)).cum_qty == 1500
+
+        await add_trader(rig.admin, "bob", [recordings[0].contract])
+
+        refused = await bob.submit_order("ETH-USDT", "sell", 1)
+        assert "INSUFFICIENT" in RejectReason(refused.reports[0].reject_reason).name
+        assert (await bob.submit_order("ETH-USDT", "buy", 10, "3001")).cum_qty == 10
+        assert (await rig.admin.portfolios("bob"))[0].limits.max_position == 7000
+        with pytest.raises(ValueError, match="multiplier 1, but the data has 50"):
+            await paper_of(rig, open_recordings(quotes, multiplier=50))
+
+
+def test_a_paper_venue_refuses_an_inverse_contract_unless_a_release_ran_it(tmp_path, capsys):
+    def check(path):
+        PaperVenue((path,), None, (), None, None, None).check(tmp_path, is_new=True, is_plain=True)
+
+    check(tardis(tmp_path / "a", QUOTES, [(0, "5,3001,3000,5")], "bitmex,XBTUSD"))
+    assert "warning: XBTUSD is inverse" in capsys.readouterr().err
+
+    (tmp_path / "b").write_text("time,venue,symbol,price,qty\n1709596800,bitmex,XBTUSD,3000,5\n")
+    with pytest.raises(Refusal, match="XBTUSD is an inverse contract"):
+        check(tmp_path / "b")
