@@ -31,14 +31,14 @@ class Feed:
     def send(self, symbol: str, call: Callable[..., object], *arguments: Any) -> None:
         """Make a call when all events of an instrument up to now have arrived."""
         if symbol in self.recorded:
-            self._clock.at(self._arrival_ns(symbol), call, *arguments)
+            self._clock.at(self.arrival_ns(symbol), call, *arguments)
         else:
             self._link.send(call, *arguments)
 
     def send_trade(self, symbol: str, call: Callable[..., object], *arguments: Any) -> None:
         """Make a call when the last event has arrived."""
         if symbol in self.recorded:
-            self._clock.at(self._arrival_ns(symbol, is_trade=True), call, *arguments)
+            self._clock.at(self.arrival_ns(symbol, is_trade=True), call, *arguments)
         else:
             self._link.send(call, *arguments)
 
@@ -48,11 +48,12 @@ class Feed:
             self._link.send(call)
             return
         others_ns = self._clock.now_ns + LATENCY_NS * (len(symbols) > len(self.recorded))
-        self._clock.at(max(others_ns, *map(self._arrival_ns, self.recorded)), call)
+        self._clock.at(max(others_ns, *map(self.arrival_ns, self.recorded)), call)
 
-    def _arrival_ns(self, symbol: str, *, is_trade: bool = False) -> int:
+    def arrival_ns(self, symbol: str, *, is_trade: bool = False) -> int:
+        """Of a message that is sent now, for an instrument with recorded times."""
         latest_ns, last_ns, lag_ns = self.recorded[symbol]()
-        least_ns = self._clock.now_ns + min(max(lag_ns, 0), LATENCY_NS)
+        least_ns = self._clock.now_ns + (LATENCY_NS if lag_ns > LATENCY_NS else max(lag_ns, 0))
         before_ns = self._last_ns.get((symbol, is_trade), 0)
         arrival_ns = max(last_ns if is_trade else latest_ns, least_ns, before_ns)
         self._last_ns[symbol, is_trade] = arrival_ns

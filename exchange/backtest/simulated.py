@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, OrderedDict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
 from typing import Any
@@ -17,7 +17,6 @@ from exchange.backtest.feed import Feed
 from exchange.backtest.messages import Contract
 from exchange.backtest.mirror import TAKER
 from exchange.backtest.strategy import Fill, OwnOrder, PublicTrade, Session, Strategy
-from exchange.engine.port import DepthView
 from exchange.model.enums import CancelReason, OrderFlag
 from exchange.model.event import Canceled, Triggered
 from exchange.model.money.perpetual import PaymentCause
@@ -30,6 +29,8 @@ from exchange.sim import arguments as a
 from exchange.sim.directory import units_of
 from exchange.sim.results import CASH, Order
 
+Depth = tuple[Sequence[tuple[int, int, int]], ...]
+"""Price, quantity and order count of the bids and of the asks, in the engine's units."""
 MEMBER = "strategy"
 COIN_PLACES = 12
 ORDERS_AT_ONCE_MAX = 20_000
@@ -104,18 +105,14 @@ class SimulatedVenue:
             units = int((price or 0) * m.ONE)
             self.player.prepare(self.numbers[order.symbol], order.side == "buy", units)
 
-    def depth(self, symbol: str, instrument_id: int, levels: int) -> DepthView | None:
+    def depth(self, symbol: str, instrument_id: int, levels: int) -> Depth | None:
         """The best levels, or all; None during a halt."""
         if symbol in self.closed:
             return None
-        engine, number = self.log.engine, self.numbers.get(symbol)
-        if number is None or not self.defers:
-            return engine.depth(instrument_id, levels)
-        self.player.expose_best(number, levels)
-        depth = engine.depth(instrument_id, levels)
-        # The strategy may have taken some of those levels, so that the view goes deeper.
-        is_stale = self.player.expose(number, *_deepest(depth, levels))
-        return engine.depth(instrument_id, levels) if is_stale else depth
+        if not (self.defers and symbol in self.numbers):
+            return self.log.engine.depth(instrument_id, levels)
+        depth: Depth | None = self.player.depth(self.numbers[symbol], levels)
+        return depth
 
     def advance(self, lag_ns: int = 0, *, before: bool = False) -> None:
         """Bring the engine's clock to the present if a timer is due or it lags by so much.
@@ -243,7 +240,7 @@ class SimulatedVenue:
             session.publish_trade(trade)
 
 
-def _deepest(depth: DepthView | None, levels: int) -> tuple[int, int]:
+def _deepest(depth: Depth | None, levels: int) -> tuple[int, int]:
     """The last bid and ask of a view; 0 for a side that it shows whole."""
     if not (depth and levels):
         return 0, 0
@@ -372,20 +369,25 @@ class SimulatedSession(Session):
 
     def publish_books(self) -> None:
         """Send the books that changed since the last were sent."""
-        levels = self.strategy.depth
         for symbol, key in self._ids:
-            depth = self._venue.depth(symbol, key, levels)
-            if depth != self._published.get(symbol):
-                self._published[symbol] = depth
-                prices, qtys = self._units[symbol].shown_price, self._qtys[symbol]
-                sides = depth or ((), ())
-                book: Book[Level] = _make(Book, ([], []))
-                for shown, side in zip(book, sides, strict=True):
-                    for price, qty, count in side:
-                        shown.append(_make(Level, (prices[price], qtys[qty], count)))
+            if book := self._changed_book(symbol, key):
                 self.feed.send(symbol, self.deliver_book, symbol, book)
-                if watch := self.watches.get(symbol):
-                    watch(*_deepest(depth, levels))
+
+    def _changed_book(self, symbol: str, instrument_id: int) -> Book[Level] | None:
+        levels = self.strategy.depth
+        depth = self._venue.depth(symbol, instrument_id, levels)
+        if depth == self._published.get(symbol):
+            return None
+        self._published[symbol] = depth
+        if symbol in self.watches:
+            self.watches[symbol](*_deepest(depth, levels))
+        prices, qtys = self._units[symbol].shown_price, self._qtys[symbol]
+        book: Book[Level] = _make(Book, ([], []))
+        if depth:
+            for side in (0, 1):
+                for price, qty, count in depth[side]:
+                    book[side].append(_make(Level, (prices[price], qtys[qty], count)))
+        return book
 
     def publish_books_soon(self) -> None:
         """Refresh the books of a strategy without `on_book`, before another of its calls."""
@@ -455,12 +457,21 @@ class SimulatedSession(Session):
         self.reports.send(self.deliver_fill, order, fill)
 
     def _tick(self) -> None:
-        if not self.is_stopped:
+        if self.is_stopped:
+            return
+        clock = self._venue.clock
+        if len(self._ids) == 1 and self.feed.recorded:  # the book and the timer arrive together
+            symbol, key = self._ids[0]
+            book = self._changed_book(symbol, key)
+            clock.at(self.feed.arrival_ns(symbol), self._deliver_timer, symbol, book)
+        else:
             self.publish_books()
             self.feed.send_after(self.contracts, self._deliver_timer)
-            self._venue.clock.at(self.now_ns() + self.interval_ns, self._tick)
+        clock.at(clock.now_ns + self.interval_ns, self._tick)
 
-    def _deliver_timer(self) -> None:
+    def _deliver_timer(self, symbol: str = "", book: Book[Level] | None = None) -> None:
+        if book:
+            self.deliver_book(symbol, book)
         if not self.is_stopped:
             self.strategy.on_timer()
 

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from typing import Any
 
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
 from exchange.backtest.mirror import MAKER, TAKER, Mirror
 from exchange.backtest.readers.recording import Recording
 from exchange.backtest.replay.recorded_orders import RecordedOrders
-from exchange.backtest.simulated import SimulatedVenue
+from exchange.backtest.simulated import Depth, SimulatedVenue
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.notation.price_scale import PriceScale
 from exchange.native.topics import REPLAY
@@ -22,6 +23,7 @@ class Player:
         self._venue, self._instruments = venue, instruments
         self._mirrors = [Mirror(one, one.contract, one) for one in instruments]
         self._arrivals = [(0, 0, 0)] * len(instruments)
+        self._ids = [venue.market.instrument(x.contract.symbol).instrument_id for x in instruments]
         self._now_ns = 0
 
     def play(self, block: b.Block, move_to: Callable[[int, bool], int]) -> None:
@@ -57,20 +59,17 @@ class Player:
         """As `Mirror.unknown`."""
         return self._mirrors[number].unknown
 
+    def depth(self, number: int, count: int) -> Depth | None:
+        """The best levels, or all, including deferred orders."""
+        return self._venue.log.engine.depth(self._ids[number], count)
+
     # Native code saves work by the following. Here no order is deferred.
 
     def watch(self, number: int, bid: int, ask: int) -> None:
         """Changes beyond these prices need not be reported; 0 is no limit."""
 
-    def expose(self, number: int, bid: int, ask: int) -> bool:
-        """Enter the deferred orders up to these prices, and return whether there were any."""
-        return False
-
-    def expose_best(self, number: int, count: int) -> None:
-        """Enter the deferred orders of so many levels."""
-
     def prepare(self, number: int, is_buy: bool, price: int) -> None:  # noqa: FBT001
-        """Enter those that an order could trade with or queue behind; 0 is a market order."""
+        """Enter the deferred orders that one could meet or queue behind; 0 is a market order."""
 
     def stop_deferring(self) -> None:
         """Enter all deferred orders, and later ones at once."""
@@ -84,7 +83,8 @@ def player_for(venue: SimulatedVenue, instruments: Sequence[RecordedOrders]) -> 
     """The native player needs the native engine, and prices in the default scale."""
     market = venue.market
     (maker, account), taker = venue.log.ids_of(MAKER), venue.log.ids_of(TAKER)
-    port = getattr(market.engine, "port", None)
+    engine: Any = market.engine
+    port = getattr(engine, "port", None)
     if not (REPLAY and port and venue.log.context):
         return Player(venue, instruments)
     rows = []
@@ -94,8 +94,9 @@ def player_for(venue: SimulatedVenue, instruments: Sequence[RecordedOrders]) -> 
         if lot_size != listed.lot_size or not PriceScale.of(listed).is_default:
             return Player(venue, instruments)
         steps = one.contract.tick * m.ONE, lot.scaleb(decimal_places(lot)), lot_size
+        query = engine.depth_query(listed.instrument_id)
         rows.append(
-            (one, listed.instrument_id, 0 if one.new_account else account, *map(int, steps))
+            (one, query, listed.instrument_id, 0 if one.new_account else account, *map(int, steps))
         )
     native = REPLAY.Player()
     native.attach(port(), venue.log.context, venue, maker, *taker)

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, TypeVar
 
 import msgspec
@@ -341,6 +342,10 @@ class NativeEngine:
         for side, price, qty, count in struct.iter_unpack("<2xBqqI", rows):  # LEVEL_VIEW
             sides[side - 1].append(LevelView(price, qty, count))
         return DepthView(*sides)
+
+    def depth_query(self, instrument_id: int) -> Callable[[int], bytes]:
+        """`depth` for native code: it takes the number of levels, and gives LEVEL_VIEW rows."""
+        return partial(self._core.query, "depth", instrument_id, 0, 0)
 
     def queue(self, instrument_id: int, side: int, price: int) -> list[tuple[int, int]]:
         """Order id and displayed quantity of each order at a price, in priority order."""

@@ -17,15 +17,17 @@ struct Instrument {
   Venue venue;
   Mirror mirror;
   Ref waiting;  // the orders that wait for a trade
+  Ref depth_query;
   int64_t lot, latest_ns = 0, arrival_ns = 0, lag_ns = 0;
 
-  Instrument(Venue&& made, int64_t tick, int64_t block_lot, PyObject* orders)
-      : venue(std::move(made)), mirror(venue, tick), waiting(py::make(orders)), lot(block_lot) {}
+  Instrument(Venue&& made, int64_t tick, int64_t block_lot, PyObject* orders, PyObject* query)
+      : venue(std::move(made)), mirror(venue, tick), waiting(py::make(orders)), depth_query(py::make(query)), lot(block_lot) {}
 };
 
 struct Player {
   Host host;
   std::vector<std::unique_ptr<Instrument>> instruments;
+  std::vector<Shown> entered;
   int64_t due_ns = 0;
 
   bool needs_python_before(int64_t ts_ns) {
@@ -50,9 +52,10 @@ Ref detach(Player& player) {
   return py::none();
 }
 
-Ref add(Player& player, PyObject* twin, uint32_t instrument, uint32_t account, int64_t tick, int64_t lot, int64_t lot_size) {
+Ref add(Player& player, PyObject* twin, PyObject* depth_query, uint32_t instrument, uint32_t account, int64_t tick,
+        int64_t lot, int64_t lot_size) {
   Venue venue(player.host, twin, instrument, account, lot_size);
-  player.instruments.push_back(std::make_unique<Instrument>(std::move(venue), tick, lot, py::attribute(twin, "waiting")));
+  player.instruments.push_back(std::make_unique<Instrument>(std::move(venue), tick, lot, py::attribute(twin, "waiting"), depth_query));
   return py::none();
 }
 
@@ -113,15 +116,21 @@ Ref prepare(Player& player, size_t number, bool is_buy, int64_t price) {
   return py::none();
 }
 
-Ref expose_best(Player& player, size_t number, size_t count) {
-  for (int side : {kBid, kAsk}) player.instruments.at(number)->mirror.expose(side, Mirror::farthest(opposite(side)), count);
-  return py::none();
-}
-
-Ref expose(Player& player, size_t number, int64_t bid, int64_t ask) {
-  Mirror& mirror = player.instruments.at(number)->mirror;
-  bool had_bids = mirror.expose(kBid, bid);
-  return py::make(mirror.expose(kAsk, ask ? ask : Mirror::kNoAsk) || had_bids);
+Ref depth(Player& player, size_t number, size_t count) {
+  constexpr size_t kRowSide = 2, kRowPrice = 3, kRowQty = 11, kRowOrders = 19, kRowSize = 23;  // LEVEL_VIEW
+  const Instrument& one = *player.instruments.at(number);
+  Ref answer = py::call(one.depth_query, int64_t(count));
+  auto levels = [&](int side) {
+    player.entered.clear();
+    for (std::string_view rows = py::view(answer); rows.size() >= kRowSize; rows.remove_prefix(kRowSize))
+      if (const char* row = rows.data(); row[kRowSide] == side)
+        player.entered.push_back({load<int64_t>(row + kRowPrice), load<int64_t>(row + kRowQty), load<uint32_t>(row + kRowOrders)});
+    Ref list(PyList_New(0));
+    one.mirror.view(side, player.entered, count ? count : SIZE_MAX,
+                    [&](const Shown& level) { py::append(list, py::tuple(level.price, level.qty, level.orders)); });
+    return list;
+  };
+  return py::tuple(levels(kBid).get(), levels(kAsk).get());
 }
 
 Ref stop_deferring(Player& player) {
@@ -129,8 +138,7 @@ Ref stop_deferring(Player& player) {
   return py::none();
 }
 
-PyMethodDef methods[] = {py::def<prepare>("prepare"),   py::def<expose>("expose"),   py::def<expose_best>("expose_best"),
-                         py::def<stop_deferring>("stop_deferring"),
+PyMethodDef methods[] = {py::def<prepare>("prepare"),   py::def<depth>("depth"),     py::def<stop_deferring>("stop_deferring"),
                          py::def<attach>("attach"),     py::def<detach>("close"),    py::def<add>("add"),
                          py::def<play>("play"),         py::def<prices>("prices"),   py::def<watch>("watch"),
                          py::def<arrivals>("arrivals"), py::def<unknown>("unknown"), {}};

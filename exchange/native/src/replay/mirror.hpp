@@ -2,7 +2,7 @@
 // specification: both give the engine the same commands.
 //
 // Most recorded orders are canceled before anything meets them. Until `stop_deferring`, an order goes
-// to the engine only before a trade, a strategy's order or a view of the book could reach it. Levels
+// to the engine only before a trade or a strategy's order could reach it. Levels
 // keep their sequence, so fills and views stay the same.
 #pragma once
 
@@ -26,6 +26,10 @@ struct Message {
   int side;
 
   bool is_trade() const { return qty && (kind == kExecute || kind == kFill || kind == kTrade || kind == kHidden); }
+};
+
+struct Shown {
+  int64_t price = 0, qty = 0, orders = 0;
 };
 
 class Mirror {
@@ -78,15 +82,25 @@ class Mirror {
     return levels_[kBid].empty() == levels_[kAsk].empty() ? 0 : best(levels_[kBid].empty() ? kAsk : kBid);
   }
 
-  // Enters the deferred orders of the best `count` levels, and of those up to a price. Whether there were any.
-  bool expose(int side, int64_t price, size_t count = 0) {
-    size_t before = deferred_[side];
+  // Adds the deferred orders to the engine's best `count` levels of a side, and visits the best of the sum.
+  void view(int side, const std::vector<Shown>& entered, size_t count, auto&& visit) const {
+    auto next = entered.begin();
+    for (const auto& [place, level] : levels_[side]) {
+      for (; count && next != entered.end() && rank(side, next->price) < place; --count) visit(*next++);
+      if (!count || !deferred_[side]) break;
+      if (!level.deferred) continue;
+      Shown known = next != entered.end() && next->price == level.price ? *next++ : Shown{};
+      visit(Shown{level.price, venue_.with_lots(known.qty, level.deferred_qty), known.orders + level.deferred});
+      --count;
+    }
+    for (; count && next != entered.end(); --count) visit(*next++);
+  }
+  // Enters the deferred orders up to a price.
+  void expose(int side, int64_t price) {
     for (auto& [place, level] : levels_[side]) {
-      if (!deferred_[side] || (!count && place > rank(side, price))) break;
-      count -= count && level.qty;
+      if (!deferred_[side] || place > rank(side, price)) break;
       expose(level);
     }
-    return deferred_[side] != before;
   }
   // Enters what an order of the strategy could trade with or queue behind; price 0 is a market order.
   void prepare(int side, int64_t price) {
@@ -120,7 +134,7 @@ class Mirror {
   using Place = std::list<Order>::iterator;
   struct Level {
     int side = 0;
-    int64_t price = 0, qty = 0;
+    int64_t price = 0, qty = 0, deferred_qty = 0, deferred = 0;
     Level* next_in_bucket = nullptr;
     std::list<Order> orders{};
   };
@@ -168,12 +182,17 @@ class Mirror {
     while (!levels.empty() && !levels.begin()->second.qty) erase(levels.begin());
     while (!levels.empty() && !levels.rbegin()->second.qty) erase(std::prev(levels.end()));
   }
+  void count_deferred(Level& level, int64_t orders, int64_t qty) {
+    deferred_[level.side] += orders;
+    level.deferred += orders;
+    level.deferred_qty += qty;
+  }
   void expose(Level& level) {
     Place order = level.orders.end();
     while (order != level.orders.begin() && std::prev(order)->is_deferred) --order;
     for (; order != level.orders.end(); ++order) {
       order->is_deferred = false;
-      --deferred_[level.side];
+      count_deferred(level, -1, -order->left);
       order->handle = venue_.place(level.side, level.price, order->left);
     }
   }
@@ -269,7 +288,7 @@ class Mirror {
       return;
     }
     order->is_deferred = true;
-    ++deferred_[side];
+    count_deferred(*level, 1, qty);
     if (!defers_ || venue_.would_trade(side, price)) expose(*level);
   }
   void reduce(Place order, int64_t qty) {
@@ -277,6 +296,7 @@ class Mirror {
     if (!qty) return;
     venue_.touch(level.side, level.price);
     level.qty -= std::min(qty, order->left);
+    if (order->is_deferred) count_deferred(level, qty < order->left ? 0 : -1, -std::min(qty, order->left));
     if (qty < order->left) {
       order->left -= qty;
       order->total -= qty;
@@ -285,7 +305,6 @@ class Mirror {
     }
     Order gone = *order;
     forget_name(gone);
-    deferred_[level.side] -= gone.is_deferred;
     spare_.splice(spare_.begin(), level.orders, order);
     if (!level.qty) retire(level);
     if (gone.waiting_no) waiting_.erase(gone.waiting_no);
@@ -383,7 +402,8 @@ class Mirror {
   int bucket_bits_ = 6;
   std::vector<Level*> buckets_ = std::vector<Level*>(size_t{1} << bucket_bits_);  // the levels by a hash
   std::list<Order> spare_;
-  size_t empty_levels_ = 0, deferred_[3] = {};
+  size_t empty_levels_ = 0;
+  int64_t deferred_[3] = {};
   std::unordered_map<int64_t, Place> named_;
   std::map<uint64_t, Place> waiting_;
   uint64_t waited_ = 0;

@@ -66,6 +66,12 @@ class Venue {
     host_.has_changed = true;
     call("set_phase", is_open ? "continuous" : "halted");
   }
+  // A quantity of the engine, with so many lots more.
+  int64_t with_lots(int64_t qty, int64_t lots) const {
+    if (__builtin_mul_overflow(lots, lot_size_, &lots) || __builtin_add_overflow(qty, lots, &qty))
+      py::raise(PyExc_ValueError, "a level has more than 2**63 units; give the instrument a larger lot");
+    return qty;
+  }
   bool rest_at(int side, int64_t price) { return std::ranges::count(own_prices(side), price); }
   // The strategy is about to enter an order.
   void expect(int side, int64_t price) { boldest_[side] = std::min(boldest_[side], rank(side, price)); }
