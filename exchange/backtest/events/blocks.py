@@ -73,10 +73,15 @@ def to_messages(block: Block) -> Iterator[m.Message]:
         yield ts_ns, kind, order & ORDER_MASK, side, price, qty * units[scale], line
 
 
+def scales(block: Block) -> Any:
+    """The column SCALE, or its only value: NumPy divides much faster by one number."""
+    column = block[SCALE]
+    return column[0] if (column == column[0]).all() else column
+
+
 def in_decimals(block: Block, decimals: int) -> Column:
     """The quantities in units of 10**-decimals, rounded down."""
-    scales = block[SCALE]
-    shift = decimals - (scales[0] if (scales == scales[0]).all() else scales)
+    shift = decimals - scales(block)
     units: Column = block[QTY] * POWERS[np.maximum(shift, 0)] // POWERS[np.maximum(-shift, 0)]
     return units
 
@@ -100,17 +105,29 @@ def merge(streams: Sequence[Iterator[Block]]) -> Iterator[Block]:
     if len(streams) == 1:
         yield from (block for block in streams[0] if block.size)
         return
-    held, unread, horizon = [blank(0) for _ in streams], dict(enumerate(streams)), 0
+    held, unread, horizon = [list[Block]() for _ in streams], dict(enumerate(streams)), 0
     while unread:
         for at, stream in list(unread.items()):
-            while not held[at].size or held[at][TS, -1] <= horizon:
+            while not held[at] or held[at][-1][TS, -1] <= horizon:
                 if (block := next(stream, None)) is None:
                     del unread[at]
                     break
-                held[at] = np.hstack([held[at], block]) if held[at].size else block
-        horizon = min((held[at][TS, -1] for at in unread), default=INT_MAX)
-        cuts = [int(np.searchsorted(block[TS], horizon)) for block in held]
-        due = np.hstack([block[:, :cut] for block, cut in zip(held, cuts, strict=True)])
-        held = [x[:, n:] if n < x.shape[1] else blank(0) for x, n in zip(held, cuts, strict=True)]
-        if due.size:
-            yield due.take(np.argsort(due[TS], kind="stable"), axis=1)
+                if block.size:
+                    held[at].append(block)
+        horizon = min((held[at][-1][TS, -1] for at in unread), default=INT_MAX)
+        due: list[Block] = []
+        for pieces in held:
+            cuts = [(x, int(np.searchsorted(x[TS], horizon))) for x in pieces]
+            due += [x[:, :cut] for x, cut in cuts if cut]
+            pieces[:] = [x[:, cut:] for x, cut in cuts if cut < x.shape[1]]
+        if due:
+            yield _sorted(due)
+
+
+def _sorted(pieces: Sequence[Block]) -> Block:
+    """Column by column, so that the unsorted copy stays in the cache."""
+    order = np.argsort(np.concatenate([x[TS] for x in pieces]), kind="stable")
+    block = np.empty((WIDTH, len(order)), np.int64)
+    for at, column in enumerate(block):
+        np.concatenate([x[at] for x in pieces]).take(order, out=column, mode="wrap")
+    return block

@@ -14,7 +14,7 @@ import pyarrow as pa
 
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
-from exchange.backtest.events.blocks import KIND, LINE, PRICE, QTY, SCALE, TS, Block, Column
+from exchange.backtest.events.blocks import KIND, LINE, PRICE, QTY, TS, Block, Column
 from exchange.backtest.messages import DataError, displayed
 from exchange.model.units import NS_PER_S
 from exchange.schedule.moments import show_moment
@@ -108,7 +108,7 @@ class Track:
             self.first_price = int(np.sort(some)[some.size // 2])
         while _is_finer(block, self.qty_decimals).any():
             self.qty_decimals += 1
-        self.largest_qty = max(self.largest_qty, (block[QTY] / b.POWERS[block[SCALE]]).max())
+        self.largest_qty = max(self.largest_qty, (block[QTY] / b.POWERS[b.scales(block)]).max())
         for at in range(0, block.shape[1], b.ROWS):
             self._places.append(self._spool.write(block[:, at : at + b.ROWS]))
 
@@ -169,5 +169,6 @@ def _divisor(known: int, values: Column) -> int:
 
 
 def _is_finer(block: Block, decimals: int) -> Column:
-    found: Column = block[QTY] % b.POWERS[np.maximum(block[SCALE] - decimals, 0)] != 0
+    step = b.POWERS[np.maximum(b.scales(block) - decimals, 0)]
+    found: Column = block[QTY] // step * step != block[QTY]
     return found

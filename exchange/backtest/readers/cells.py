@@ -145,8 +145,10 @@ class Cells:
             column = pc.floor(exact)
             rest = pc.subtract(exact, column).cast(pa.float64()).fill_null(0)
             billionths = np.rint(np.asarray(rest) * m.ONE).astype(np.int64)
-        counts = np.asarray(self._cast(name, column, pa.int64(), _DATE).fill_null(0))
-        given = np.asarray(column.is_valid())
+        column, given = self._cast(name, column, pa.int64(), _DATE), np.ones(len(column), bool)
+        if column.null_count:
+            column, given = column.fill_null(0), np.asarray(column.is_valid())
+        counts = np.asarray(column)
         first = int(counts[given.argmax()])
         unit_ns = unit_ns or next((unit for unit in _UNITS if first * unit <= INT_MAX), 1)
         wrong = (counts < _EARLIEST_S * m.ONE // unit_ns) | (counts >= INT_MAX // unit_ns)

@@ -73,6 +73,8 @@ class Table(ColumnReader):
 
     def _instruments(self, cells: Cells) -> Iterator[tuple[Key, np.ndarray]]:
         (venue_codes, venues), (codes, symbols) = cells.words("venue"), cells.words("symbol")
+        if len(venues) == len(symbols) == 1:
+            return iter([(self._key(venues[0].lower(), symbols[0]), np.ones(len(codes), bool))])
         codes = venue_codes.astype(np.int64) * len(symbols) + codes
         spellings: dict[Key, list[int]] = {}
         for code in np.unique(codes).tolist() if codes.any() else [0]:

@@ -190,3 +190,13 @@ def test_two_sources_of_one_funding_pay_once(tmp_path):
     _, results = replayed(book, final, ticker, strategy=sends("buy", 10))
 
     assert results.funding == -1
+
+
+@pytest.mark.parametrize("end", ["", "\n"])
+def test_one_row_of_another_symbol_is_told_apart(tmp_path, end):
+    rows = [f"x,{symbol},{at(n)},{n + 1},1" for n, symbol in enumerate(["A", "A", "AB"])]
+    (tmp_path / "a").write_text("\n".join(["venue,symbol,time,price,qty", *rows]) + end)
+
+    found = {x.contract.symbol: len(list(x)) for x in open_recordings(tmp_path / "a")}
+
+    assert found == {"A": 2, "AB": 1}
