@@ -6,6 +6,10 @@ import asyncio
 import shutil
 from contextlib import AsyncExitStack
 from pathlib import Path
+from unittest.mock import patch
+
+from aiohttp import web
+from msgspec.structs import replace
 
 from exchange.backtest.mirror import MAKER
 from exchange.client import AsyncClient
@@ -15,6 +19,7 @@ from exchange.node.composition import Node
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
+from exchange.services.web.http import console_files
 
 SERVICES = ("marketdata", "orders", "web", "fix")
 TIMEOUT_S, POLL_S = 60.0, 0.002
@@ -28,6 +33,9 @@ class Site:
         self._data, self._copy = folder / "data", folder / "copy"
         self._clock_file = self._data / "clock"
         self._running = AsyncExitStack()
+        own = {"web": {"listen": _ANY_PORT, "read_rate": 10_000}, "fix": {"listen": _ANY_PORT}}
+        services = {name: load_service(name) for name in SERVICES}
+        self._plan = make_plan(services, own | {"data_dir": "services"}, self._data)
 
     async def start_node(self, *, from_copy: bool) -> None:
         """Start from the copy, or empty."""
@@ -52,13 +60,12 @@ class Site:
 
     async def start_services(self) -> dict[str, str]:
         """Returns the addresses by protocol."""
-        table = {"endpoints": self.node.endpoint, "data_dir": "services"}
-        own = {"web": {"listen": _ANY_PORT, "read_rate": 10_000}, "fix": {"listen": _ANY_PORT}}
-        services = {name: load_service(name) for name in SERVICES}
-        self._host = ServiceHost(make_plan(services, table | own, self._data))
+        settings = replace(self._plan.settings, endpoints=self.node.endpoint)
+        self._host = ServiceHost(self._plan._replace(settings=settings))
         self._running.push_async_callback(self._host.stop)
-        await self._host.start()
-        await self._host.settle(TIMEOUT_S)
+        with patch.object(console_files, "install", _install_console):
+            await self._host.start()
+            await self._host.settle(TIMEOUT_S)
         await self.caught_up()
         return self._host.endpoints | {"grpc": self.node.endpoint}
 
@@ -89,3 +96,16 @@ class Site:
         if self._copy.exists():
             shutil.rmtree(self._copy)
         self._data.rename(self._copy)
+        (self._copy / "node" / "ballast").unlink(missing_ok=True)  # faster made than copied
+
+
+def _install_console(app: web.Application) -> None:
+    """Two routes in the place of one for each file, since every reset adds them again."""
+
+    async def handle(request: web.Request) -> web.StreamResponse:
+        if handler := console_files._handlers().get(request.path):  # noqa: SLF001
+            return await handler(request)
+        raise web.HTTPNotFound
+
+    for path in ("/", "/console/{file:.+}"):
+        app.router.add_get(path, handle)

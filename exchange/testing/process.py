@@ -21,6 +21,8 @@ def run(setup: dict[str, Any], *, until_input_ends: bool) -> None:
     """Serve until SIGINT or SIGTERM. Raises ValueError for a bad setup."""
     if not all(map(find_spec, ("aiohttp", "sqlalchemy", "alembic"))):
         raise ValueError(f"a test venue needs: {install_hint('web')}")
+    # This process makes no TLS connection, and importing aiohttp parses the CA bundle twice.
+    os.environ["SSL_CERT_FILE"] = os.devnull
     gc.disable()  # the imports make no garbage
     uvloop.run(_serve(setup, until_input_ends=until_input_ends))
 

@@ -15,7 +15,7 @@ import psutil
 
 from exchange.testing import lockstep_venue
 
-RESETS = 20
+RESETS, SETTLE_S = 20, 5
 
 
 def cpu_s(process):
@@ -29,7 +29,11 @@ def single():
         with psutil.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
             try:
                 next(line for line in process.stdout if line.startswith(b"try"))
-                return cpu_s(process)
+                spent, count = cpu_s(process), 1 + len(process.children(recursive=True))
+                time.sleep(SETTLE_S)
+                later = f"{cpu_s(process):.2f} s in {1 + len(process.children(recursive=True))}"
+                print(f"up --single: {spent:.2f} s in {count} processes; {SETTLE_S} s on, {later}")
+                return spent
             finally:
                 process.terminate()
                 process.communicate()

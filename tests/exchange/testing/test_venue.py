@@ -64,6 +64,16 @@ def test_the_gateways_have_the_fault_hooks_only_in_a_test_venue():
     assert OrderEntry.send is before
 
 
+async def test_the_fixture_starts_and_fills_an_order(venue, http):
+    venue.set_book(ETH, asks=[(3000, 5)])
+
+    assert (await buy(http), venue.balances()["ETH"]) == ("accepted", 1001)
+    paths = "/", "/console/pages.json", "/console/none.js"
+    assert [(await http.head(path)).status for path in paths] == [200, 200, 404]
+    with pytest.raises(ValueError, match="ETH-USD is an inverse contract"):
+        venue.set_up(markets={"ETH-USD": {"inverse": True}})
+
+
 @slow
 @pytest.mark.lockstep(funds={"usdt": 4000}, taker_ppm=1000)
 async def test_funds_are_enforced_and_a_reset_leaves_nothing(venue, http):
