@@ -37,6 +37,9 @@ def combined(tracks: Sequence[Track]) -> Iterator[Block]:
             if one.layout == track.layout or one.count(m.FUNDING):
                 twins |= {source, tracks.index(one)}
         blocks = track.blocks()
+        for one in better:
+            if _has_only_bars(track) and _has_only_bars(one):
+                blocks = _bars_outside(blocks, one.spans[0][0], one.spans[-1][1])
         days = [one.day for one in tracks[:source] if one.day]
         if track.day and days and track.day > max(days):
             blocks = chain([b.marker(track.spans[0][0], m.CLEAR)], blocks)
@@ -54,6 +57,23 @@ def _rank(track: Track, tracks: Sequence[Track]) -> tuple[float, ...]:
 
 def _overlap(one: Track, other: Track) -> bool:
     return one.spans[0][0] <= other.spans[-1][1] and other.spans[0][0] <= one.spans[-1][1]
+
+
+def _has_only_bars(track: Track) -> bool:
+    return track.count(*m.BARS) == int(track.counts.sum())
+
+
+def _bars_outside(blocks: Iterator[Block], first_ns: int, last_ns: int) -> Iterator[Block]:
+    """Leave out whole each bar that reaches into a time, so that no part of it joins another."""
+    held = b.blank(0)
+    for block in blocks:
+        held = np.hstack([held, block])
+        if (ends := np.flatnonzero(held[b.KIND] == m.CLOSE) + 1).size:
+            sizes = np.diff(ends, prepend=0)
+            is_outside = (held[TS, ends - 1] <= first_ns) | (held[TS, ends - sizes] >= last_ns)
+            yield b.where(held[:, : ends[-1]], is_outside.repeat(sizes))
+            held = held[:, ends[-1] :]
+    yield b.where(held, held[TS] >= last_ns)
 
 
 def _uncovered(

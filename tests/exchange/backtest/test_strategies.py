@@ -229,3 +229,14 @@ def test_faster_data_of_another_instrument_cannot_buy_at_a_past_open():
         return trades_of(replayed(slow, fast, strategy=sends("buy", 1, interval=after))[1])
 
     assert (bought("20s"), bought("40s")) == ([(1, 100)], [(1, 121)])
+
+
+@pytest.mark.parametrize("shift_s", [0, 600])
+def test_a_long_bar_that_short_ones_cover_in_part_is_left_out(shift_s):
+    hours = bars(*[(100, 120, 90, 110)] * 3)
+    hours["time"] = [T0 - shift_s + 3600 * n for n in (-1, 0, 1)]
+
+    replayed(hours, bars(*[(101, 103, 100, 102)] * 5), strategy=(strategy := Script()))
+
+    found = [((x.end_ns - x.start_ns) // 10**9, x.open) for _, x in strategy.bars]
+    assert found == [(3600, 100), *[(60, 101)] * 5, (3600, 100)]
