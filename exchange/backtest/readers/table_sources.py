@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Generator, Iterator, Mapping
 from itertools import islice
 from pathlib import Path
@@ -22,7 +21,6 @@ Piece = tuple[dict[str, pa.Array], Column]
 TITLE_ROWS_MAX = 10
 CSV_BYTES = 1 << 20
 _CELLS_MAX = 16 * ROWS
-_TWO_NAMES = re.compile(rb"([\w-]+),([\w-]+),")
 _WORDS = {"venue", "symbol", "event", "side", "is_snapshot", "is_buyer_maker"}
 _NUMBERS = ("price", "qty", "bid_", "ask_", "open", "high", "low", "volume")
 
@@ -64,7 +62,7 @@ class CsvSource:
         names, word = list(map(str, range(len(self.names)))), pa.dictionary(pa.int32(), pa.string())
         types = {str(at): pa.float64() for k, at in places.items() if k.startswith(_NUMBERS)}
         types |= {str(at): word for name, at in places.items() if name in _WORDS}
-        is_named_first = {places.get("venue"), places.get("symbol")} == {0, 1}
+        used = [str(at) for at in set(places.values())]
         reading = csv.ReadOptions(column_names=names, use_threads=False, block_size=2 * CSV_BYTES)
         done = self._skipped
         with self._file.open() as stream:
@@ -73,18 +71,13 @@ class CsvSource:
             while data := stream.read(CSV_BYTES) + stream.readline(LINE_MAX):
                 if b"\0" in data or b'"' in data:
                     return done
-                shared = _shared_names(data) if is_named_first else {}
-                used = [str(at) for at in set(places.values()) - shared.keys()]
                 converting = csv.ConvertOptions(column_types=types, include_columns=used)
                 parsing = csv.ParseOptions(quote_char=False, ignore_empty_lines=False)
                 try:
                     table = csv.read_csv(pa.BufferReader(data), reading, parsing, converting)
                 except pa.ArrowInvalid:
                     return done
-                columns = {
-                    name: shared[at] if at in shared else _whole(table[str(at)])
-                    for name, at in places.items()
-                }
+                columns = {name: table[str(at)].combine_chunks() for name, at in places.items()}
                 times = columns["time"]
                 if times.null_count or times.type in {pa.float64(), pa.string()}:
                     return done  # blank rows, or digits that a float would lose
@@ -128,21 +121,6 @@ class ArrowSource:
                     done += len(piece)
         except (pa.ArrowException, OSError) as error:
             raise DataError(f"{self._name} is damaged after row {done}: {error}") from error
-
-
-def _shared_names(data: bytes) -> dict[int, pa.Array]:
-    """The first two columns, if all rows agree in them. Counting is faster than converting."""
-    if not (found := _TWO_NAMES.match(data)) or b"\r" in data:
-        return {}
-    rows = 1 + np.count_nonzero(np.frombuffer(data, np.uint8)[:-1] == ord("\n"))
-    if 1 + data.count(b"\n" + found[0]) != rows:
-        return {}
-    codes = pa.array(np.zeros(rows, np.int32))
-    return {at: pa.DictionaryArray.from_arrays(codes, [found[at + 1].decode()]) for at in (0, 1)}
-
-
-def _whole(column: pa.ChunkedArray) -> pa.Array:
-    return column.chunk(0) if column.num_chunks == 1 else column.combine_chunks()
 
 
 def _filterable(column: pa.Array) -> pa.Array:
