@@ -28,6 +28,7 @@ nav:
       - tutorials/public-venue.md
       - tutorials/connecting.md
       - tutorials/backtest.md
+      - tutorials/bot-testing.md
       - tutorials/demo.md
       - tutorials/walkthrough.md
       - examples/README.md
@@ -102,7 +103,9 @@ nav:
       - back-office/kyc.md
   - Research:
       - research/backtesting.md
+      - research/market-data.md
       - research/paper-trading.md
+      - research/bot-testing.md
       - research/simulation.md
       - research/history.md
       - research/scenarios.md

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.strategies import Refusal, refusing_bad_input
+from cli.local.own_clients import own_client
 from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import SETTINGS
 
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
 
 MARK_FILE = "paper"
 TRADERS = ("alice", "bob")
-CASH, COINS = "10000000", "1000"
 TIMEOUT_S = 60.0
 
 
@@ -49,47 +49,42 @@ class PaperVenue:
         if bool(self.replay) == bool(self.follow):
             raise click.UsageError("a paper venue needs either --replay or --follow")
         if not is_plain:
-            raise click.UsageError("a paper venue runs without --demo, --auth and --shards")
+            raise click.UsageError("a paper venue runs without --demo and --shards")
         if not (is_new or (data / MARK_FILE).exists()):
             raise Refusal(f"{data} holds an exchange that is no paper venue; choose another --data")
         with refusing_bad_input():
             if not self._listings:
                 raise Refusal(f"{self.follow} has no [[consolidator.feeds]] with such symbols")
+            for one in self._recordings:
+                click.echo(f"{one.contract.symbol}: {one.describe()}{_listed_as(one)}", err=True)
 
     async def set_up(self, data: Path, endpoints: str) -> None:
         """List the instruments. The first start adds the traders and their funds."""
         from exchange.backtest.live.paper import list_contracts
-        from exchange.client import AsyncClient
+        from exchange.backtest.live.traders import add_trader
         from exchange.model.venue.venue_settings import BINANCE_STRICT
 
         (data / MARK_FILE).touch()
-        funds = {one.base_asset: COINS for one in self._listings if one.base_asset}
-        funds |= {one.currency: CASH for one in self._listings}
-        async with AsyncClient(endpoints, operator="local", timeout=TIMEOUT_S) as client:
+        async with own_client(endpoints, timeout=TIMEOUT_S) as client:
             await list_contracts(client, self._listings)
             members = {one.name for one in await client.list_members()}
             if not members:
                 await client.put_record(SETTINGS, BINANCE_STRICT, b"true")
             for name in TRADERS:
-                if name not in members:
-                    await client.create_member(name)
-                own = (await client.portfolios(name))[0]
-                for asset in sorted(funds.keys() - {one.currency for one in own.balances}):
-                    await client.adjust_cash(name, own.account, asset, funds[asset], reason="paper")
+                await add_trader(client, name, self._listings)
 
     async def run(self, endpoints: str) -> None:
         """Fill the books until the data ends."""
         from exchange.backtest import DataError
         from exchange.backtest.live.paper import PaperMarket
         from exchange.backtest.mirror import MAKER
-        from exchange.client import AsyncClient
 
         async with (
-            AsyncClient(endpoints, operator="local", timeout=TIMEOUT_S) as operator,
-            AsyncClient(endpoints, member=MAKER, timeout=TIMEOUT_S) as member,
+            own_client(endpoints, timeout=TIMEOUT_S) as operator,
+            own_client(endpoints, MAKER, timeout=TIMEOUT_S) as member,
         ):
             market = PaperMarket(operator, member)
-            await market.open(self.symbols)
+            await market.open(self.symbols, [one.contract for one in self._recordings])
             if self.follow:
                 await market.follow()
             try:
@@ -109,6 +104,8 @@ class PaperVenue:
     def _recordings(self) -> list[Recording]:
         from exchange.backtest import open_recordings
 
+        if not self.replay:
+            return []
         return open_recordings(*self.replay, symbols=self.symbol, tick=self.tick, lot=self.lot)
 
     @cached_property
@@ -135,3 +132,17 @@ class PaperVenue:
                 contract = Contract(symbol, *steps, quote or "USD", base_asset=quote and base)
                 listings[contract] = Decimal(0)
         return listings
+
+
+def _listed_as(recording: Recording) -> str:
+    """Refuses an inverse contract, except from Tardis's files, which release 0.3.0 replayed."""
+    from exchange.backtest.live.paper import refuse_inverse
+
+    one, source = recording.contract, recording.description
+    if one.inverse and "local_timestamp" in source.layout and "inverse" not in source.stated:
+        return (
+            f"\nwarning: {one.symbol} is inverse, but is listed as linear in {one.currency}. Its "
+            "P&L, fees and margin here are not the real contract's; `exchange backtest` has its P&L"
+        )
+    refuse_inverse(one)
+    return f"; one contract is a quantity of {one.unit} here" * (one.unit != 1)
