@@ -67,7 +67,7 @@ DOCUMENTS = {
         feeds.adjustments:_Stored feeds.indices:Index services.algos.desk:Ticket
         services.surveillance.cases:Step services.surveillance.watch_lists:Entry
         model.payments:AssetTerms model.shard_moves:Total services.funding.payment:PaymentEntry
-        services.funding.removals:Removal
+        services.funding.removals:Removal services.runtime.state.commit_count:Count
         services.identity.accounts.limits:Limit services.runtime.announcements:Announcement
         services.web.binance.listen_keys:Grant""",
     "move records": "model.shard_moves:Step",

@@ -124,6 +124,8 @@ LEASES = _add("runtime.lease", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """If unreadable, it counts as held, and expires."""
 CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """Positions, which let retention free space. An unreadable one keeps every event."""
+COMMITS = _add("runtime.commits", "node", SKIPPED)
+"""Under `SERVICE#DIRECTORY`: how many commits that writer's database must have."""
 REBUILDS = _add("runtime.rebuild", "exctl", OPAQUE)
 KAFKA_SINK = _add("kafka.sink", "kafka", CLOSED, DISK_FULL_PUT)
 """The destination of the sink's position. If unreadable, a new copy may start at event 1."""
