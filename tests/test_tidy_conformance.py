@@ -10,6 +10,8 @@ from tests.tidy_source import ROOT
 FOLDER = ROOT / "tests/conformance"
 TOOLS = {"curl", "g++", "git", "iproute2", "libssl-dev", "nftables", "openssl", "strace"}
 """These only set tests up."""
+BEYOND_CI = {"pgbouncer"}
+"""Only `make check-all` has the time for these."""
 
 
 def test_each_package_is_covered_once():
@@ -23,4 +25,6 @@ def test_each_package_is_covered_once():
         for argument in node.args
     ]
 
-    assert sorted(covered) == sorted(needed - TOOLS), "mark one test with pytest.mark.covers(NAME)"
+    assert sorted(covered) == sorted(needed - TOOLS - BEYOND_CI), (
+        "mark one test with pytest.mark.covers(NAME)"
+    )

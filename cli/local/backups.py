@@ -17,6 +17,7 @@ from cli.local.shard_files import services_root
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.files.documents import load
 from exchange.files.live_copy import NamedContent, read_tree
+from exchange.files.postgres import is_postgres
 from exchange.node.backup.create import new_directory
 from exchange.node.backup.layout import Backup, BackupError
 from exchange.node.backup.restore import Restored, restore_node
@@ -31,6 +32,7 @@ from exchange.node.backup.service_files import (
     secrets_key_of,
 )
 from exchange.services.backup.named_files import named_files
+from exchange.services.backup.poolers import direct_url
 from exchange.services.backup.stores import SQLITE_FILE, Stores
 from exchange.services.runtime.access.listeners import PORTS_FILE
 from exchange.services.runtime.definition import service_names
@@ -108,8 +110,12 @@ def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
     for service, table in tables.items():
         if isinstance(table, dict) and table.get("database"):
             external.add(f"{SERVICES}/{service}/store.sqlite")
-            yield from read_database(service, str(table["database"]))
+            url = str(table["database"])
+            yield from read_database(
+                service, direct_url(service, url, tables) if is_postgres(url) else url
+            )
     skipped = {*external, f"{SERVICES}/instance"}  # a restored copy is another process
+    skipped |= {f"{SERVICES}/{one.name}" for one in directory.glob("*.commits")}
     yield from (one for one in read_tree(SERVICES, directory) if one[0] not in skipped)
     yield from read_tree(RESTORED_CONFIG, config)
 

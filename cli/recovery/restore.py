@@ -29,12 +29,19 @@ from exchange.services.backup.named_files import settings_of
 from exchange.services.backup.stores import DATABASE, DUMP, FILE, PLACES, Stores
 from exchange.services.fix.config import RESTORED_FILE
 from exchange.services.runtime.definition import load_service
+from exchange.services.runtime.state.store_errors import BEHIND
 from storage.durable import PRIVATE, fsync_directory, write_durably
 from storage.encryption.keyring import master_for
 from storage.marker import MARKER_FILE
 
 KEYS_DIR: Final = "keys"
 FIX: Final = "fix"
+_MARK_FIX: Final = f"""DO $$ BEGIN
+    IF to_regclass('fix_sessions') IS NOT NULL THEN
+        INSERT INTO service_state VALUES ('{FIX}!{BEHIND}', 0, 1, 0) ON CONFLICT DO NOTHING;
+    END IF;
+END $$"""  # noqa: S608 - constants
+"""Part of the load, since the process that loads a shared database need not be the gateway's."""
 _OUTSIDE: Final = frozenset({"brokers", "webhook_urls", "webhooks", "smtp", "url", "venues"})
 """Settings through which a restored venue reaches what the original did."""
 
@@ -216,7 +223,15 @@ class Restore(NamedTuple):
 
     def _load(self, loads: Iterable[tuple[str, StorePart]]) -> None:
         for url, dump in loads:
-            postgres.load(url, self.backup.content(dump))
+            has_fix = any(
+                (part.kind, part.service, part.name) == (DATABASE, FIX, dump.name)
+                for part in self.backup.manifest.stores
+            )
+            if not postgres.load(url, self.backup.content(dump), _MARK_FIX if has_fix else ""):
+                filled = f"database {postgres.address(url)} was filled by another process meanwhile"
+                if not self.keep_databases:
+                    raise BackupError(f"{filled}; pass --keep-databases to go on with it")
+                self.notes.append(filled)
 
 
 def _redirect(shards: Iterable[dict[str, Any]], databases: Sequence[str]) -> None:

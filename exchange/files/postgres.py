@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 import shutil
+import signal
 import subprocess
 import tempfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Final
-from urllib.parse import parse_qsl, unquote, urlsplit
+from typing import IO, Final, cast
+from urllib.parse import parse_qsl, quote, unquote, urlsplit
 
 from exchange.files.live_copy import StoreError
 from exchange.redaction import conceal, redact
@@ -17,6 +18,11 @@ from exchange.redaction import conceal, redact
 _TABLES: Final = (
     "SELECT count(*) FROM pg_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema')"
 )
+_BEGIN_LOAD: Final = f"""BEGIN ISOLATION LEVEL READ COMMITTED;
+SELECT pg_advisory_xact_lock(hashtext('lockstep restore'));
+{_TABLES} \\gset
+\\echo :count
+"""
 
 
 def is_postgres(url: str) -> bool:
@@ -34,6 +40,18 @@ def address(url: str) -> str:
     return f"{host}/{query.get('dbname') or unquote(parts.path[1:]) or parts.username or ''}"
 
 
+def libpq_url(url: str) -> str:
+    """Without SQLAlchemy's additions: a driver's name, and `host=A:PORT&host=B:PORT`."""
+    place, _, query = url.partition("://")[2].partition("?")
+    pairs = [pair for pair in query.split("&") if pair]
+    hosts = [unquote(pair[5:]) for pair in pairs if pair.startswith("host=")]
+    if len(hosts) > 1 or any(host.count(":") == 1 for host in hosts):
+        split = [host.split(":") if host.count(":") == 1 else [host, ""] for host in hosts]
+        names, ports = (quote(",".join(column)) for column in zip(*split, strict=True))
+        pairs = [f"host={names}", f"port={ports}", *(x for x in pairs if not x.startswith("host="))]
+    return f"postgresql://{place}?{'&'.join(pairs)}".removesuffix("?")
+
+
 def dump(service: str, url: str) -> Iterator[bytes]:
     """The database of a service, in pg_dump's custom format. Raises StoreError."""
     what = f"dump {service}.database"
@@ -49,21 +67,38 @@ def is_empty(url: str) -> bool:
     return not int(count)
 
 
-def load(url: str, content: Iterable[bytes]) -> None:
-    """Load a dump completely or not at all. Raises StoreError."""
-    options = "--single-transaction", "--no-owner", "--no-privileges"
-    with (
-        _running(f"load {address(url)}", url, "pg_restore", *options) as process,
-        suppress(BrokenPipeError),  # it gave up, and its exit status says so
-    ):
-        if process.stdin:
-            with process.stdin:
-                process.stdin.writelines(content)
+def load(url: str, content: Iterable[bytes], then: str = "") -> bool:
+    """Load a dump and run the SQL `then`, completely or not at all. Raises StoreError.
+
+    Loads of one database take turns. Returns False, and changes nothing, if it has tables by then.
+    """
+    what = f"load {address(url)}"
+    with _running(what, url, "psql", "-XAtq", "-vON_ERROR_STOP=1", "-o", os.devnull) as session:
+        script, answers = cast("IO[bytes]", session.stdin), cast("IO[bytes]", session.stdout)
+        with suppress(BrokenPipeError), script:  # it gave up, and its exit status says so
+            script.write(_BEGIN_LOAD.encode())
+            script.flush()
+            if is_first := answers.readline().strip() == b"0":
+                _write_script(what, content, script)
+                script.write(f"RESET ALL; {then}; COMMIT;\n".encode())
+    return is_first
+
+
+def _write_script(what: str, content: Iterable[bytes], script: IO[bytes]) -> None:
+    options = "--no-owner", "--no-privileges", "--file=-"
+    with _running(what, "", "pg_restore", *options, output=script) as process:
+        with suppress(BrokenPipeError), cast("IO[bytes]", process.stdin) as dumped:
+            dumped.writelines(content)
+        if process.wait() == -signal.SIGPIPE:
+            raise BrokenPipeError
 
 
 @contextmanager
-def _running(what: str, url: str, name: str, *options: str) -> Iterator[subprocess.Popen[bytes]]:
-    url = f"postgresql://{url.partition('://')[2]}"
+def _running(
+    what: str, url: str, name: str, *options: str, output: IO[bytes] | None = None
+) -> Iterator[subprocess.Popen[bytes]]:
+    connects = bool(url)
+    url = libpq_url(url)
     environment = {"PGCONNECT_TIMEOUT": "10", **os.environ}
     if password := urlsplit(url).password:  # other users can read a command line
         environment["PGPASSWORD"] = unquote(password)
@@ -83,10 +118,10 @@ def _running(what: str, url: str, name: str, *options: str) -> Iterator[subproce
     with (
         tempfile.TemporaryFile("w+") as errors,
         subprocess.Popen(  # noqa: S603 - no shell; the URL is the operator's
-            [program, *options, "--no-password", f"--dbname={url}"],
+            [program, *options, *(["--no-password", f"--dbname={url}"] if connects else [])],
             env=environment,
             stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
+            stdout=output or subprocess.PIPE,
             stderr=errors,
         ) as process,
     ):

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import os
 import shutil
+import socket
 import subprocess
 import tempfile
 from contextlib import contextmanager
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from cli.local.ports import free_port
 from tests.conformance.judges import program
+from tests.waiting import until
 
 
 @contextmanager
@@ -39,3 +42,29 @@ def postgres(port=0, standby_of=""):
             yield f"postgresql://lockstep@127.0.0.1:{port}/postgres"
         finally:
             run("pg_ctl", "stop", "-m", "immediate")
+
+
+@contextmanager
+def pgbouncer(url, port=0):
+    """Yields the URL of a transaction pooler in front of a database."""
+    port, server = port or free_port(), urlsplit(url).port
+    with tempfile.TemporaryDirectory() as folder:
+        config = Path(folder, "pgbouncer.ini")
+        config.write_text(
+            f"[databases]\n* = host=127.0.0.1 port={server} user=lockstep\n"
+            f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"
+            "auth_type = any\npool_mode = transaction\nserver_login_retry = 1\n"
+        )
+        as_user = ["-u", "nobody"] if os.geteuid() == 0 else []
+        command = [program("pgbouncer", Path("/usr/sbin")), "-q", *as_user, config]
+        with subprocess.Popen(command) as process:
+            try:
+                until(lambda: _listens(port))
+                yield url.replace(str(server), str(port))
+            finally:
+                process.kill()
+
+
+def _listens(port):
+    with socket.socket() as probe:
+        return not probe.connect_ex(("127.0.0.1", port))

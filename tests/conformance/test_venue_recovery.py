@@ -21,6 +21,7 @@ from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.conformance.test_deployment import DEPLOY, objects, render
 from tests.e2e.test_backup import offline
+from tests.exchange.services.fix.rig import Trader
 from tests.service_rig import venue
 from tests.waiting import until
 
@@ -55,6 +56,29 @@ async def test_a_shared_database_is_dumped_once_and_restored_from_s3(tmp_path):
 
         s3.client().delete_object(Bucket=s3.bucket, Key="monday/shards/0/events")
         assert "missing" in offline("venue", "verify", *place, code=5)
+
+
+async def test_fix_learns_of_a_restore_that_another_process_loaded(tmp_path):
+    with postgres() as url:
+        config = {"fix": {"database": url}, "audit": {"database": url}}
+        async with venue(tmp_path, *config, config={**config, "data_dir": "node/services"}) as rig:
+            trader = await Trader(rig.endpoints["fix"], await rig.api_key("alice")).logon()
+            await trader.logout()
+        text = "".join(f'[{name}]\ndatabase = "{url}"\n' for name in config)
+        (tmp_path / "node/services.toml").write_text(text)
+        offline("venue", "backup", tmp_path / "night", "--data", tmp_path / "node")
+        with psycopg.connect(url, autocommit=True) as db:
+            db.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+        (pod := tmp_path / "audit.toml").write_text(text)
+        offline("venue", "restore", tmp_path / "night", "--services", pod, "--only", "audit")
+        new = {"data_dir": "new"}
+        offline("backup", "restore", tmp_path / "night/shards/0", "--data", tmp_path / "b/node")
+
+        async with venue(tmp_path / "b", "fix", config=config | new, demo=False) as rig:
+            assert "went back" not in rig.context("fix").alarms
+            trader.address = rig.endpoints["fix"]
+            with pytest.raises(ConnectionError, match="ResetSeqNumFlag=Y"):
+                await trader.logon()
 
 
 def test_a_further_shard_gets_the_services_that_run_once_per_shard():

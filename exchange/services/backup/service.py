@@ -15,7 +15,18 @@ from exchange.rpc.call import Call
 from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import Stores
 from exchange.services.runtime import Context, Service
-from exchange.services.runtime.definition import NoConfig, service_names
+from exchange.services.runtime.definition import service_names
+
+
+class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How backups read this process's stores.
+
+    Attributes:
+        direct_urls: for a database behind a transaction pooler, by the pooler's HOST:PORT/NAME:
+            the URL of the server itself, for `pg_dump`.
+    """
+
+    direct_urls: dict[str, str] = {}
 
 
 class StoreBackupServicer:
@@ -44,7 +55,7 @@ class StoreBackupServicer:
             yield from (pb.ReadStoresResponse(data=part) for part in item.content)
 
 
-async def run(ctx: Context[NoConfig]) -> None:
+async def run(ctx: Context[Config]) -> None:
     """Serve until cancelled."""
     tables = msgspec.to_builtins(ctx.settings, str_keys=True)
     servicer = StoreBackupServicer(Stores(tables, ctx.path(""), Path(ctx.settings.data_dir)))
@@ -53,4 +64,6 @@ async def run(ctx: Context[NoConfig]) -> None:
     await asyncio.Event().wait()
 
 
-SERVICE = Service(run, summary="Serves this process's stores and keys to `exctl venue backup`")
+SERVICE = Service(
+    run, Config, summary="Serves this process's stores and keys to `exctl venue backup`"
+)

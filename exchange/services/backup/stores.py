@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from exchange.files import postgres
 from exchange.files.live_copy import StoreError, read_tree, unreadable_files
+from exchange.services.backup.poolers import dump_directly
 
 FILE, DUMP, DATABASE, LEFT_OUT = "file", "dump", "database", "left out"
 
@@ -77,7 +78,7 @@ class Stores(NamedTuple):
                 yield Item(DATABASE, service, name := postgres.address(url))
                 if name not in dumped:
                     dumped.add(name)
-                    yield Item(DUMP, service, name, postgres.dump(service, url))
+                    yield Item(DUMP, service, name, dump_directly(service, url, self.tables))
             elif url and SQLITE_FILE not in places:
                 raise StoreError(f"{service}.database is neither PostgreSQL nor SQLite")
             yield from self._files(service, places)

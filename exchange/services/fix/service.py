@@ -10,6 +10,7 @@ from exchange.model.venue.editions import DEFAULTS, keys_of_table
 from exchange.model.venue.findings import Finding, some_of
 from exchange.services.fix.config import RESTORED_FILE, Config
 from exchange.services.runtime import Context, Service
+from exchange.services.runtime.state.store_errors import BEHIND
 from storage.durable import fsync_directory
 
 
@@ -23,20 +24,25 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.services.fix.store import MIGRATIONS, OUTDATED, SessionStore
 
     url, fsync, timeout_s = ctx.config.database, ctx.config.fsync, ctx.config.database_timeout_s
-    engine = (await ctx.open_store(MIGRATIONS, url=url, timeout_s=timeout_s)).engine
+    database = await ctx.open_store(MIGRATIONS, url=url, timeout_s=timeout_s)
+    engine = database.engine
     if url:  # other gateways may share it
         refuse_unapplied(ctx.data_dir)
         store = SessionStore(engine, fsync=fsync, timeout_s=timeout_s)
     else:
         store = BufferedStore(engine, ctx.data_dir, fsync=fsync, timeout_s=timeout_s)
+    store.commits = database.commits
     soon = asyncio.get_running_loop().call_soon_threadsafe
     store.on_problem = lambda text: soon(ctx.alarm, "store", text)
     store.on_timeout = lambda error: soon(ctx.fail, error)
     with closing(store):
-        if (marker := ctx.data_dir / RESTORED_FILE).exists():
+        if (marker := ctx.data_dir / RESTORED_FILE).exists() or BEHIND in database.marks:
             store.note_for_all(OUTDATED, 0)
-            await ctx.notice("the store is from a backup; sessions must reset their numbers")
-            marker.unlink()
+            await ctx.notice(
+                "the store is from a backup, or went back; sessions must reset their numbers"
+            )
+            await database.write(lambda db: database.save_mark(db, BEHIND, 0))
+            marker.unlink(missing_ok=True)
             fsync_directory(ctx.data_dir)
         gateway = Gateway(ctx, store)
         for shard in ctx.shards:

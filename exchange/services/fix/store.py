@@ -29,6 +29,7 @@ from msgspec import msgpack
 
 from exchange.model.notation.decimals import INT64_MAX
 from exchange.services.fix.changes import Change, Entry, Rows, newest_first, rows_of
+from exchange.services.runtime.state.commit_count import CommitCount
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
 ROWS_PER_READ = 16
@@ -39,6 +40,11 @@ CHECKPOINT_AFTER = 1000
 WAL_PAGES_MAX = 10_000
 """If commits never pause, a commit finishes the thread's work here, so that the log starts over."""
 
+_LIMIT_IDLING = f"set_config('idle_in_transaction_session_timeout', '{ABANDONED_MS}', true)"
+_COUNT = (
+    "UPDATE service_state SET seq = ? WHERE service = ? AND seq >= ? "  # noqa: S608 - constants
+    f"RETURNING {_LIMIT_IDLING}"
+)
 _encode = msgpack.Encoder().encode
 
 OUTDATED = "outdated"
@@ -91,12 +97,15 @@ class SessionStore:
 
     Attributes:
         on_problem: gets the reason of a database failure, and "" at the next commit.
-        on_timeout: called once if a call fails slowly. The store is then unusable.
+        on_timeout: called once if a call fails slowly, or the database went back. The store is
+            then unusable.
+        commits: counts the transactions on PostgreSQL.
     """
 
     def __init__(self, engine: sa.Engine, *, fsync: bool, timeout_s: float = 2.0) -> None:
         self.on_problem: Callable[[str], object] = lambda _: None
         self.on_timeout: Callable[[StoreUnavailable], object] = lambda _: None
+        self.commits: CommitCount | None = None
         self._timeout_s = timeout_s
         self._has_problem = False
         self._timed_out = ""
@@ -134,12 +143,14 @@ class SessionStore:
                     self.execute(f"PRAGMA synchronous={'FULL' if self._fsync else 'NORMAL'}")
                     self.execute(f"PRAGMA busy_timeout={int(self._timeout_s * 1000)}")
                     self.execute(f"PRAGMA wal_autocheckpoint={WAL_PAGES_MAX}")
-                else:  # frees the row locks of a gateway that the server no longer hears
-                    self.execute(f"SET idle_in_transaction_session_timeout = {ABANDONED_MS}")
             if self._is_sqlite:
                 self.execute("BEGIN")
+            else:
+                self._begin_on_server()
             yield
             self._connection.commit()
+            if self.commits and not self._is_sqlite:
+                self.commits.committed()
         except BaseException as error:
             self._disconnect()
             self._failed(error, began)
@@ -149,6 +160,18 @@ class SessionStore:
         if self._has_problem:
             self._has_problem = False
             self.on_problem("")
+
+    def _begin_on_server(self) -> None:
+        """Count the transaction, and have its locks freed if this gateway goes silent."""
+        if self.commits is None:
+            self.execute(f"SELECT {_LIMIT_IDLING}")
+            return
+        known = self.commits.commits
+        if not self.execute(_COUNT, known + 1, self.commits.row, known):
+            error = self.commits.lost()
+            self._timed_out = str(error)
+            self.on_timeout(error)
+            raise error
 
     def _begin(self) -> float:
         if self._timed_out:

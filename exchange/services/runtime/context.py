@@ -34,6 +34,7 @@ from exchange.services.runtime.access.access_events import (
 )
 from exchange.services.runtime.access.authentication import Authentication, Verifier
 from exchange.services.runtime.edition_defaults import config_under
+from exchange.services.runtime.ipc.directory_lock import directory_id
 from exchange.services.runtime.link.cluster_link import ClusterLink
 from exchange.services.runtime.link.lease import Lease
 from exchange.services.runtime.link.reference_data import ReferenceData
@@ -44,6 +45,7 @@ from exchange.services.runtime.shard import Clients, Diverged, Shard
 from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.state.rebuilding import SUFFIX, set_aside
 from exchange.services.runtime.state.rewinding import Notices, Rewinds
+from exchange.services.runtime.state.store_errors import LOST_AT
 
 if TYPE_CHECKING:
     from exchange.rpc.order_traces import OrderTraces
@@ -259,6 +261,7 @@ class Context(Clients, Generic[C]):
         store.on_failure = self.fail
         self.cleanup.push_async_callback(store.close)
         await store.migrate(migrations)
+        await self._count_commits(store)
         if rewind == "start over":
             rewind = partial(start_over, self.name, is_own=not url)
         if callable(rewind):
@@ -391,6 +394,23 @@ class Context(Clients, Generic[C]):
                 task.cancel()
             await asyncio.wait(self._tasks)
         await self.cleanup.aclose()
+
+    async def _count_commits(self, store: Store) -> None:
+        from exchange.services.runtime.state import commit_reports
+        from exchange.services.runtime.state.commit_count import CommitCount
+
+        path, client = self.data_dir.with_suffix(".commits"), self._link.client
+        count = CommitCount(self.name, directory_id(self.instance), self.cluster_id, path)
+        self.cleanup.callback(count.close)
+        self.cleanup.push_async_callback(store.close)  # its last write is counted first
+        reported = commit_reports.reported_counts(self.records, self.name)
+        if await store.count_commits(count, reported):
+            await self.notice(commit_reports.WENT_BACK)
+        if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
+            self.cleanup.push_async_callback(commit_reports.report, client, count)
+        self.spawn(commit_reports.keep_reporting(client, count))
+        alarm = partial(self.alarm, "went back")
+        self.spawn(commit_reports.hold_alarm(alarm, store.marks.get(LOST_AT, 0)))
 
     def _enter(self, state: str) -> None:
         if state != self.state:

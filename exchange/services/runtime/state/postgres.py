@@ -28,7 +28,11 @@ class PatientConnection(psycopg.Connection[Any]):
 
     def wait(self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
         """Every exchange with the server passes through here."""
-        return super().wait(self._bounded(gen), *args, **options)
+        try:
+            return super().wait(self._bounded(gen), *args, **options)
+        except psycopg.errors.ReadOnlySqlTransaction as error:
+            self.pgconn.finish()  # after a switchover, only a new connection finds the primary
+            raise psycopg.OperationalError(str(error)) from error
 
     def _bounded(self, steps: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
         heard_at = time.monotonic()
@@ -55,6 +59,7 @@ def set_deadlines(engine: sa.Engine, timeout_s: float) -> None:
             *args, **{"connect_timeout": math.ceil(timeout_s)} | options
         )
         connection.patience_s = timeout_s
+        connection.prepare_threshold = None  # a pooler may give each transaction another session
         return connection
 
     def on_checkout(connection: PatientConnection, *_: object) -> None:

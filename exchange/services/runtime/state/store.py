@@ -21,7 +21,10 @@ from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.model.versions.stored_format import check_format
 from exchange.redaction import conceal
+from exchange.services.runtime.state.commit_count import CommitCount, Count
 from exchange.services.runtime.state.store_errors import (
+    BEHIND,
+    LOST_AT,
     CannotOpenStore,
     StoreUnavailable,
     StoreWentBack,
@@ -57,6 +60,7 @@ class Store:
     Attributes:
         positions: up to where each shard's results are stored, by its number.
         marks: numbers that the runtime keeps with the positions, by name.
+        commits: None until `count_commits`.
         on_gap: called with a shard's number and its `gap`.
         on_failure: called when a write fails for the database's sake. Its outcome is unknown then,
             so the owner must start again from what is stored.
@@ -75,6 +79,7 @@ class Store:
         self.on_failure: Callable[[StoreUnavailable], None] = lambda _: None
         self.on_gap: Callable[[int, int], None] = lambda *_: None
         self.marks: dict[str, int] = {}
+        self.commits: CommitCount | None = None
         self._timeout_s = timeout_s
         self._writing_since: float | None = None
         self._writes: int | None = None
@@ -120,11 +125,27 @@ class Store:
         if self.marks.get("additions", 0) < len(additions):
             await self.move(run)
 
-    async def guard(self) -> None:
-        """Fail each later transaction that misses an earlier write, as after a lossy failover.
+    async def count_commits(self, commits: CommitCount, reported: Mapping[str, Count]) -> bool:
+        """Fail each later transaction that misses an earlier commit, as after a lossy failover.
 
-        For a store with one writer, right after `migrate`. It also fences the former writer.
+        Every transaction checks, since a pooler changes servers under an open connection.
+        Returns whether the store went back since it was last open.
         """
+
+        def load(db: sa.Connection) -> bool:
+            _lock_state(db)
+            if went_back := commits.load(db, reported):
+                self.save_mark(db, LOST_AT, int(time.time()))
+                self.save_mark(db, BEHIND, 1)
+            return went_back
+
+        went_back = await self.write(load)
+        commits.committed()
+        self.commits = commits
+        return went_back
+
+    async def guard(self) -> None:
+        """Fence the former writer of a store that has one at a time. Call it after `migrate`."""
         self._writes = self.marks.get("writes", 0)
         await self.write(lambda _: None)
 
@@ -132,11 +153,13 @@ class Store:
         """Run `work` on a consistent view."""
 
         def run() -> T:
-            writes = self._writes
+            writes, commits = self._writes, self.commits.commits if self.commits else 0
             with self.engine.connect() as db:
                 if db.dialect.name == "postgresql":
                     db.execution_options(isolation_level="REPEATABLE READ")
                     _set_patience(db, READ_TIMEOUTS * self._timeout_s)
+                    if self.commits:
+                        self.commits.require(db, commits)
                 self._require_writes(db, writes)
                 return work(db)
 
@@ -157,7 +180,7 @@ class Store:
     ) -> T:
         """Run `work` in a transaction that also saves `position`, or those of some shards.
 
-        Work that `only_reads` takes its turn among the writes, and `guard` adds no write to it.
+        Work that `only_reads` takes its turn among the writes, and is not counted.
         """
         reached = {0: position} if isinstance(position, Position) else dict(position or {})
 
@@ -166,6 +189,10 @@ class Store:
             try:
                 with self.engine.begin() as db:
                     self.allow(db, 1)
+                    if self.commits and only_reads:
+                        self.commits.require(db, self.commits.commits)
+                    elif self.commits:
+                        self.commits.count(db)
                     writes = (
                         self._require_writes(db, self._writes)
                         if only_reads
@@ -178,6 +205,8 @@ class Store:
                 self._writing_since = None
             self.positions |= reached
             self._writes = writes
+            if self.commits and not only_reads:
+                self.commits.committed()
             return result
 
         try:
@@ -300,8 +329,7 @@ class Store:
             raise OperatorFault(f"another copy of {self.name} writes to {self.engine.url}")
 
     def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> dict[int, Position]:
-        if db.dialect.name == "postgresql":  # services may share a database and start together
-            db.execute(sa.select(sa.func.pg_advisory_xact_lock(zlib.crc32(STATE.name.encode()))))
+        _lock_state(db)
         STATE.create(db, checkfirst=True)
         own, positions = STATE.c.service == self.name, {}
         for shard in self.positions:
@@ -319,6 +347,16 @@ class Store:
             migration(Operations(MigrationContext.configure(db)))
         db.execute(STATE.update().where(own).values(schema_version=len(migrations)))
         return positions
+
+
+def _lock_state(db: sa.Connection) -> None:
+    if db.dialect.name == "postgresql":  # services may share a database and start together
+        db.execute(sa.select(sa.func.pg_advisory_xact_lock(zlib.crc32(STATE.name.encode()))))
+    elif (
+        db.dialect.name == "sqlite"
+    ):  # it waits for the write lock only before a transaction's first read
+        db.exec_driver_sql("COMMIT")
+        db.exec_driver_sql("BEGIN IMMEDIATE")
 
 
 def _set_patience(db: sa.Connection, seconds: float) -> None:

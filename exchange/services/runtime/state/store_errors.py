@@ -5,6 +5,11 @@ from __future__ import annotations
 from exchange.errors import NotServing, OperatorFault
 from exchange.redaction import redact
 
+LOST_AT = "lost_at"
+"""A mark: when the store was last found to have gone back, in Unix seconds."""
+BEHIND = "behind"
+"""A mark: the store went back or is from a backup. A service that acts on that removes it."""
+
 
 class CannotOpenStore(OperatorFault):
     """The database is down, full or damaged at start. The process's other services keep running."""
@@ -18,7 +23,7 @@ class StoreUnavailable(NotServing):
 
 
 class StoreWentBack(StoreUnavailable):
-    """A guarded store is not as its writer left it."""
+    """A store is not as its writer left it."""
 
     def __init__(self, name: str) -> None:
         super().__init__(f"the {name} database has lost commits, or another copy writes to it")

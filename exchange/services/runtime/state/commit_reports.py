@@ -1,0 +1,61 @@
+"""Replicate a store's commit count, for a standby or a host that has lost its own copy of it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+
+import msgspec
+
+from exchange.client import AsyncClient, ClientError
+from exchange.feeds.refdata.records import Records
+from exchange.model.store.namespaces import COMMITS
+from exchange.services.runtime.link.cluster_link import log
+from exchange.services.runtime.state.commit_count import CommitCount, Count
+
+PERIOD_S = 30.0
+STEP_COMMITS = 100
+"""A report is an event, which causes commits. Without a step, an idle market's log would grow."""
+
+REPORT_S = 1.0
+ALARM_S = 900.0
+WENT_BACK = (
+    "its database went back in time, as after a failover to a lagging standby. What follows from "
+    "the log is recovered; repeat other recent changes, and use synchronous replication"
+)
+
+
+def reported_counts(records: Records, service: str) -> dict[str, Count]:
+    """The last report of each of a service's writers."""
+    keys = [key for key, _ in records.items(COMMITS) if key.startswith(f"{service}#")]
+    found = {key: records.decoded_or(COMMITS, key, Count, Count(0, 0)) for key in keys}
+    return {key.partition("#")[2]: count for key, count in found.items() if count}
+
+
+async def report(client: AsyncClient, count: CommitCount) -> None:
+    """Write the count to the log, if that is possible now."""
+    value = msgspec.json.encode(Count(count.store, count.commits))
+    try:
+        async with asyncio.timeout(REPORT_S):
+            await client.put_record(COMMITS, count.row, value)
+    except (ClientError, TimeoutError) as error:
+        log.info("commit count %s was not replicated: %r", count.row, error)
+
+
+async def keep_reporting(client: AsyncClient, count: CommitCount) -> None:
+    """Report progress until cancelled."""
+    reported = count.commits
+    while True:
+        await asyncio.sleep(PERIOD_S)
+        if count.commits >= reported + STEP_COMMITS:
+            reported = count.commits
+            await report(client, count)
+
+
+async def hold_alarm(alarm: Callable[[str], None], lost_at_s: int) -> None:
+    """Keep the alarm of a loss raised long enough for monitoring to see it, across restarts."""
+    if (left_s := lost_at_s + ALARM_S - time.time()) > 0:
+        alarm(WENT_BACK)
+        await asyncio.sleep(left_s)
+        alarm("")

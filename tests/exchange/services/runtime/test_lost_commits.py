@@ -1,0 +1,224 @@
+"""Stores notice a database that went back in time, and work through a transaction pooler."""
+
+from __future__ import annotations
+
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
+import psycopg
+import pytest
+import sqlalchemy as sa
+
+from cli.local.ports import free_port
+from exchange.files import postgres as dumps
+from exchange.files.live_copy import StoreError
+from exchange.model.store.namespaces import COMMITS
+from exchange.services.backup.poolers import dump_directly
+from exchange.services.runtime import Service
+from exchange.services.runtime.hosting import runner
+from exchange.services.runtime.state import commit_reports
+from exchange.services.runtime.state.store_errors import StoreUnavailable, StoreWentBack
+from tests.conformance.postgres import pgbouncer, postgres
+from tests.exchange.services.fix.rig import Trader
+from tests.exchange.services.runtime.test_runtime import cross
+from tests.service_rig import venue
+from tests.waiting import eventually
+
+ADD, ALL = sa.text("INSERT INTO s_notes VALUES (1)"), sa.text("SELECT * FROM s_notes")
+
+
+def create_notes(op):
+    op.create_table("s_notes", sa.Column("n", sa.Integer))
+
+
+def keeper(url=""):
+    async def run(ctx):
+        await ctx.open_store([create_notes], url)
+        ctx.ready()
+        await ctx.forever()
+
+    return Service(run)
+
+
+def sql(url, text):
+    with psycopg.connect(url, autocommit=True) as db:
+        cursor = db.execute(text)
+        return cursor.description and cursor.fetchall()
+
+
+class Failover:
+    """A URL of two servers. The second gets nothing after `lag`, and takes over at `promote`."""
+
+    def __init__(self, stack):
+        self._stack, self._first = stack, stack.enter_context(ExitStack())
+        self.primary = self._first.enter_context(postgres())
+        self._port = free_port()
+        hosts = f"host=127.0.0.1:{sa.make_url(self.primary).port}&host=127.0.0.1:{self._port}"
+        self.url = f"postgresql://lockstep@/postgres?{hosts}&target_session_attrs=read-write"
+
+    def lag(self):
+        self._standby = self._stack.enter_context(postgres(self._port, self.primary))
+
+    def promote(self):
+        self._first.close()
+        sql(self._standby, "SELECT pg_promote()")
+
+
+@pytest.fixture
+def pair(monkeypatch):
+    monkeypatch.setattr(runner, "STANDBY_S", 0.1)
+    with ExitStack() as stack:
+        yield Failover(stack)
+
+
+async def has_noticed(service):
+    await eventually(
+        lambda: service.context.state == "running" and "went back" in service.context.alarms,
+        service.status,
+    )
+    assert not service.status().healthy
+    assert commit_reports.WENT_BACK in service.status().notices
+    service.error = None
+
+
+@pytest.mark.parametrize("witness", ["file", "log"])
+async def test_an_older_copy_of_a_store_is_noticed_once(tmp_path, monkeypatch, witness):
+    if witness == "log":
+        monkeypatch.setattr(commit_reports, "PERIOD_S", 0.01)
+        monkeypatch.setattr(commit_reports, "STEP_COMMITS", 1)
+    async with venue(tmp_path, demo=False, s=keeper()) as v:
+        await v.stop("s")
+        shutil.copy(store := tmp_path / "services/s/store.sqlite", tmp_path / "old")
+        await v.restart("s")
+        await v.context("s").stores[0].execute(ADD)
+        assert v.host.runners["s"].status().healthy
+        if witness == "log":
+            await eventually(lambda: v.context("s").records.count(COMMITS))
+            (tmp_path / "services/s.commits").unlink()
+        await v.stop("s")
+        shutil.copy(tmp_path / "old", store)
+        for _ in range(2):
+            await v.restart("s")
+            await has_noticed(v.host.runners["s"])
+        monkeypatch.setattr(commit_reports, "ALARM_S", 0)
+        await v.restart("s")
+        status = v.host.runners["s"].status()
+        assert (status.healthy, len(status.notices)) == (True, 1)
+
+
+async def test_a_moved_directory_or_a_new_store_is_no_loss(tmp_path):
+    async with venue(tmp_path, demo=False, s=keeper()) as v:
+        await v.context("s").stores[0].execute(ADD)
+        await v.stop("s")
+        shutil.copytree(tmp_path / "services", tmp_path / "moved")
+        moved = await v.start_services(config={"data_dir": "moved"}, s=keeper())
+        shutil.rmtree(tmp_path / "services/s")
+        await v.restart("s")
+        assert [one.runners["s"].status().healthy for one in (moved, v.host)] == [True, True]
+
+
+@pytest.mark.conformance
+async def test_a_read_notices_a_failover_although_another_copy_wrote_more(tmp_path, pair):
+    async with venue(tmp_path, demo=False, s=keeper(pair.url)) as v:
+        other = await v.start_services(config={"data_dir": "other"}, s=keeper(pair.url))
+        pair.lag()
+        await (store := v.context("s").stores[0]).execute(ADD)
+        pair.promote()
+        for _ in range(3):
+            await other.runners["s"].context.stores[0].execute(ADD)
+        with pytest.raises(StoreWentBack):
+            await store.rows(ALL)
+        await has_noticed(v.host.runners["s"])
+        assert b"".join(dump_directly("s", pair.url, {})).startswith(b"PGDMP")
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize("is_lossy", [True, False])
+async def test_a_successor_notices_what_its_predecessor_lost(tmp_path, pair, is_lossy):
+    async with venue(tmp_path, demo=False, s=keeper(pair.url)) as v:
+        pair.lag()
+        if is_lossy:
+            await v.context("s").stores[0].execute(ADD)
+        await v.stop("s")
+        pair.promote()
+        other = await v.start_services(config={"data_dir": "other"}, s=keeper(pair.url))
+        assert ("went back" in other.runners["s"].context.alarms) == is_lossy
+
+
+@pytest.mark.conformance
+async def test_consumers_catch_up_and_fix_reuses_no_sequence_number(tmp_path, pair):
+    names = "fix", "orders", "audit", "clearing"
+    config = {name: {"database": pair.url} for name in names}
+    async with venue(tmp_path, *names, config=config) as v:
+        trader = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
+        pair.lag()
+        await trader.ask("35=D|11=a|55=@|54=1|38=1|40=2|44=1", "150=0")
+        await cross(v)
+        seq = v.node.core.last_seq
+        await eventually(lambda: all(v.context(x).stores[0].position.seq >= seq for x in names[1:]))
+        pair.promote()
+        await cross(v)
+        trader.send("35=D|11=b|55=@|54=1|38=1|40=2|44=1")
+        await trader.ended()
+
+        async def is_refused():
+            with pytest.raises(OSError) as refusal:  # noqa: PT011
+                await trader.logon()
+            return "ResetSeqNumFlag" in str(refusal.value)
+
+        await eventually(is_refused)
+        for name in names:
+            await has_noticed(v.host.runners[name])
+        await v.caught_up()
+        await trader.logon(reset=True)
+        await trader.logout()
+
+
+@pytest.mark.conformance
+async def test_a_connection_that_cannot_write_is_replaced(tmp_path, pair):
+    async with venue(tmp_path, demo=False, s=keeper(pair.primary)) as v:
+        store = v.context("s").stores[0]
+        await store.execute(sa.text("SET default_transaction_read_only = on"))
+        with pytest.raises(StoreUnavailable, match="read-only"):
+            await store.execute(ADD)
+        await eventually(lambda: v.context("s").stores not in ([], [store]))
+        assert await v.context("s").stores[0].execute(ADD) == 1
+        v.host.runners["s"].error = None
+
+
+@pytest.mark.conformance
+async def test_services_and_backups_work_with_a_transaction_pooler(tmp_path):
+    names = "fix", "orders", "audit", "clearing", "identity", "funding", "surveillance"
+    with postgres() as direct, pgbouncer(direct) as url:
+        async with venue(tmp_path, *names, config={x: {"database": url} for x in names}) as v:
+            trader = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
+            for number in range(12):  # psycopg would prepare a statement at its sixth use
+                await trader.ask(f"35=D|11=o{number}|55=@|54=1|38=1|40=2|44=1", "150=0")
+                await cross(v)
+                await v.caught_up()
+            await trader.logout()
+        assert sql(url, "SHOW idle_in_transaction_session_timeout") == [("0",)]
+        with pytest.raises(StoreError, match="direct_urls"):
+            next(dump_directly("fix", url, {}))
+        tables = {"backup": {"direct_urls": {dumps.address(url): direct}}}
+        assert b"fix_log" in b"".join(dump_directly("fix", url, tables))
+
+
+@pytest.mark.conformance
+def test_one_of_several_loads_wins_and_a_failed_one_leaves_nothing():
+    with postgres() as url:
+        sql(url, "CREATE TABLE t AS SELECT generate_series(1, 100000) AS n")
+        dump = b"".join(dumps.dump("s", url))
+        sql(url, "DROP TABLE t")
+        with pytest.raises(StoreError, match="end of file"):
+            dumps.load(url, [dump[: len(dump) // 2]])
+        sql(url, "CREATE VIEW t AS SELECT 1")
+        with pytest.raises(StoreError, match="already exists"):
+            dumps.load(url, [dump])
+        sql(url, "DROP VIEW t")
+        assert dumps.is_empty(url)
+        with ThreadPoolExecutor() as pool:
+            won = pool.map(lambda _: dumps.load(url, [dump], "INSERT INTO t VALUES (0)"), range(3))
+        assert sorted(won) == [False, False, True]
+        assert sql(url, "SELECT count(*) FROM t") == [(100_001,)]
