@@ -53,7 +53,7 @@ def write_cluster(
     if directory.exists() and any(directory.iterdir()):
         raise OperatorFault(f"{directory} is not empty, and keys are never overwritten")
     directory.parent.mkdir(parents=True, exist_ok=True)
-    # Clients check one name for the whole cluster, so each certificate names every host.
+    # Plain gRPC clients check one name for a whole cluster, so each certificate names every host.
     hosts = [parse_address("host", node.api)[0] for node in nodes]
     hosts += ["127.0.0.1"] if "localhost" in hosts else []
     cluster_id = f"lockstep-{uuid.uuid4().hex[:12]}"

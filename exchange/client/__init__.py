@@ -63,6 +63,7 @@ from exchange.client.orders.session import OrderSession
 from exchange.client.orders.terms import Terms
 from exchange.client.transport.endpoints import Tls, parse_endpoints
 from exchange.client.transport.streams import ResumingStream
+from exchange.client.transport.tls_files import TlsFiles
 from exchange.client.units_warning import UnitsWarning
 from exchange.model.notation.price_scale import PriceScale
 
@@ -98,6 +99,7 @@ __all__ = [
     "ShardsUnconfirmedError",
     "Terms",
     "Tls",
+    "TlsFiles",
     "UnavailableError",
     "UnitsWarning",
     "as_dict",

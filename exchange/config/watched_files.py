@@ -1,8 +1,9 @@
-"""Detect changed files by change time, size and inode."""
+"""Detect changed files by change time, size and inode. SIGHUP counts as a change of all."""
 
 from __future__ import annotations
 
 import math
+import signal
 from pathlib import Path
 
 AGAIN_S = 60.0
@@ -14,6 +15,8 @@ Stamp = tuple[int, ...]
 
 class WatchedFiles:
     """Some files, from now on; an empty path is none."""
+
+    hangups = 0
 
     def __init__(self, *paths: str | Path) -> None:
         self._paths = [Path(path) for path in paths if path]
@@ -45,7 +48,16 @@ class WatchedFiles:
         self._again_s = now_s + AGAIN_S
 
     def _stamps(self) -> list[Stamp]:
-        return [_stamp(path) for path in self._paths]
+        return [(self.hangups, *_stamp(path)) for path in self._paths]
+
+
+def reload_on_hangup() -> None:
+    """Make SIGHUP reload every watched file, instead of ending the process. Main thread only."""
+
+    def hang_up(*_: object) -> None:
+        WatchedFiles.hangups += 1
+
+    signal.signal(signal.SIGHUP, hang_up)
 
 
 def _stamp(path: Path) -> Stamp:

@@ -39,7 +39,8 @@ anybody who reaches the port could fill the disk with the node's log."""
 def serve_command(config_path: Path, ouch: bool) -> None:
     """Run one node in the foreground until SIGINT or SIGTERM.
 
-    Prints the endpoint on stdout when ready and logs to stderr.
+    Prints the endpoint on stdout when ready and logs to stderr. SIGHUP reloads certificates and
+    tokens, as a change of their files does.
 
     \b
     Example:
@@ -52,9 +53,11 @@ def serve_command(config_path: Path, ouch: bool) -> None:
 
     from cli.local.local_exchange import forget_endpoint, write_endpoint
     from exchange.config.node_config import load_config
+    from exchange.config.watched_files import reload_on_hangup
     from exchange.errors import OperatorFault
     from exchange.node.composition import serve
 
+    reload_on_hangup()
     start_logging(logging.INFO)
     try:
         config = load_config(config_path)

@@ -71,6 +71,7 @@ def run_command(
       exchange service run web --config services.toml --set web.listen=127.0.0.1:9090
     """
     from exchange.client import ClientError
+    from exchange.config.watched_files import reload_on_hangup
     from exchange.errors import OperatorFault
     from exchange.files.documents import load
     from exchange.services.runtime.definition import choose_services, companions_of
@@ -78,6 +79,7 @@ def run_command(
     from exchange.services.runtime.hosting.supervisor import supervise
     from exchange.services.runtime.settings import apply_overrides, make_plan
 
+    reload_on_hangup()
     start_logging(logging.WARNING)
     logging.getLogger("lockstep").setLevel(logging.INFO)
 

@@ -8,7 +8,7 @@ import secrets
 import ssl
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
-from functools import cached_property
+from functools import lru_cache
 from typing import TypeVar
 
 from exchange.api.v1 import order_service_pb2 as pb
@@ -85,18 +85,14 @@ class Dialer:
     """Connects the links of one client. `roots` are as in `Tls`, and count only with `has_tls`.
 
     Attributes:
+        roots: gives the current ones.
         problems: by a cluster's endpoints, why the link that it last offered did not connect.
     """
 
     def __init__(self, roots: bytes | None, *, has_tls: bool) -> None:
-        self._roots, self._has_tls = roots, has_tls
+        self.roots: Callable[[], bytes | None] = lambda: roots
+        self._has_tls = has_tls
         self.problems: dict[tuple[str, ...], str] = {}
-
-    @cached_property
-    def _context(self) -> ssl.SSLContext:
-        context = ssl.create_default_context(cadata=self._roots and self._roots.decode())
-        context.minimum_version = ssl.TLSVersion.TLSv1_3
-        return context
 
     async def connect(
         self,
@@ -142,9 +138,17 @@ class Dialer:
         secured: asyncio.Transport | None = transport
         if self._has_tls:
             loop = asyncio.get_running_loop()
-            secured = await loop.start_tls(transport, link, self._context, server_hostname=name)
+            context = _context(self.roots())
+            secured = await loop.start_tls(transport, link, context, server_hostname=name)
         if not (secured and await link.greet(secured)):
             raise ConnectionError("the ticket is not known there")
+
+
+@lru_cache(maxsize=8)
+def _context(roots: bytes | None) -> ssl.SSLContext:
+    context = ssl.create_default_context(cadata=roots and roots.decode())
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    return context
 
 
 async def _within(seconds: float, work: Awaitable[T], has_ended: Callable[[], bool]) -> T:

@@ -159,6 +159,8 @@ class Caller:
         )
         self._has_tls = tls is not None
         self.dialer = Dialer(tls.root_certificates if tls else None, has_tls=self._has_tls)
+        if tls:
+            self.dialer.roots = lambda: tls.current().root_certificates
         self.uses_link = False  # set by the services of a venue
         self._is_open = True
         self._turns, self._cancel_turns = _turns(), _turns()
@@ -261,6 +263,10 @@ class Caller:
     @property
     def _attempt_s(self) -> float:
         return ATTEMPT_S_SEVERAL if self.has_choice else ATTEMPT_S
+
+    def renew_tls(self) -> None:
+        """Use renewed `TlsFiles` from the next call on, and not only after a failure."""
+        self._route.renew()
 
     def failed(self, fault: Fault, line: Line) -> None:
         """Report a failed call on `line`, so that the next attempt may use another node."""

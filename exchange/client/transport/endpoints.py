@@ -60,6 +60,10 @@ class Tls:
         if bool(self.private_key) != bool(self.certificate_chain):
             raise ValueError("private_key and certificate_chain go together: give both or none")
 
+    def current(self) -> Tls:
+        """The credentials for a new connection."""
+        return self
+
 
 def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
     """Parse HOST:PORT, a comma-separated list or a sequence into a tuple without duplicates.
@@ -161,9 +165,9 @@ def open_channel(
     name = (authority_of or endpoints)[0].rpartition(":")[0]
     is_named = len(endpoints) > 1 or not _is_ip(name.strip("[]"))
     if authority_of or (target.startswith("ip") and is_named):
-        # Certificates are for one name or address, the target may be a list of them. Those of
-        # `exctl pki init` are for every address under which clients reach any node.
+        # A channel checks one name, although its target may be a list: see server_names.py.
         options.append(("grpc.default_authority", name))
+    tls = tls.current()
     credentials = grpc.ssl_channel_credentials(
         tls.root_certificates, tls.private_key, tls.certificate_chain
     )

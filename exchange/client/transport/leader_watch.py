@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
@@ -20,6 +21,7 @@ from exchange.api.v1.common_pb2 import ResponseHeader
 from exchange.client.errors import UnavailableError
 from exchange.client.transport.backoff import Backoff
 from exchange.client.transport.endpoints import ORDER_SERVICE, Tls, open_channel
+from exchange.client.transport.server_names import first_to_connect, one_per_host
 
 HEALTH_WATCH = "/grpc.health.v1.Health/Watch"
 GET_STATUS = "/exchange.api.v1.ClusterService/GetStatus"
@@ -76,9 +78,12 @@ class _Watch:
         while True:
             # A node that is down, or whose name does not resolve, leads nothing.
             with suppress(grpc.aio.AioRpcError, UnavailableError):
-                channel = open_channel(
-                    (endpoint,), self._tls, health_service="", authority_of=self._endpoints
-                )
+                connect = partial(open_channel, (endpoint,), self._tls, health_service="")
+                names = one_per_host([endpoint, self._endpoints[0]])
+                name = await first_to_connect(names, connect) if self._tls else endpoint
+                if not name:
+                    continue
+                channel = connect(authority_of=[name])
                 try:
                     await self._read(endpoint, channel, backoff)
                 finally:
@@ -88,7 +93,7 @@ class _Watch:
 
     async def _read(self, endpoint: str, channel: Any, backoff: Backoff) -> None:
         request = HealthCheckRequest(service=ORDER_SERVICE).SerializeToString()
-        async for raw in channel.unary_stream(HEALTH_WATCH)(request, wait_for_ready=True):
+        async for raw in channel.unary_stream(HEALTH_WATCH)(request, wait_for_ready=not self._tls):
             self._serving.pop(endpoint, None)
             if HealthCheckResponse.FromString(raw).status == HealthCheckResponse.SERVING:
                 question = GetStatusRequest().SerializeToString()

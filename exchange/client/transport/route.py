@@ -6,6 +6,7 @@
     home --NOT_LEADER names a leader--> direct --it fails, or names nobody--> home, reopened
     any  --no answer in time, or NO_LEASE, and there are several endpoints--> home, reopened
     any  --a silent primary was replaced (leader_watch.py)--> home, reopened; its calls fail
+    home --it connects only under another endpoint's name (server_names.py)--> home, reopened
 
 A hung node keeps its connections and last health status, but never becomes ready on a new channel.
 An abandoned channel closes when its last call ends.
@@ -14,6 +15,7 @@ An abandoned channel closes when its last call ends.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -42,7 +44,14 @@ from exchange.client.transport.endpoints import (
     target_of,
 )
 from exchange.client.transport.leader_watch import Listener, Takeover, watch_leader
-from exchange.client.transport.unreached import CLOSED, UNHEALTHY, tls_fault, what_it_wants
+from exchange.client.transport.server_names import first_to_connect, one_per_host
+from exchange.client.transport.unreached import (
+    CLOSED,
+    OTHER_NAME,
+    UNHEALTHY,
+    tls_fault,
+    what_it_wants,
+)
 from exchange.rpc.catalogue import stub_class
 
 NOT_LEADER, NO_LEASE = "NOT_LEADER", "NO_LEASE"
@@ -193,6 +202,10 @@ class Route:
         self._listeners: list[Listener] = []
         self._target = target_of(endpoints)
         self._resolving: asyncio.Task[None] | None = None
+        self._names = one_per_host(endpoints) if tls else [endpoints[0]]
+        self._name = endpoints[0]
+        self._naming: asyncio.Task[None] | None = None
+        self._credentials = tls and tls.current()
         self._others: dict[tuple[str, ...], Route] = {}
         self.current = self._home()
 
@@ -230,9 +243,16 @@ class Route:
         for listener in self._listeners:
             listener(takeover)
 
+    def renew(self) -> bool:
+        """Go to a new line if the TLS files have changed. Returns whether they have."""
+        before, self._credentials = self._credentials, self._tls and self._tls.current()
+        if before != self._credentials:
+            self._go(self._home())
+        return before != self._credentials
+
     def on_fault(self, fault: Fault, line: Line) -> None:
         """Switch connections if `fault` calls for it; faults on retired lines are ignored."""
-        if line is not self.current:
+        if line is not self.current or self.renew():
             return
         leader = fault.metadata.get("leader_endpoint", "") if fault.reason == NOT_LEADER else ""
         if leader and self._keeps_inside and first_outside([leader]):
@@ -272,19 +292,24 @@ class Route:
                     raise
                 continue  # another task left this line meanwhile, and it closed
             else:
-                return
+                if line is self.current:
+                    return
 
     async def _connected(self, line: Line) -> None:
-        looks = 0
-        while True:
+        looks, began = 0, time.monotonic()
+        while line is self.current and not self.renew():
             state = line.channel.get_state(try_to_connect=True)
             if state is grpc.ChannelConnectivity.READY:
                 return
             if needs_resolving(self._endpoints) and (not self._resolving or self._resolving.done()):
                 self._resolving = asyncio.create_task(self._resolve(), name="resolve")
-            if state is grpc.ChannelConnectivity.TRANSIENT_FAILURE and not line.is_direct:
+            has_failed = state is grpc.ChannelConnectivity.TRANSIENT_FAILURE
+            is_late = not line.is_direct and (has_failed or time.monotonic() > began + LOOK_S)
+            if is_late and len(self._names) > 1 and (not self._naming or self._naming.done()):
+                self._naming = asyncio.create_task(self._find_name(line), name="find-name")
+            if has_failed and not line.is_direct:
                 looks += 1
-                if why := await self._tls_fault(line, looks):
+                if why := await self._tls_fault(looks):
                     raise NeverConnects(why)
             with suppress(TimeoutError):
                 async with asyncio.timeout(LOOK_S):
@@ -299,9 +324,29 @@ class Route:
                 self._go(self._home())
         await asyncio.sleep(RESOLVE_S)
 
+    async def _find_name(self, line: Line) -> None:
+        names = sorted(self._names, key=self._name.__ne__)
+        name = await first_to_connect(names, line.open)
+        is_ready = self.current.channel.get_state() is grpc.ChannelConnectivity.READY
+        if name not in {"", self._name} and not is_ready:
+            self._name = name
+            self._go(self._home())
+
+    async def _probe(self, endpoints: Sequence[str], *, waits: bool, **options: Any) -> str:
+        async with open_channel(endpoints, self._tls, health_service="", **options) as channel:
+            return await _ask(channel, waits=waits)
+
+    async def _own_problem(self) -> str:
+        """The error text of the current line, unless that is only about another node's name."""
+        problem = await _ask(self.current.channel, waits=False)
+        if len(self._names) > 1 and tls_fault(problem) == OTHER_NAME:
+            each = (self._probe([x], waits=False, authority_of=[x]) for x in self._endpoints)
+            return next(filter(tls_fault, await asyncio.gather(*each)), "")
+        return problem
+
     # A TLS error is not fatal while any node answers: another node can still take over.
-    async def _tls_fault(self, line: Line, looks: int) -> str:
-        problem = await _ask(line.channel, waits=False)
+    async def _tls_fault(self, looks: int) -> str:
+        problem = await self._own_problem()
         why = tls_fault(problem)
         if CLOSED in problem and looks == SURE_LOOKS:  # a stopping node also closes it, but once
             why = await what_it_wants(addresses_of(self._endpoints), has_tls=self._tls is not None)
@@ -312,14 +357,10 @@ class Route:
     async def problem(self) -> str:
         """Return gRPC's error text for the current connection failure; "" if unknown."""
         if self._health_service:
-            whoever = open_channel(
-                self._endpoints, self._tls, health_service="", target=self._target
-            )
-            found = await _ask(whoever, waits=True)
-            await whoever.close()
-            if not found:
+            probe = partial(self._probe, self._endpoints, waits=True, target=self._target)
+            if "" in await asyncio.gather(*(probe(authority_of=[one]) for one in self._names)):
                 return UNHEALTHY
-        return await _ask(self.current.channel, waits=False)
+        return await self._own_problem()
 
     async def close(self) -> None:
         """End all calls and close every line."""
@@ -327,6 +368,8 @@ class Route:
             self._resolving.cancel()
         stop, self._stop_watching = self._stop_watching, list  # and never start again
         ending = stop() if stop else []
+        if self._naming and self._naming.cancel():
+            ending.append(self._naming)
         await asyncio.gather(*(line.close() for line in self._lines))
         if ending:
             await asyncio.wait(ending)
@@ -354,14 +397,16 @@ class Route:
         return self._open(parse_endpoints(endpoint), "", is_direct=True)
 
     def _open(self, endpoints: Sequence[str], service: str, *, is_direct: bool) -> Line:
+        named = endpoints[0] if is_direct else self._name
         connect = partial(
             open_channel,
             endpoints,
             self._tls,
             health_service=service,
             target="" if is_direct else self._target,
+            authority_of=[named] if len(endpoints) > 1 else (),
         )
-        host = endpoints[0].rpartition(":")[0].strip("[]")
+        host = named.rpartition(":")[0].strip("[]")
         line = Line(connect, is_direct=is_direct, host=host, cluster=self._endpoints)
         self._lines.add(line)
         return line

@@ -26,10 +26,12 @@ UNHEALTHY = "backend unhealthy"
 
 NOT_IN_SERVICE = "nodes answer there, but none is in service; `exctl status` says why"
 
+OTHER_NAME = "its certificate is for another name or address"
+
 _TLS_SIGNS = (
     ("Failed to create security handshaker", UNUSABLE),
     ("WRONG_VERSION_NUMBER", "it speaks no TLS; call it without certificates"),
-    ("Hostname Verification", "its certificate is for another name or address"),
+    ("Hostname Verification", OTHER_NAME),
     ("certificate has expired", "its certificate has expired; its operator must renew it"),
     (
         "certificate is not yet valid",

@@ -6,15 +6,19 @@ open stay. Files that do not fit each other change nothing, and are an alarm.
 
 from __future__ import annotations
 
-import logging
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from exchange.config.cluster_config import ClusterTls
-from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
-from exchange.rpc.access.certificate_expiry import EXPIRY_ALARM_S, certificate_seen, not_after_s
+from exchange.rpc.access.certificate_expiry import (
+    EXPIRY_ALARM_S,
+    CertificateEnds,
+    certificate_seen,
+    not_after_s,
+)
+from exchange.rpc.access.certificate_files import CertificateFiles
 from exchange.rpc.access.served_certificates import read_pem
 from replication.links.identity import LinkIdentity, WiresOf, names_of
 from replication.links.port import LinkError
@@ -22,7 +26,9 @@ from replication.links.port import LinkError
 if TYPE_CHECKING:
     from exchange.rpc.access.revocation_lists import RevocationLists
 
-log = logging.getLogger("lockstep.node")
+
+class _UnusableFiles(OperatorFault, LinkError):
+    """A LinkError that a reload survives."""
 
 
 class LinkCertificates:
@@ -44,9 +50,9 @@ class LinkCertificates:
     def __init__(self, tls: ClusterTls, name: str, wires_of: WiresOf | None = None) -> None:
         self._tls, self._wires_of = tls, wires_of
         self._name = name
-        self._files = WatchedFiles(tls.cert, tls.key, tls.ca)
-        self.identity = _read(tls, name, wires_of)
-        self._ends_s = identity_end_s(self.identity)
+        self._files = CertificateFiles("cluster.tls.cert", (tls.cert, tls.key, tls.ca), self._load)
+        self._files.on_renewal = lambda found: self.identity.become(found[0])
+        self.identity = self._files.value[0]
         self._lists: RevocationLists | None = None
         if tls.crl:
             from exchange.rpc.access import revocation_lists as lists  # noqa: PLC0415 - takes 10 MB
@@ -57,28 +63,22 @@ class LinkCertificates:
             )
             self._lists = lists.RevocationLists(*named)
             self.identity.why_refused = self._lists.why_refused
-        self._certificate = read_pem("cluster.tls.cert", tls.cert)
-        self._problem = ""
 
     def alarm(self, now_s: float) -> str:
         """Take over changed files; what is wrong with them or will be soon, "" = nothing."""
-        if self._files.to_be_read(now_s):
-            try:
-                self._take_over()
-            except (LinkError, OperatorFault) as error:
-                self._files.could_not_be_used(now_s)
-                self._problem = (
-                    f"{error}. The links between nodes keep the previous files: put a "
-                    "certificate, its key and its authority there that fit each other"
-                )
+        if problem := self._files.problem(now_s):
+            problem += (
+                ". The links between nodes keep the previous files: put a certificate, its key "
+                "and its authority there that fit each other"
+            )
         revocations = ""
         if self._lists is not None:
             self._lists.renew()
             revocations = self._own_revocation(self._lists) or self._lists.alarm(now_s)
-        return self._problem or expiry_alarm(self._ends_s, now_s) or revocations
+        return problem or expiry_alarm(self._files.ends.served_s, now_s) or revocations
 
     def _own_revocation(self, lists: RevocationLists) -> str:
-        if not lists.why_refused(self._certificate):
+        if not lists.why_refused(self._files.value[1]):
             return ""
         return (
             f"cluster.tls.cert = {self._tls.cert!r} was revoked, and the other nodes refuse this "
@@ -86,22 +86,13 @@ class LinkCertificates:
             "them"
         )
 
-    def _take_over(self) -> None:
+    def _load(self) -> tuple[tuple[LinkIdentity, bytes], CertificateEnds]:
+        try:
+            found = _read(self._tls, self._name, self._wires_of)
+        except LinkError as error:
+            raise _UnusableFiles(str(error)) from error
         certificate = read_pem("cluster.tls.cert", self._tls.cert)
-        found = _read(self._tls, self._name, self._wires_of)
-        ends_s = identity_end_s(found)
-        if not ends_s:
-            raise OperatorFault(
-                f"cluster.tls.cert = {self._tls.cert!r} is not valid today, or of no authority in "
-                f"{self._tls.ca!r}"
-            )
-        self.identity.become(found)
-        self._ends_s, self._certificate, self._problem = ends_s, certificate, ""
-        log.info(
-            "%s has changed: new links use its certificate, which ends on %s",
-            self._tls.cert,
-            time.strftime("%Y-%m-%d", time.gmtime(ends_s)),
-        )
+        return (found, certificate), CertificateEnds(identity_end_s(found))
 
 
 def identity_end_s(identity: LinkIdentity) -> float:

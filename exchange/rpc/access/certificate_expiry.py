@@ -21,31 +21,30 @@ NO_PASSWORD = ""
 class CertificateEnds(NamedTuple):
     """Unix times; inf = there is no such certificate, 0.0 = it proves nothing now.
 
-    served_s: of the node's own.
+    served_s: of the process's own.
     client_ca_s: of the last authority for certificates of clients.
     """
 
     served_s: float = math.inf
     client_ca_s: float = math.inf
 
-    def alarm(self, now_s: float) -> str:
+    def alarm(self, now_s: float, setting: str = "tls.certificate_file") -> str:
         """What to tell operators; "" while there is time."""
         if self.served_s - now_s <= EXPIRY_ALARM_S:
             return (
-                f"the API's certificate (tls.certificate_file) {_end(self.served_s)}, and without "
-                "it no client trusts this node: put a new one there, and its key; the node "
-                "reloads them"
+                f"the certificate in use ({setting}) {_end(self.served_s)}, and without it no "
+                "peer trusts this process: put a new one there, and its key; they are reloaded"
             )
         if self.client_ca_s - now_s <= EXPIRY_ALARM_S:
             return (
                 "the authority of the clients' certificates (tls.client_ca_file) "
                 f"{_end(self.client_ca_s)}, and without it no client is let in: add the next one "
-                "to that file; the node reloads it"
+                "to that file; it is reloaded"
             )
         return ""
 
 
-def certificate_ends(tls: TlsConfig) -> CertificateEnds:
+def certificate_ends(tls: TlsConfig, table: str = "tls") -> CertificateEnds:
     """The ends of the certificates that are in the files of this configuration now.
 
     Raises OperatorFault if they cannot be used, or the key is of another certificate.
@@ -60,7 +59,7 @@ def certificate_ends(tls: TlsConfig) -> CertificateEnds:
     except OSError as error:  # ssl.SSLError is one
         files = ", ".join(filter(None, (tls.certificate_file, tls.key_file, tls.client_ca_file)))
         why = getattr(error, "reason", None) or error
-        raise OperatorFault(f"[tls] cannot be used: {why}; the files are {files}") from error
+        raise OperatorFault(f"[{table}] cannot be used: {why}; the files are {files}") from error
     ends = [not_after_s(row) for row in authorities.get_ca_certs()]
     return CertificateEnds(served_s, max(ends, default=math.inf))
 
@@ -80,16 +79,27 @@ def certificate_seen(serving: ssl.SSLContext, asking: ssl.SSLContext) -> Mapping
     The standard library shows a certificate only to one that has verified it, so the two shake
     hands in memory.
     """
-    to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
-    client = asking.wrap_bio(to_client, to_server)
-    server = serving.wrap_bio(to_server, to_client, server_side=True)
     try:
-        for side in (client, server, client):
-            with suppress(ssl.SSLWantReadError):
-                side.do_handshake()
+        return shake_hands(serving, asking)[0].getpeercert() or {}
     except ssl.SSLError:
         return {}
-    return client.getpeercert() or {}
+
+
+def shake_hands(
+    serving: ssl.SSLContext,
+    asking: ssl.SSLContext,
+    name: str | None = None,
+    *,
+    mutual: bool = False,
+) -> tuple[ssl.SSLObject, ssl.SSLObject]:
+    """The client and the server of a connection in memory. Raises SSLError."""
+    to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
+    client = asking.wrap_bio(to_client, to_server, server_hostname=name)
+    server = serving.wrap_bio(to_server, to_client, server_side=True)
+    for side in (client, server, client, *([server] if mutual else [])):
+        with suppress(ssl.SSLWantReadError):
+            side.do_handshake()
+    return client, server
 
 
 def not_after_s(certificate: Mapping[str, Any]) -> float:

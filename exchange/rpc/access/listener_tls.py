@@ -3,34 +3,28 @@
 from __future__ import annotations
 
 import ssl
-from contextlib import suppress
 from functools import cached_property
 
 from exchange.config.node_config import TlsConfig
-from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
 from exchange.native.loop import Wires
+from exchange.rpc.access.certificate_expiry import CertificateEnds, certificate_ends
+from exchange.rpc.access.certificate_files import CertificateFiles
 from exchange.rpc.access.tls_context import renewing_context
 
 
-class RenewingWires:
+class RenewingWires(CertificateFiles[Wires]):
     """`Wires` that follow their files, so renewal needs no restart. Raises OperatorFault."""
 
     def __init__(self, *files: str) -> None:
-        self._files, self._watched, self._is_stale = files, WatchedFiles(*files), False
-        try:
-            self._wires = Wires(*files)
-        except OSError as error:
-            names = ", ".join(filter(None, files))
-            raise OperatorFault(f"[tls]: cannot use {names}: {error}") from error
+        def load() -> tuple[Wires, CertificateEnds]:
+            try:
+                return Wires(*files), certificate_ends(TlsConfig(*files))
+            except OSError as error:
+                names = ", ".join(filter(None, files))
+                raise OperatorFault(f"[tls]: cannot use {names}: {error}") from error
 
-    def current(self) -> Wires:
-        """With the files as they are now, or else with the last usable ones."""
-        self._is_stale |= self._watched.changed()
-        if self._is_stale:
-            with suppress(OSError):  # the API's listener raises the alarm for unusable files
-                self._wires, self._is_stale = Wires(*self._files), False
-        return self._wires
+        super().__init__("tls.certificate_file", files, load)
 
 
 class ListenerTls:

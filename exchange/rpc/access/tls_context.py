@@ -4,45 +4,57 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Any
 
 from exchange.config.node_config import TlsConfig
 from exchange.errors import OperatorFault
 from exchange.rpc.access.auth import CertificateAuthenticator
+from exchange.rpc.access.certificate_expiry import NO_PASSWORD, certificate_ends
+from exchange.rpc.access.certificate_files import CertificateFiles
 from exchange.rpc.access.principal import Principal
 
 
 def server_context(tls: TlsConfig) -> ssl.SSLContext | None:
     """A context that verifies client certificates if offered; None if TLS is not configured."""
-    if not tls.certificate_file:
-        return None
+    return _context(tls, "tls") if tls.certificate_file else None
+
+
+def _context(tls: TlsConfig, table: str) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     try:
-        context.load_cert_chain(tls.certificate_file, tls.key_file)
+        context.load_cert_chain(tls.certificate_file, tls.key_file, NO_PASSWORD)
         if tls.client_ca_file:
             context.load_verify_locations(tls.client_ca_file)
             context.verify_mode = ssl.CERT_OPTIONAL
     except OSError as error:
         files = ", ".join(filter(None, (tls.certificate_file, tls.key_file, tls.client_ca_file)))
-        raise OperatorFault(f"[tls]: cannot use {files}: {error}") from error
+        raise OperatorFault(f"[{table}]: cannot use {files}: {error}") from error
     return context
 
 
+class RenewingContext(CertificateFiles[ssl.SSLContext]):
+    """`listening` gives each handshake the current certificate. Raises OperatorFault."""
+
+    def __init__(self, tls: TlsConfig, table: str = "tls") -> None:
+        super().__init__(
+            f"{table}.certificate_file",
+            (tls.certificate_file, tls.key_file, tls.client_ca_file),
+            lambda: (_context(tls, table), certificate_ends(tls, table)),
+        )
+        self.listening = _context(tls, table)
+        self.listening.sni_callback = self._renew
+
+    def _renew(self, connection: ssl.SSLObject | ssl.SSLSocket, *_: object) -> None:
+        connection.context = self.current()
+
+
 def renewing_context(tls: TlsConfig) -> ssl.SSLContext | None:
-    """Handshakes use the files as they are now, so renewal needs no restart."""
-    context = last_good = server_context(tls)
-
-    def renew(connection: ssl.SSLObject | ssl.SSLSocket, *_: object) -> None:
-        nonlocal last_good
-        with suppress(OperatorFault):  # the API's listener raises the alarm for unusable files
-            last_good = server_context(tls)
-        connection.context = last_good or connection.context
-
-    if context is not None:
-        context.verify_mode = ssl.CERT_REQUIRED if tls.client_ca_file else ssl.CERT_NONE
-        context.sni_callback = renew
+    """One that requires a client certificate, if an authority is configured."""
+    if not tls.certificate_file:
+        return None
+    context = RenewingContext(tls).listening
+    context.verify_mode = ssl.CERT_REQUIRED if tls.client_ca_file else ssl.CERT_NONE
     return context
 
 

@@ -24,7 +24,6 @@ from exchange.model.versions.stored_format import Unreadable
 from exchange.redaction import redact
 from exchange.rpc.access.access_log import AccessLog, Origin
 from exchange.rpc.access.principal import NOBODY, Principal
-from exchange.rpc.access.tls_context import server_context
 from exchange.rpc.call import Policy
 from exchange.services.runtime.access import listeners
 from exchange.services.runtime.access.access_events import (
@@ -33,6 +32,7 @@ from exchange.services.runtime.access.access_events import (
     unread_access_logs,
 )
 from exchange.services.runtime.access.authentication import Authentication, Verifier
+from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.edition_defaults import config_under
 from exchange.services.runtime.ipc.directory_lock import directory_id
 from exchange.services.runtime.link.cluster_link import ClusterLink
@@ -64,6 +64,7 @@ class Shared(NamedTuple):
     reference: ReferenceData
     verifier: Verifier
     logs: ShardLogs
+    certificates: Certificates
     traces: OrderTraces | None = None
 
 
@@ -365,8 +366,8 @@ class Context(Clients, Generic[C]):
         return listeners.advertised(host, port, self.settings)
 
     def tls(self) -> ssl.SSLContext | None:
-        """The TLS 1.3 context for listeners; None if `[tls]` is not configured."""
-        return server_context(self.settings.tls)
+        """The TLS 1.3 context for listeners, which follows renewals; None without a certificate."""
+        return self._shared.certificates.public
 
     async def serve_grpc(self, *apis: Any, policies: Sequence[Policy] = ()) -> None:
         """Serve and publish gRPC services, given as descriptor, servicer, descriptor, ..."""

@@ -34,6 +34,17 @@ class ClusterAccess(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     key_file: str = ""
 
 
+class PublicTls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The certificate of web, FIX and ITCH, such as one that browsers trust.
+
+    Attributes:
+        certificate_file, key_file: the chain and its key; "" = those of `tls`.
+    """
+
+    certificate_file: str = ""
+    key_file: str = ""
+
+
 class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One `exchange service run`. Relative paths start at the configuration file's directory.
 
@@ -55,7 +66,8 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         personal_data_key_file: encrypts the personal data in the services' databases; "" = none.
         former_personal_data_key_file: the key that is being replaced or removed.
         cluster: credentials for the cluster.
-        tls: for every listener of the services. Required beyond loopback.
+        tls: for the services' listeners, from the nodes' authority. Required beyond loopback.
+        public_tls: replaces that certificate for web, FIX and ITCH.
     """
 
     endpoints: str | tuple[str, ...] = "127.0.0.1:7001"
@@ -73,6 +85,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tls: TlsConfig = TlsConfig()
     tracing: TracingConfig = TracingConfig()
     free_ports: bool = False
+    public_tls: PublicTls = PublicTls()
 
 
 class Placement(NamedTuple):
@@ -129,7 +142,7 @@ def make_plan(
             load_service(name)
         parse_address(f"grpc_listen.{name}", address)
     placed: dict[str, Any] = {"data_dir": str(base / settings.data_dir)}
-    for key in ("cluster", "tls"):
+    for key in ("cluster", "tls", "public_tls"):
         part = getattr(settings, key)
         if bool(part.certificate_file) != bool(part.key_file):
             raise OperatorFault(f"{source}: give both {key}.certificate_file and {key}.key_file")

@@ -46,9 +46,6 @@ class Owner(Protocol):
     auth: Authentication
     home: Shard
 
-    def alarm(self, name: str, text: str) -> None:
-        """Raise an alarm, or clear it with an empty text."""
-
     def fail(self, error: BaseException) -> None:
         """End this run of the service."""
 
@@ -127,7 +124,7 @@ class GrpcHost(grpc.aio.ServerInterceptor):
             await asyncio.sleep(RECHECK_S)
             self._dispatcher.streams.ask_again(lambda principal: bool(principal.name))
             if self._certificates is not None:
-                self._ctx.alarm("certificate", self._certificates.alarm(time.time()))
+                self._certificates.alarm(time.time())  # the runner raises it, for all listeners
 
     async def carry_out_approved(self) -> None:
         """Run the requests that a second person approves, until cancelled."""

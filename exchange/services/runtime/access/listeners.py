@@ -21,7 +21,8 @@ PORTS_FILE = "ports.json"
 def checked_address(key: str, text: str, settings: Settings, *, is_open: bool) -> tuple[str, int]:
     """Host and port of a configured listener. Raises OperatorFault if it would be unprotected."""
     host, port = parse_address(key, text)
-    if not is_loopback(host) and (is_open or not settings.tls.certificate_file):
+    is_public = settings.public_tls.certificate_file and not key.startswith("grpc_listen.")
+    if not is_loopback(host) and (is_open or not (is_public or settings.tls.certificate_file)):
         raise OperatorFault(
             f"{key} = {text!r} is reachable from other hosts, which needs tls.certificate_file "
             "and tls.key_file here, and authentication on the cluster"

@@ -12,6 +12,7 @@ from typing import Any
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.errors import OperatorFault
 from exchange.services.runtime.access.authentication import Verifier
+from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.context import Shared
 from exchange.services.runtime.hosting.runner import Runner
 from exchange.services.runtime.ipc.directory_lock import DirectoryLock, process_instance
@@ -57,7 +58,8 @@ class ServiceHost:
 
             traces = OrderTraces(settings.tracing, "lockstep-services", link.instance)
             self._cleanup.push_async_callback(asyncio.to_thread, traces.close)
-        self.shared = Shared(self._plan, link, reference, verifier, logs, traces)
+        certificates = Certificates(settings, link.tls)
+        self.shared = Shared(self._plan, link, reference, verifier, logs, certificates, traces)
         link.statuses = self.statuses
         for node in link.nodes:
             self._spawn(link.keep_reporting(node))

@@ -81,6 +81,10 @@ class Runner:
         ctx = self.context
         seq = self._watch_progress()
         ctx.alarm("revocations", self._shared.verifier.crl_alarm)
+        ctx.alarm("certificate", self._shared.certificates.alarm())
+        ctx.alarm(
+            "unreachable", self._shared.certificates.grpc_alarm(ctx.endpoints.get("grpc", ""))
+        )
         for shard in ctx.shards:
             ctx.alarm(f"shard {shard.name}", shard.outage().message if shard.is_down else "")
         ended = dict.fromkeys(self._record_alarms, "")

@@ -173,7 +173,9 @@ class Supervisor:
 
     def _wait(self, timeout_s: float) -> None:
         for key, _ in self._selector.select(timeout_s):
-            if key.data is None:
+            if key.fileobj is self._signals and set(self._signals.recv(64)) == {signal.SIGHUP}:
+                self._signal_all(signal.SIGHUP)
+            elif key.data is None:
                 self._is_stopping = True
                 self._selector.unregister(key.fileobj)
             elif data := os.read(key.fd, 1 << 16):
@@ -214,14 +216,17 @@ class Supervisor:
         child.start_at = time.monotonic() + pause_s
         log.warning("%s; process %s restarts in %g s", text, child.role.name, pause_s)
 
+    def _signal_all(self, number: int) -> None:
+        for child in self._children:
+            if child.pid:
+                with suppress(ProcessLookupError):
+                    os.kill(child.pid, number)
+
     def _stop(self) -> None:
         self._is_stopping = True
         for number in (signal.SIGTERM, signal.SIGKILL):
             deadline = time.monotonic() + KILL_S
-            for child in self._children:
-                if child.pid:
-                    with suppress(ProcessLookupError):
-                        os.kill(child.pid, number)
+            self._signal_all(number)
             while any(one.pid for one in self._children) and time.monotonic() < deadline:
                 self._wait(deadline - time.monotonic())
 

@@ -14,7 +14,7 @@ import grpc
 
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2_grpc import EventServiceStub, RuntimeServiceStub
-from exchange.client import AsyncClient, ClientError, Tls
+from exchange.client import AsyncClient, ClientError, TlsFiles
 from exchange.client.errors import error_of, read_fault
 from exchange.client.feeds.events import EventCursor, Page
 from exchange.client.transport.leader_watch import Takeover
@@ -22,8 +22,7 @@ from exchange.client.transport.shard_directory import ShardDirectory
 from exchange.client.transport.streams import SEQ_NOT_AVAILABLE, CallEndedError, read_message
 from exchange.errors import OperatorFault
 from exchange.files.text import read_secret
-from exchange.rpc.access.served_certificates import read_pem
-from exchange.services.runtime.settings import Settings
+from exchange.services.runtime.settings import ClusterAccess, Settings
 
 log = logging.getLogger("lockstep.services")
 
@@ -119,6 +118,7 @@ class NodeLink:
 
     async def heartbeat(self, request: pb.HeartbeatRequest) -> pb.HeartbeatResponse | None:
         """Send one heartbeat; None if it failed."""
+        self.client.renew_tls()
         stub = self.client.line.stub(RuntimeServiceStub)
         request.revocations_version = self._revocations_version
         try:
@@ -142,6 +142,12 @@ class NodeLink:
                 for serial in one.serial_numbers
             )
         return answer
+
+
+def client_tls(access: ClusterAccess) -> TlsFiles | None:
+    """The credentials that `[cluster]` names. Raises OperatorFault."""
+    files = access.ca_file, access.key_file, access.certificate_file
+    return TlsFiles(*files, prefix="cluster.") if any(files) else None
 
 
 class ClusterLink:
@@ -169,9 +175,7 @@ class ClusterLink:
         self._endpoints = settings.endpoints
         self._leaderless_at: float | None = time.monotonic()
         self._token = read_secret(Path(access.token_file)) if access.token_file else None
-        files = {key: getattr(access, key) for key in ("ca_file", "key_file", "certificate_file")}
-        pems = [read_pem(f"cluster.{key}", path) if path else None for key, path in files.items()]
-        self._tls = Tls(*pems) if any(pems) else None
+        self.tls = client_tls(access)
         self._operator = None if self._token or access.certificate_file else OPERATOR
         try:
             self.client = self.connect()
@@ -195,7 +199,7 @@ class ClusterLink:
             endpoints or self._endpoints,
             operator=self._operator,
             token=self._token,
-            tls=self._tls,
+            tls=self.tls,
             followers=followers,
             routed=routed,
             units="raw",
