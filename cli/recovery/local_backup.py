@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -36,7 +37,8 @@ def back_up_files(data: Path, target: Path) -> VenueBackup:
     writer = VenueWriter(target, cipher.master.source if cipher else "")
     for number, (name, path) in enumerate(clusters.items()):
         stores = local_stores(path if number else data)
-        writer.add(name, stores.read(services_with_state(stores), writer.dumped))
+        for service in services_with_state(stores):
+            writer.add_service(name, service, partial(stores.read, [service], writer.dumped))
         writer.add(name, _configuration(stores))
     floors = {name: last_index(node) for name, node in nodes.items()}
     for number, node in enumerate(nodes.values()):

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 from collections.abc import AsyncIterator, Iterator, Sequence
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from cli.framework.output import warn
 from cli.framework.verb import App
 from cli.inspection.cluster_view import ask_shards
 from cli.recovery.local_backup import services_with_state
@@ -16,6 +19,7 @@ from cli.recovery.writer import VenueWriter
 from exchange.api.v1 import backup_service_pb2 as pb
 from exchange.api.v1.backup_service_pb2_grpc import BackupServiceStub, StoreBackupServiceStub
 from exchange.api.v1.runtime_service_pb2 import ListServicesRequest, ListServicesResponse
+from exchange.client import ClientError
 from exchange.client.cluster_view import ClusterView
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import VenueBackup, is_outside
@@ -78,7 +82,8 @@ class Remote(NamedTuple):
             names = services_with_state(stores)
             for name in sorted(done.intersection(names) - STATELESS):
                 writer.leave_out(shard, f"{name}: {stores.data_dir / name}; {ONE_COPY}")
-            writer.add(shard, stores.read([x for x in names if x not in done], writer.dumped))
+            for name in (x for x in names if x not in done):
+                writer.add_service(shard, name, partial(stores.read, [name], writer.dumped))
             writer.add(shard, (one.left_out() for one in named_files(stores)))
             done.update(names)
         listed = self.app.drive(lambda: self._services(_primary(view)))
@@ -90,13 +95,8 @@ class Remote(NamedTuple):
         for one in sorted(listed.services, key=lambda one: one.state != "running"):
             is_wanted = one.name not in {*done, *STATELESS} and one.state != "standby"
             if is_wanted and directory_id(one.instance) in agents:
-                request = pb.ReadStoresRequest(services=[one.name], dumped=writer.dumped)
-                stream = self._stream(
-                    agents[directory_id(one.instance)], StoreBackupServiceStub, request
-                )
-                for head, content in _split(stream, "kind"):
-                    writer.add(shard, [Item(head.kind, head.service, head.name, content)])
-                    writer.dumped.update([head.name] if head.kind == "dump" else [])
+                agent = agents[directory_id(one.instance)]
+                writer.add_service(shard, one.name, partial(self._items, agent, one.name))
                 done.add(one.name)
         for name in sorted(done - skipped):
             active = (x for x in listed.services if x.name == name and x.state != "standby")
@@ -105,9 +105,14 @@ class Remote(NamedTuple):
         known = {*(one.name for one in (*listed.services, *listed.absent)), *listed.consumers}
         for name in sorted(known - done):
             if name not in STATELESS:
-                writer.missing.append(name)
                 why = f"no `{AGENT}` service runs in its process, and --services does not name it"
-                writer.leave_out(shard, f"{name}: its whole state; {why}")
+                writer.miss(shard, name, f"its whole state; {why}")
+
+    def _items(self, agent: str, service: str) -> Iterator[Item]:
+        request = pb.ReadStoresRequest(services=[service], dumped=self.writer.dumped)
+        stream = self._stream(agent, StoreBackupServiceStub, request, ends_command=False)
+        for head, content in _split(stream, "kind"):
+            yield Item(head.kind, head.service, head.name, content)
 
     async def _services(self, endpoint: str) -> ListServicesResponse:
         async with self.app.connection.client(endpoint=endpoint, routed=False) as client:
@@ -121,15 +126,31 @@ class Remote(NamedTuple):
             for endpoint, answer in zip(view.endpoints, view.answers, strict=True)
             if answer.nodes[0].role == "standby" and answer.nodes[0].in_sync
         ]
-        source = spare[0] if spare else _primary(view)
-        stream = self._stream(source, BackupServiceStub, pb.ReadBackupRequest())
+        for source in spare:
+            try:
+                self._read_log(source, target, ends_command=False)
+            except ClientError as error:
+                warn(f"{source} made no backup, so another node is asked: {error.message}")
+                if target.exists():
+                    shutil.rmtree(target)
+            else:
+                return
+        self._read_log(_primary(view), target, ends_command=True)
+
+    def _read_log(self, source: str, target: Path, *, ends_command: bool) -> None:
+        request = pb.ReadBackupRequest()
+        stream = self._stream(source, BackupServiceStub, request, ends_command=ends_command)
         for head, content in _split(stream, "name"):
             if is_outside(head.name):
                 raise BackupError(f"{source} sent {head.name!r}, which lies outside the backup")
             (target / head.name).parent.mkdir(parents=True, exist_ok=True)
             write_durably(target / head.name, content)
 
-    def _stream(self, endpoint: str, stub: type, request: Any) -> Iterator[Any]:
+    def _stream(
+        self, endpoint: str, stub: type, request: Any, *, ends_command: bool
+    ) -> Iterator[Any]:
+        """A ClientError is raised, unless it `ends_command`."""
+
         async def read() -> AsyncIterator[Any]:
             async with self.app.connection.client(
                 endpoint=endpoint, serving_only=False, routed=False
@@ -145,8 +166,14 @@ class Remote(NamedTuple):
                 return await asyncio.wait_for(anext(messages, None), SILENCE_S)
             except TimeoutError:
                 raise BackupError(f"{endpoint} sent nothing for {SILENCE_S} s") from None
+            except ClientError as error:
+                if ends_command:
+                    raise
+                return error
 
         while (message := self.app.drive(following)) is not None:
+            if isinstance(message, ClientError):
+                raise message
             yield message
 
 

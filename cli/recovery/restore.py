@@ -204,6 +204,13 @@ class Restore(NamedTuple):
                 url = stores.setting(part.service, "database")
                 if not postgres.is_postgres(url):
                     raise BackupError(f"{part.service} was on PostgreSQL; set its `database`")
+                if part.name not in dumps:
+                    if not self.keep_databases:
+                        raise BackupError(
+                            f"the backup lacks database {part.name}. Restore it by other means, "
+                            "and pass --keep-databases. Nothing was changed."
+                        )
+                    continue
                 load = loads.setdefault(postgres.address(url), (url, dumps[part.name]))
                 if load[1] != dumps[part.name]:
                     raise BackupError(

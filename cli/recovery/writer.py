@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import sqlite3
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import TypeVar
 
 from exchange import __version__
+from exchange.client import ClientError
 from exchange.node.backup import layout
 from exchange.node.backup.cut import Timeline, check_one_venue, consistent_cut
 from exchange.node.backup.layout import Backup, BackupError
@@ -20,16 +23,29 @@ from exchange.node.backup.venue_layout import (
     VenueBackup,
     VenueManifest,
 )
-from exchange.services.backup.stores import DATABASE, LEFT_OUT, Item
+from exchange.services.backup.stores import DATABASE, DUMP, LEFT_OUT, Item
 from storage.encryption.cipher import Cipher
 from storage.encryption.master_key import master_key
+
+T = TypeVar("T")
+
+
+class _Unreadable(Exception):
+    """A source has failed, as opposed to the backup's own disk."""
+
+
+def _from_source(parts: Iterable[T]) -> Iterator[T]:
+    try:
+        yield from parts
+    except (OSError, sqlite3.Error, ClientError, BackupError) as error:
+        raise _Unreadable(str(error)) from error
 
 
 class VenueWriter:
     """Fills an empty directory.
 
     Attributes:
-        dumped: the PostgreSQL databases that it has.
+        dumped: the PostgreSQL databases that it has, or has tried.
         missing: services whose state could not be reached.
     """
 
@@ -40,6 +56,7 @@ class VenueWriter:
         self._left_out = node_files_left_out(encrypted=bool(key))
         self.dumped: set[str] = set()
         self.missing: list[str] = []
+        self._failed_dumps: dict[str, str] = {}
 
     def add(self, shard: str, items: Iterable[Item]) -> None:
         """Store the items of a shard's services."""
@@ -51,6 +68,36 @@ class VenueWriter:
             if file:
                 layout.write_part(self._target / file, content, self._cipher)
             self._stores.append(StorePart(shard, kind, service, name, file))
+
+    def add_service(self, shard: str, service: str, read: Callable[[], Iterable[Item]]) -> None:
+        """Store what can be read of a service: its database, and all of its files or none.
+
+        `read` skips the databases in `dumped`. It is called again if one fails.
+        """
+        first, dumping = len(self._stores), ""
+        try:
+            for item in _from_source(read()):
+                dumping = item.name if item.kind == DUMP else ""
+                self.dumped.update(filter(None, [dumping]))
+                self.add(shard, [item._replace(content=_from_source(item.content))])
+                first, dumping = len(self._stores) if dumping else first, ""
+                if item.kind == DATABASE and (why := self._failed_dumps.get(item.name)):
+                    self.miss(shard, service, f"its database {item.name}; {why}")
+        except _Unreadable as error:
+            for part in self._stores[first:]:
+                if part.file:
+                    (self._target / part.file).unlink()
+            del self._stores[first:]
+            if dumping and dumping not in self._failed_dumps:
+                self._failed_dumps[dumping] = str(error)
+                self.add_service(shard, service, read)
+            else:
+                self.miss(shard, service, f"its state; {error}")
+
+    def miss(self, shard: str, service: str, what: str) -> None:
+        """Note state whose lack makes the backup incomplete."""
+        self.missing += [service] if service not in self.missing else []
+        self.leave_out(shard, f"{service}: {what}")
 
     def leave_out(self, shard: str, what: str) -> None:
         """Note something that the backup lacks."""
@@ -90,6 +137,7 @@ class VenueWriter:
             stores=self._stores,
             left_out=list(dict.fromkeys(self._left_out)),
             files={name: layout.checksum(self._target / name) for name in files},
+            missing=self.missing,
         )
         layout.write_manifest(self._target, manifest, self._cipher, MANIFEST)
         return VenueBackup(self._target, self._key)

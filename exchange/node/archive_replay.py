@@ -178,6 +178,8 @@ def _batches(data: Path, url: str, endpoint: str, region: str) -> Iterator[Event
     if url and (marker := read_marker(data)):
         location = f"{url.rstrip('/')}/{marker.cluster_id}", endpoint, region
         places.append(cache(lambda: list(_remote_sources(location, cipher))))
+        # Before a restore the cluster had other ids. The chain's digests pick its own segments.
+        places.append(cache(lambda: list(_remote_sources((url, endpoint, region), cipher))))
     engine = build_engine(AUTO)
     for source in _chain(places, last, digest):
         for index, entry in source.read().entries[: source.last - source.first + 1]:

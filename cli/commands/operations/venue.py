@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -44,6 +44,12 @@ s3_option = click.option(
     help="A services.toml of the home shard on this host, whose stores are read directly.",
 )
 @click.option("--dated", is_flag=True, help="Write to PLACE/TIME, for a schedule.")
+@click.option(
+    "--keep-days",
+    type=click.IntRange(0, 36_500),
+    default=0,
+    help="With --dated: after a complete backup, delete older ones than this. 0 keeps all.",
+)
 @s3_option
 @key_option
 @with_app
@@ -53,23 +59,25 @@ def backup(
     data: Path | None,
     services: tuple[Path, ...],
     dated: bool,
+    keep_days: int,
     s3_endpoint: str,
     encryption_key: str,
 ) -> None:
     """Back up all shards at a consistent cut, with the services' stores and keys.
 
     PLACE is a new directory or s3://BUCKET/PREFIX. The market keeps trading. Whatever is left out
-    is listed; the exit status is 6 if that is the whole state of a service.
+    is listed; if a service's state cannot be read, the rest is saved and the exit status is 6.
 
     \b
     Examples:
       exctl venue backup /backups/monday --data ./var/data
       exctl --context prod venue backup s3://backups/prod --dated
     """
+    from cli.recovery.backup_record import record_backup
     from cli.recovery.local_backup import back_up_files
     from cli.recovery.remote_backup import Remote
     from cli.recovery.writer import VenueWriter
-    from exchange.node.backup.location import writing
+    from exchange.node.backup.location import DATED, expire, writing
 
     if app.connection.shard:
         raise click.UsageError("this covers all shards; `exctl backup create` backs up one")
@@ -77,19 +85,26 @@ def backup(
         raise click.UsageError("--data has its own services; leave --services out")
     if not (data or services) and (local := running(DEFAULT_DATA)):
         data = DEFAULT_DATA if local.endpoint == app.connection.endpoints else None
+    if keep_days and not dated:
+        raise click.UsageError("--keep-days goes with --dated")
+    parent, began = place, datetime.now(UTC)
     if dated:
-        place = f"{place.rstrip('/')}/{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
-    missing: list[str] = []
+        place = f"{place.rstrip('/')}/{began.strftime(DATED)}"
     with file_errors(), writing(place, s3_endpoint) as target:
         if data:
             made = back_up_files(data, target)
         else:
             writer = VenueWriter(target, encryption_key)
-            made, missing = Remote(app, writer, services).back_up(), writer.missing
+            made = Remote(app, writer, services).back_up()
     _describe(app, place, made)
-    if missing:
-        warn(f"INCOMPLETE: the backup lacks the state of {', '.join(missing)}")
+    if made.manifest.missing:
         sys.exit(exit_codes.NOT_CONFIRMED)
+    if data is None or running(data):
+        app.drive(lambda: record_backup(app.connection, data, int(began.timestamp())))
+    if keep_days:
+        with file_errors():
+            for name in expire(parent, s3_endpoint, began - timedelta(keep_days)):
+                warn(f"deleted the expired backup {name}")
 
 
 @venue.command("verify", cls=Verb)
@@ -247,6 +262,8 @@ def _describe(app: App, place: str, checked: VenueBackup) -> None:
         "cut": ", ".join(f"{x.name} entry {x.cut_index}".strip() for x in manifest.shards),
         **{name: ", ".join(facts[name]) for name in ("services", "databases")},  # type: ignore[arg-type]
     }
-    app.output.record({**facts, "left_out": manifest.left_out}, cells)
+    app.output.record({**facts, "left_out": manifest.left_out, "missing": manifest.missing}, cells)
     for text in manifest.left_out:
         warn(f"left out: {text}")
+    if manifest.missing:
+        warn(f"INCOMPLETE: the backup lacks the state of {', '.join(manifest.missing)}")

@@ -6,6 +6,7 @@ python -m exchange.node.backup.export DATA TARGET SECRETS_KEY TOKEN_FILE
 from __future__ import annotations
 
 import shutil
+import signal
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -17,13 +18,31 @@ from storage.archive import lower_priority
 from storage.data_directory import archive_path, environment_paths
 from storage.errors import StorageError
 
+SPARE_SHARE = 0.1
+LOOK_S = 0.05
 
-def _refuse_without_room(data: Path) -> None:
-    """The backup is staged on the node's own disk, which it must not fill."""
+
+def _guard_disk(data: Path) -> None:
+    """The backup is staged on the node's own disk, which it must not fill.
+
+    It is compressed, so it may fit although the data would not. Then it runs under a watch.
+    """
+
+    def look(*_: object) -> None:
+        total, _used, free = shutil.disk_usage(data)
+        if free < SPARE_SHARE * total:
+            signal.setitimer(signal.ITIMER_REAL, 0)
+            raise BackupError(
+                f"{data} has only {free} bytes free, and staging may need {size}; grow the "
+                "volume, or lower retention.bytes"
+            )
+
     places = (*environment_paths(data)[:2], archive_path(data))
     size = sum(file.stat().st_blocks * 512 for place in places for file in place.glob("*"))
-    if (free := shutil.disk_usage(data).free) < size:
-        raise BackupError(f"{data} has {free} bytes free, and staging may need {size}")
+    if shutil.disk_usage(data).free < size:
+        look()
+        signal.signal(signal.SIGALRM, look)
+        signal.setitimer(signal.ITIMER_REAL, LOOK_S, LOOK_S)
 
 
 def _main(arguments: Sequence[str]) -> int:
@@ -32,11 +51,13 @@ def _main(arguments: Sequence[str]) -> int:
     try:
         if Path(target).exists():  # of a node that was killed while it sent one
             shutil.rmtree(target)
-        _refuse_without_room(Path(data))
+        _guard_disk(Path(data))
         create_backup(Path(data), Path(target), read_credentials(Path(secrets_key), token_file))
     except (StorageError, OSError) as error:
         sys.stderr.write(f"{error}\n")
         return 1
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
     return 0
 
 

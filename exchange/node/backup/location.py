@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import re
+import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +16,9 @@ from exchange.node.backup.create import new_directory
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import MANIFEST, is_outside
 from exchange.redaction import redact
+
+DATED = "%Y%m%dT%H%M%SZ"
+"""The name of a scheduled backup, in UTC."""
 
 
 @contextmanager
@@ -49,6 +55,34 @@ def reading(place: str, endpoint: str = "") -> Iterator[Path]:
                     Path(tmp, name).parent.mkdir(parents=True, exist_ok=True)
                     client.download_file(bucket, key, f"{tmp}/{name}")
         yield Path(tmp)
+
+
+def expire(parent: str, endpoint: str, before: datetime) -> list[str]:
+    """Delete the dated backups under `parent` from before a UTC time; returns their names.
+
+    Anything without a manifest is left alone. That goes last, so an interrupted run is finished.
+    """
+
+    def is_due(name: str) -> bool:
+        return bool(re.fullmatch(r"\d{8}T\d{6}Z", name)) and name < before.strftime(DATED)
+
+    if "://" not in parent:
+        folders = (one.parent for one in Path(parent).glob(f"*/{MANIFEST}"))
+        due = sorted(one for one in folders if is_due(one.name) and not one.is_symlink())
+        for folder in due:
+            for part in (one for one in folder.iterdir() if one.is_dir()):
+                shutil.rmtree(part)
+            shutil.rmtree(folder)
+        return [one.name for one in due]
+    with _bucket(parent, endpoint) as (client, bucket, prefix):
+        pages = client.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
+        keys = (one["Key"] for page in pages for one in page.get("Contents", ()))
+        paths = [key.removeprefix(prefix).partition("/") for key in keys]
+        names = {name for name, _, rest in paths if rest == MANIFEST and is_due(name)}
+        for path in sorted(paths, key=lambda path: path[2] == MANIFEST):
+            if path[0] in names:
+                client.delete_object(Bucket=bucket, Key=prefix + "".join(path))
+        return sorted(names)
 
 
 @contextmanager

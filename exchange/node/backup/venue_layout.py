@@ -54,6 +54,7 @@ class VenueManifest(msgspec.Struct, frozen=True):
         single: its shards were single nodes.
         wrapped_key: the data key of its stores; empty if it is not encrypted.
         files: name in the backup -> SHA-256. A shard's manifest covers that shard's files.
+        missing: the services whose state could not be read.
     """
 
     format: int
@@ -64,6 +65,7 @@ class VenueManifest(msgspec.Struct, frozen=True):
     stores: list[StorePart]
     left_out: list[str]
     files: dict[str, str]
+    missing: list[str] = []
 
 
 class VenueBackup:
