@@ -7,6 +7,8 @@ from collections.abc import AsyncIterator, Mapping
 
 from cli.doctor import market_checks, process_checks
 from cli.doctor.process_checks import Processes
+from cli.doctor.reach_checks import reachability
+from cli.framework.connection import Connection
 from exchange.api.v1.runtime_service_pb2 import ListServicesRequest
 from exchange.client import AsyncClient, AuthenticationError, ClientError, PermissionDeniedError
 from exchange.client.cluster_view import ClusterView
@@ -21,6 +23,8 @@ PROCESS_CHECKS = (
     process_checks.versions,
     process_checks.safeguards,
     process_checks.storage,
+    process_checks.disks,
+    process_checks.backups,
     process_checks.service_settings,
 )
 MARKET_CHECKS = (
@@ -34,7 +38,9 @@ MARKET_CHECKS = (
 )
 
 
-async def examine(client: AsyncClient, shards: Mapping[str, ClusterView]) -> list[Finding]:
+async def examine(
+    connection: Connection, client: AsyncClient, shards: Mapping[str, ClusterView]
+) -> list[Finding]:
     """All findings, the serious ones first. A check that cannot run is a serious finding."""
     found: list[Finding] = []
     unchecked: dict[str, ClientError] = {}
@@ -51,6 +57,7 @@ async def examine(client: AsyncClient, shards: Mapping[str, ClusterView]) -> lis
         else:
             found += result
     found += [one for examine_processes in PROCESS_CHECKS for one in examine_processes(processes)]
+    found += await reachability(connection, processes)
     if unchecked:
         problem = f"cannot check {', '.join(unchecked)}: {next(iter(unchecked.values())).message}"
         found.append(Finding("unchecked", problem, "see `exctl status`, then repeat", serious=True))

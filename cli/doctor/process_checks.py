@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from exchange.api.v1.runtime_service_pb2 import ListServicesResponse, ServiceStatus
 from exchange.client.cluster_view import ClusterView, rules_of
 from exchange.client.messages import NodeStatus
+from exchange.files.disk_forecast import WARNING_DAYS
 from exchange.model.venue.editions import DEFAULTS
 from exchange.model.venue.findings import Finding, some_of
 from exchange.services.runtime.definition import load_service, service_names
 
+BACKUP_S = 26 * 3600
 ALARMS = "do what the alarm says; the log of that process has more"
 
 
@@ -71,7 +74,8 @@ def health(venue: Processes) -> Iterator[Finding]:
     start = "start it, or see its log"
     for shard, view in venue.shards.items():
         for endpoint in sorted(view.errors):
-            yield Finding("health", f"the node at {endpoint} does not answer", start, serious=True)
+            problem = f"the node at {endpoint} does not answer ({view.errors[endpoint].message})"
+            yield Finding("health", problem, start, serious=True)
         for node in view.nodes:
             for alarm in () if node.endpoint in view.errors else node.alarms:
                 problem = f"node {_named(shard, node)}: {alarm}"
@@ -167,6 +171,29 @@ def storage(venue: Processes) -> Iterator[Finding]:
             "exctl encryption keygen KEY, then on each stopped node: exctl encryption enable KEY "
             "--data DIR; or encrypt the disks",
         )
+
+
+def backups(venue: Processes) -> Iterator[Finding]:
+    """A complete backup is recent. The home shard keeps the time of the last one."""
+    home = next(iter(venue.shards.values())).foremost
+    fix = "schedule `exctl venue backup --dated`, and see why it exits with a status other than 0"
+    if home and home.engine and not home.HasField("backup_time"):
+        yield Finding("backup", "no complete backup is recorded", fix)
+    elif home and home.engine and (age_s := time.time() - home.backup_time.seconds) > BACKUP_S:
+        yield Finding("backup", f"the last complete backup is {age_s / 3600:.0f} hours old", fix)
+
+
+def disks(venue: Processes) -> Iterator[Finding]:
+    """No node's disk is about to fill. The services report their own."""
+    for shard, view in venue.shards.items():
+        for node in view.nodes:
+            if node.HasField("disk_days_left") and node.disk_days_left < WARNING_DAYS:
+                yield Finding(
+                    "disk",
+                    f"the disk of {_named(shard, node)} is full in {node.disk_days_left:.0f} days",
+                    "grow the volume, or set retention.bytes and retention.archive_url",
+                    serious=True,
+                )
 
 
 def service_settings(venue: Processes) -> Iterator[Finding]:

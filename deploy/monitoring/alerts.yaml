@@ -59,12 +59,40 @@ groups:
           summary: A service is more than 100,000 events behind
           runbook: docs/venue/monitoring.md#lockstepservicelag
       - alert: LockstepCapacity
-        expr: exchange_alarm{alarm=~"tables|memory|disk|retention"} == 1
+        expr: exchange_alarm{alarm=~"tables|memory|disk|retention"} == 1 or lockstep_service_alarm{alarm="disk"} == 1
         for: 0s
         labels: {severity: critical}
         annotations:
           summary: Memory, disk or a table is nearly full
           runbook: docs/venue/monitoring.md#lockstepcapacity
+      - alert: LockstepDiskFilling
+        expr: exchange_disk_days_left < 14 or lockstep_service_disk_days_left < 14
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk will be full within two weeks
+          runbook: docs/venue/monitoring.md#lockstepdiskfilling
+      - alert: LockstepBackupAge
+        expr: exchange_backup_age_seconds > 26 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: There is no complete backup from the last 26 hours
+          runbook: docs/venue/monitoring.md#lockstepbackupage
+      - alert: LockstepDatabaseWentBack
+        expr: lockstep_service_alarm{alarm="went back"} == 1
+        for: 0s
+        labels: {severity: critical}
+        annotations:
+          summary: A service's database has lost commits
+          runbook: docs/venue/monitoring.md#lockstepdatabasewentback
+      - alert: LockstepUnreachable
+        expr: lockstep_service_alarm{alarm=~"failover|unreachable"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A service cannot be called, or would not survive a failover
+          runbook: docs/venue/monitoring.md#lockstepunreachable
       - alert: LockstepCertificateExpiry
         expr: exchange_alarm{alarm=~".*certificates?"} == 1 or lockstep_service_alarm{alarm="certificate"} == 1
         for: 0s

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Protocol, TypeVar
 
@@ -62,6 +63,8 @@ class NodeStatus(NamedTuple):
     overrides: tuple[tuple[str, bool], ...] = ()
     order_path: str = ""
     order_path_reason: str = ""
+    disk_days_left: float = math.inf
+    backup_s: int = 0
 
 
 class EventRange(NamedTuple):

@@ -29,12 +29,18 @@ def _response(status: str, body: bytes, headers: Iterable[tuple[str, str]] = ())
     return "\r\n".join([*lines, "", ""]).encode() + body
 
 
-def _respond(head: str, registry: CollectorRegistry, is_ready: Callable[[], bool]) -> bytes:
+def _respond(
+    head: str,
+    registry: CollectorRegistry,
+    is_ready: Callable[[], bool],
+    ready_parts: Callable[[], list[str]],
+) -> bytes:
     request, *lines = head.split("\r\n")
     method, _, target = request.partition(" ")
     path, _, query = target.partition(" ")[0].partition("?")
-    if path == "/healthz":
-        if is_ready():
+    if f"{path}/".startswith("/healthz/"):
+        part = path.removeprefix("/healthz").strip("/")
+        if part in ready_parts() if part else is_ready():
             return _response("200 OK", b"ok\n")
         return _response("503 Service Unavailable", b"not ready\n")
     environ = {"REQUEST_METHOD": method, "PATH_INFO": path, "QUERY_STRING": query}
@@ -53,6 +59,7 @@ async def serve_metrics(
     why_refused: Callable[[bytes], str],
     *,
     listeners: ListenerTls | None = None,
+    ready_parts: Callable[[], list[str]] = list,
 ) -> asyncio.Server:
     """Start listening. Raises OperatorFault if the address is unprotected or taken."""
     check_metrics_listen(listen, tls)
@@ -69,7 +76,7 @@ async def serve_metrics(
                 elif context and certificate_owner(writer.get_extra_info("peercert")).member:
                     writer.write(_response("403 Forbidden", b"members may not read metrics\n"))
                 else:
-                    writer.write(_respond(head, registry, is_ready))
+                    writer.write(_respond(head, registry, is_ready, ready_parts))
                 await writer.drain()
 
     try:

@@ -32,7 +32,7 @@ def doctor(app: App) -> None:
     shards = app.drive(lambda: ask_shards(app.connection))
     if not any(view.answers for view in shards.values()):
         ask_nodes(app)  # ends the command with the reasons
-    findings = app.run(lambda client: examine(client, shards))
+    findings = app.run(lambda client: examine(app.connection, client, shards))
     serious = sum(one.serious for one in findings)
     if app.output.form == TABLE:
         for one in findings:

@@ -170,8 +170,10 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
     """Print what the endpoints said; the exit status."""
     if not view.answers:
         return _tell_errors(view)
-    for endpoint in view.errors:
+    for endpoint, error in view.errors.items():
         warn(f"no answer from {endpoint}")
+        if "certificate" in error.message:
+            warn(error.message)
     if app.output.is_table:
         services = app.drive(lambda: _services(app, view))
         columns = SINGLE if view.register is None else CLUSTER

@@ -14,6 +14,7 @@ from exchange.config.address import join_address
 from exchange.config.cluster_config import REGISTER_FILE
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import OperatorFault
+from exchange.files.disk_forecast import DiskForecast
 from exchange.gateway.server import GatewayServer
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.node.cluster.arbiter_core import ArbiterCore
@@ -57,6 +58,7 @@ class ArbiterNode:
         self._cluster = cluster_of(config)
         self._path = Path(config.data_dir)
         self._on_fault = on_fault or fail_stop(config.node_name, self._path, lambda: "")
+        self._disk = DiskForecast()
         self._started_at_ns = 0
         self._lock: DirectoryLock | None = None
         self._endpoint: TlsEndpoint | None = None
@@ -105,7 +107,7 @@ class ArbiterNode:
             await self._server.start()
             self._metrics = await serve_node_metrics(
                 self.config,
-                VoterCollector(self._figures),
+                VoterCollector(self._figures, self._disk),
                 self._alarms,
                 lambda: register.status().healthy,
                 credentials,
@@ -143,6 +145,7 @@ class ArbiterNode:
             if not (self._path / REGISTER_FILE).exists():
                 self._on_fault(DiskFaultError(self._path, f"{REGISTER_FILE} in it is gone"))
                 return
+            self._disk.note(time.monotonic(), free_bytes(self._path))
             self._look()
 
     def _look(self) -> None:
@@ -188,6 +191,7 @@ class ArbiterNode:
             pending_commands=0,
             subscribers=0,
             disk_free_bytes=free_bytes(self._path),
+            disk_days_left=self._disk.days_left,
             alarms=alarms,
             version=__version__,
             newest_rules_version=NEWEST_RULES,

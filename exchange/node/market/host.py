@@ -28,11 +28,12 @@ from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation
 from exchange.feeds.index.history import History
 from exchange.feeds.refdata.records import alarm_text
+from exchange.files.disk_forecast import DiskForecast
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.ouch.connection import commands_per_turn
 from exchange.gateway.server import GatewayServer
 from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
-from exchange.model.store.namespaces import POLICIES
+from exchange.model.store.namespaces import BACKUPS, POLICIES
 from exchange.model.venue.editions import edition_notice
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8
@@ -125,6 +126,7 @@ class MarketHost:
         self._data = data
         self._log = replicated
         self._around = around
+        self._disk = DiskForecast()
         self._started_at_ns = time.time_ns()
         self._logged_edition = ""
         self.clock = clock_of(config)
@@ -322,6 +324,7 @@ class MarketHost:
     def _describe(self, core: MarketCore) -> list[NodeStatus]:
         host = self.config.listen_address()[0]
         statistics, why_python = core.statistics, core.why_python_path
+        backup_s = core.directory.records.decoded(BACKUPS, "complete", int) or 0
         own = NodeStatus(
             name=self.config.node_name,
             role=core.role,
@@ -339,6 +342,8 @@ class MarketHost:
             pending_commands=core.pending_commands,
             subscribers=core.feeds.subscriber_count,
             disk_free_bytes=self._data.free_bytes(),
+            backup_s=backup_s if 0 < backup_s < 2 * time.time() else 0,
+            disk_days_left=self._disk.days_left,
             alarms=self.alarms.texts,
             memory_needed_bytes=self._capacity.needed_bytes if self._capacity else 0,
             memory_limit_bytes=self._capacity.limit_bytes if self._capacity else 0,
@@ -463,7 +468,8 @@ class MarketHost:
     def _check_disk(self) -> None:
         reserve = self.config.limits.disk_reserve_bytes
         text = ""
-        if self._data.free_bytes() < reserve:
+        self._disk.note(time.monotonic(), free := self._data.free_bytes())
+        if free < reserve:
             way_on = "" if self._around.cluster is None else ": `exctl cluster transfer` to another"
             text = (
                 f"{self._data.path}: free disk is below the reserve of {reserve >> 20} MiB "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import time
 from collections.abc import Callable, Iterable, Iterator
 from itertools import accumulate
 from typing import TYPE_CHECKING
@@ -13,6 +14,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from prometheus_client.registry import Collector
 
 from exchange.config.node_config import NodeConfig
+from exchange.files.disk_forecast import DiskForecast
 from exchange.node.market.alarms import Alarms
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.ports import NodeStatus
@@ -24,6 +26,8 @@ if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
 
     from exchange.node.market.core import MarketCore
+
+_DISK_DAYS = "exchange_disk_days_left", "Until the disk is full; Inf = not filling"
 
 
 class CoreCollector(Collector):
@@ -58,6 +62,7 @@ class CoreCollector(Collector):
             ("exchange_subscribers", "Readers of all feeds", status.subscribers),
             ("exchange_gateway_links", "Connected gateway links", links.count if links else 0),
             ("exchange_disk_free_bytes", "Free disk", status.disk_free_bytes),
+            (*_DISK_DAYS, status.disk_days_left),
             ("exchange_memory_needed_bytes", "Use and reserve", status.memory_needed_bytes),
             ("exchange_memory_limit_bytes", "Tightest memory limit", status.memory_limit_bytes),
             ("exchange_rules_version", "Active rules version", status.rules_version),
@@ -84,6 +89,10 @@ class CoreCollector(Collector):
         for name in self._absent():
             absent.add_metric([name], 1)
         yield absent
+        shards = self._core.directory.shards
+        if status.role == PRIMARY and shards.own == shards.home:
+            age_s = time.time() - status.backup_s if status.backup_s else math.inf
+            yield GaugeMetricFamily("exchange_backup_age_seconds", "Inf = no backup", value=age_s)
         yield from self._more()
         yield _stages(self._core.latencies)
 
@@ -129,14 +138,17 @@ class VoterCollector(Collector):
         read: epoch, free bytes of the disk, alarms that are raised.
     """
 
-    def __init__(self, read: Callable[[], tuple[int, int, int]]) -> None:
-        self._read = read
+    def __init__(
+        self, read: Callable[[], tuple[int, int, int]], disk: DiskForecast | None = None
+    ) -> None:
+        self._read, self._disk = read, disk or DiskForecast()
 
     def collect(self) -> Iterator[Metric]:
         """The families that need no market."""
         epoch, free, alarms = self._read()
         yield GaugeMetricFamily("exchange_epoch", "Leadership", value=epoch)
         yield GaugeMetricFamily("exchange_disk_free_bytes", "Free disk", value=free)
+        yield GaugeMetricFamily(*_DISK_DAYS, value=self._disk.days_left)
         yield GaugeMetricFamily("exchange_alarms", "Alarms raised now", value=alarms)
 
 

@@ -36,6 +36,7 @@ from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.edition_defaults import config_under
 from exchange.services.runtime.ipc.directory_lock import directory_id
 from exchange.services.runtime.link.cluster_link import ClusterLink
+from exchange.services.runtime.link.dependency_watch import DependencyWatch
 from exchange.services.runtime.link.lease import Lease
 from exchange.services.runtime.link.reference_data import ReferenceData
 from exchange.services.runtime.link.shard_logs import ShardLogs
@@ -65,6 +66,7 @@ class Shared(NamedTuple):
     verifier: Verifier
     logs: ShardLogs
     certificates: Certificates
+    dependencies: DependencyWatch
     traces: OrderTraces | None = None
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import cast
 
@@ -150,6 +151,8 @@ def _redact(node: pb.NodeStatus) -> None:
     node.memory_bytes = node.memory_needed_bytes = node.memory_limit_bytes = 0
     node.tls = node.encrypted = False
     node.overrides.clear()
+    node.ClearField("disk_days_left")
+    node.ClearField("backup_time")
     node.order_path_reason = ""
     if node.alarms:
         node.alarms[:] = ["an alarm is raised; staff credentials show it"]
@@ -172,6 +175,7 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
         pending_commands=status.pending_commands,
         subscribers=status.subscribers,
         disk_free_bytes=status.disk_free_bytes,
+        disk_days_left=status.disk_days_left if status.disk_days_left < math.inf else None,
         alarms=status.alarms,
         version=status.version,
         engine=status.engine,
@@ -199,4 +203,6 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
         overrides={key: json.dumps(value) for key, value in status.overrides},
     )
     node.start_time.FromNanoseconds(status.started_at_ns)
+    if status.backup_s:
+        node.backup_time.seconds = status.backup_s
     return node

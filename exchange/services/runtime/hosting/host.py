@@ -17,6 +17,7 @@ from exchange.services.runtime.context import Shared
 from exchange.services.runtime.hosting.runner import Runner
 from exchange.services.runtime.ipc.directory_lock import DirectoryLock, process_instance
 from exchange.services.runtime.link.cluster_link import ClusterLink, log
+from exchange.services.runtime.link.dependency_watch import DependencyWatch
 from exchange.services.runtime.link.reference_data import ReferenceData
 from exchange.services.runtime.link.shard_logs import ShardLogs
 from exchange.services.runtime.settings import Plan
@@ -59,7 +60,10 @@ class ServiceHost:
             traces = OrderTraces(settings.tracing, "lockstep-services", link.instance)
             self._cleanup.push_async_callback(asyncio.to_thread, traces.close)
         certificates = Certificates(settings, link.tls)
-        self.shared = Shared(self._plan, link, reference, verifier, logs, certificates, traces)
+        watch = DependencyWatch(settings.data_dir, logs)
+        self.shared = Shared(
+            self._plan, link, reference, verifier, logs, certificates, watch, traces
+        )
         link.statuses = self.statuses
         for node in link.nodes:
             self._spawn(link.keep_reporting(node))
@@ -67,6 +71,7 @@ class ServiceHost:
         await reference.load()
         self._spawn(reference.follow())
         self._spawn(verifier.keep_checking())
+        self._spawn(watch.watch())
         self._spawn(self._keep_flushing())
         await self._open_shards()
         if settings.metrics_listen:

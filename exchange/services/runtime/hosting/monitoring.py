@@ -28,6 +28,7 @@ class Post(msgspec.Struct, frozen=True):
     at: float
     is_ready: bool
     families: list[tuple[str, str, str, list[tuple[str, dict[str, str], float]]]]
+    ready: list[str] = []
 
     @property
     def is_fresh(self) -> bool:
@@ -48,11 +49,15 @@ class HostCollector(Collector):
         lag = GaugeMetricFamily("lockstep_service_lag_events", "Events not yet read", labels=by)
         restarts = CounterMetricFamily("lockstep_service_restarts", "Failures", labels=by)
         alarms = GaugeMetricFamily("lockstep_service_alarm", "1 = raised", labels=[*by, "alarm"])
+        free = GaugeMetricFamily("lockstep_service_disk_free_bytes", "Free disk", labels=by)
+        days = GaugeMetricFamily("lockstep_service_disk_days_left", "Until it is full", labels=by)
         records = self._shared.reference.directory.records
         own: dict[str, Metric] = {}
         for name, runner in self._runners.items():
             status = runner.status()
             healthy.add_metric([name], status.healthy and link.connected)
+            free.add_metric([name], self._shared.dependencies.free_bytes)
+            days.add_metric([name], self._shared.dependencies.disk.days_left)
             restarts.add_metric([name], status.restarts)
             for alarm in runner.context.alarms:
                 alarms.add_metric([name, alarm], 1)
@@ -62,13 +67,17 @@ class HostCollector(Collector):
                 family = own.setdefault(one.name, Metric(one.name, one.documentation, one.type))
                 for sample in one.samples:
                     family.add_sample(sample.name, sample.labels | {"service": name}, sample.value)
-        yield from (healthy, lag, restarts, alarms, *own.values(), *PROCESS_COLLECTOR.collect())
+        yield from (healthy, lag, restarts, alarms, free, days, *own.values())
+        yield from PROCESS_COLLECTOR.collect()
 
     def is_ready(self) -> bool:
         """The answer of `/healthz`."""
-        runners = self._runners.values()
-        has_started = len(runners) == len(self._shared.plan.services)
-        return has_started and self._shared.link.connected and all(x.is_ready for x in runners)
+        return self._shared.link.connected and len(self.ready()) == len(self._shared.plan.services)
+
+    def ready(self) -> list[str]:
+        """The services for which `/healthz/NAME` answers 200."""
+        runners = self._runners.items() if self._shared.link.connected else ()
+        return [name for name, runner in runners if runner.is_ready]
 
     def post(self, placement: Placement) -> Post:
         """The present state. Series that other processes have too get a `process` label."""
@@ -78,7 +87,7 @@ class HostCollector(Collector):
             more = {"process": placement.role} if is_common else {}
             samples = [(each.name, each.labels | more, float(each.value)) for each in one.samples]
             families.append((one.name, one.documentation, one.type, samples))
-        return Post(time.monotonic(), self.is_ready(), families)
+        return Post(time.monotonic(), self.is_ready(), families, self.ready())
 
 
 class MergingCollector(Collector):
@@ -101,6 +110,10 @@ class MergingCollector(Collector):
     def is_ready(self) -> bool:
         """Whether every process is."""
         return self._own.is_ready() and all(x.is_ready and x.is_fresh for x in self._others())
+
+    def ready(self) -> list[str]:
+        """The services that are ready in any process."""
+        return self._own.ready() + [x for one in self._others() if one.is_fresh for x in one.ready]
 
     def _others(self) -> Iterator[Post]:
         for role, board in self._placement.boards.items():
@@ -125,5 +138,10 @@ async def serve_monitoring(shared: Shared, runners: Mapping[str, Runner]) -> asy
     registry.register(collector)
     why_refused = shared.verifier.authenticator.why_refused
     return await serve_metrics(
-        settings.metrics_listen, settings.tls, registry, collector.is_ready, why_refused
+        settings.metrics_listen,
+        settings.tls,
+        registry,
+        collector.is_ready,
+        why_refused,
+        ready_parts=collector.ready,
     )

@@ -89,9 +89,10 @@ class Runner:
             ctx.alarm(f"shard {shard.name}", shard.outage().message if shard.is_down else "")
         ended = dict.fromkeys(self._record_alarms, "")
         self._record_alarms = record_alarms(ctx, self._shared.plan.services)
-        for name, text in (ended | self._record_alarms).items():
+        for name, text in (ended | self._record_alarms | self._shared.dependencies.alarms).items():
             ctx.alarm(name, text)
-        findings = self._service.review(ctx) if self._service.review else ()
+        findings = list(self._shared.dependencies.findings())
+        findings += self._service.review(ctx) if self._service.review else ()
         return ServiceStatus(
             name=self.name,
             state=ctx.state,

@@ -49,7 +49,7 @@ class NodeLink:
 
     def __init__(self, client: AsyncClient) -> None:
         self.client = client
-        self.role = ""
+        self.role = self.name = ""
         self.problem = "no answer yet"
         self.is_refused = False
         self.due = asyncio.Event()
@@ -134,6 +134,7 @@ class NodeLink:
             self.drop()
             return None
         self.role, self.problem, self.is_refused = answer.role, "", False
+        self.name = answer.header.node
         if answer.revocations_version != request.revocations_version:
             self._revocations_version = answer.revocations_version
             self.revoked = frozenset(

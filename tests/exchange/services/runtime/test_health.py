@@ -1,0 +1,65 @@
+"""Readiness by service, disk forecasts and the age of the last backup."""
+
+from __future__ import annotations
+
+import json
+import math
+import time
+
+import aiohttp
+import pytest
+
+from cli.doctor import reach_checks
+from cli.local.ports import free_ports
+from exchange.files.disk_forecast import DiskForecast
+from exchange.model.store.namespaces import BACKUPS
+from exchange.services.runtime import Service
+from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.runtime.test_runtime import idle
+from tests.service_rig import venue
+
+
+@pytest.mark.parametrize(
+    ("used", "days"),
+    [
+        (lambda s: 182_000 * s, 5.83),  # 100 GiB last 6.83 days at this rate, and one has passed
+        (lambda s: (20 << 30) * (s > 84_600), math.inf),  # a backup is being staged
+        (lambda s: -s, math.inf),
+    ],
+)
+def test_the_forecast_follows_lasting_growth(used, days):
+    forecast = DiskForecast()
+    for second in range(0, 86_401, 60):
+        forecast.note(second, (100 << 30) - used(second))
+    assert forecast.days_left == pytest.approx(days, abs=0.01)
+
+
+async def get(address, path):
+    async with aiohttp.request("GET", f"http://{address}{path}") as answer:
+        return answer.status, await answer.text()
+
+
+async def test_metrics_and_the_doctor_show_backups_disks_and_each_service(tmp_path, monkeypatch):
+    monkeypatch.setattr(DiskForecast, "note", lambda self, *_: setattr(self, "days_left", 3))
+    monkeypatch.setattr(reach_checks, "CONNECT_S", 0.1)
+    node, services, nobody = (f"127.0.0.1:{port}" for port in free_ports(3))
+    options = {"node": {"metrics_listen": node}, "config": {"metrics_listen": services}}
+
+    async def findings(check):
+        found = json.loads(await exctl(v, "-o", "json", "doctor", code=5))["findings"]
+        return [one["problem"] for one in found if one["check"] == check]
+
+    async with venue(tmp_path, demo=False, a=Service(idle), b=Service(idle), **options) as v:
+        v.context("b").state = "starting"
+        paths = "/healthz", "/healthz/a", "/healthz/b", "/healthz/c"
+        assert [(await get(services, path))[0] for path in paths] == [503, 200, 503, 503]
+        assert 'disk_days_left{service="a"} 3.0' in (await get(services, "/metrics"))[1]
+        assert "exchange_backup_age_seconds +Inf" in (await get(node, "/metrics"))[1]
+        assert [one.endswith("full in 3 days") for one in await findings("disk")] == [True, True]
+        for hours, found in ((30, ["the last complete backup is 30 hours old"]), (1, [])):
+            await v.admin.put_record(BACKUPS, "complete", b"%d" % (time.time() - hours * 3600))
+            assert await findings("backup") == found
+        assert "exchange_backup_age_seconds 36" in (await get(node, "/metrics"))[1]
+        v.context("a").publish("grpc", nobody)
+        await v.host.shared.link.report()
+        assert nobody in (await findings("reachability"))[0]
