@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import secrets
-import tomllib
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -16,7 +15,7 @@ from storage.durable import PRIVATE, write_durably
 TOKENS_FILE = Path("auth/tokens.toml")
 """Authentication is on while this exists in the data directory."""
 
-HEADING = b"# Made by `exchange up --auth`. Keep this line: a restore reads it.\n"
+HEADING = b"# Made by `exchange up --auth`.\n"
 NODE_SETTINGS = {"mode": "token", "token_file": f"../../{TOKENS_FILE}"}
 OPERATORS = LOCAL, SERVICES = "local", "services"
 FIRST_ADMIN = "admin"
@@ -63,10 +62,15 @@ def restore_auth(data: Path, tokens: Path, configs: Sequence[Path]) -> None:
 
     A backup over the network has only `tokens`, the hashes, so the two operators get new tokens.
     """
+    from exchange.files.documents import parse
+    from exchange.files.text import read_text
+
     if not has_auth(data):
-        if not tokens.is_file() or HEADING.strip() not in tokens.read_bytes():
+        text = read_text(tokens) if tokens.is_file() else ""
+        rows = parse(text).get("token", [])
+        has_local = any(row.get("name") == LOCAL for row in rows)
+        if not has_local and HEADING.decode().strip() not in text:
             return
-        rows = tomllib.loads(tokens.read_text("utf-8-sig")).get("token", [])
         _create_tokens(data, [row for row in rows if row.get("name") not in OPERATORS])
     for config in configs:
         _require_tokens(config)

@@ -42,7 +42,8 @@ def test_only_the_token_file_of_an_auth_venue_turns_authentication_on(tmp_path):
     turn_on_auth(old := tmp_path / "old", 0, single=True)
     added = f'[[token]]\nname = "desk"\nrole = "operator"\nsha256 = "{"a" * 64}"\n'
     tokens, new = tmp_path / "tokens.toml", tmp_path / "new"
-    for text, is_on in ((added, False), ((old / TOKENS_FILE).read_text() + added, True)):
+    without_comment = (old / TOKENS_FILE).read_text().partition("\n")[2]
+    for text, is_on in ((added, False), (without_comment + added, True)):
         tokens.write_text(text)
         restore_auth(new, tokens, [])
         assert has_auth(new) == is_on
