@@ -73,6 +73,7 @@ DEFAULTS: Final = {
     "fix.guard_resets": Default(
         _FROM_04, "a FIX client that alone reset its sequence numbers is refused", is_safeguard=True
     ),
+    "fix.fsync": Default(_FROM_04, "FIX sequence numbers and messages survive a power cut"),
     "fix.routing_ids": Default(_FROM_04, "FIX answers return the request's routing ids"),
     "fix.fill_details": Default(_FROM_04, "FIX fills carry TradeDate, Currency and LastMkt"),
     "fix.margin_news": Default(_FROM_04, "FIX sessions get margin calls and warnings as News"),
