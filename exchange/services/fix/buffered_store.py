@@ -75,6 +75,11 @@ class BufferedStore(SessionStore):
             self._redo.close()
             super().close()
 
+    def set_fsync(self, *, fsync: bool) -> None:
+        """Change whether later commits are synced."""
+        super().set_fsync(fsync=fsync)
+        self._redo.set_fsync(fsync=fsync)
+
     def open(self, comp_id: str) -> StoredJournal:
         """Take an existing session over: journals that were opened earlier cannot commit."""
         journal = super().open(comp_id)

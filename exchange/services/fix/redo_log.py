@@ -49,12 +49,19 @@ class RedoLog:
     """
 
     def __init__(self, directory: Path, *, fsync: bool) -> None:
-        self._fsync = fsync
+        self._directory = directory
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
         self._files = [os.open(directory / name, flags, 0o600) for name in NAMES]
-        if fsync:
-            fsync_directory(directory)
+        self.set_fsync(fsync=fsync)
         self.size, self._seed = 0, secrets.randbits(64)
+
+    def set_fsync(self, *, fsync: bool) -> None:
+        """With `fsync`, make what is there and each later record durable."""
+        self._fsync = fsync
+        if fsync:
+            for file in self._files:
+                _sync(file)
+            fsync_directory(self._directory)
 
     def append(self, record: bytes) -> None:
         """Raises OSError; the next record then takes the place of this one."""

@@ -35,6 +35,12 @@ async def run(ctx: Context[Config]) -> None:
     soon = asyncio.get_running_loop().call_soon_threadsafe
     store.on_problem = lambda text: soon(ctx.alarm, "store", text)
     store.on_timeout = lambda error: soon(ctx.fail, error)
+
+    async def follow_edition() -> None:
+        while await ctx.reconfigured.wait():
+            ctx.reconfigured.clear()
+            store.set_fsync(fsync=ctx.config.fsync)
+
     with closing(store):
         if (marker := ctx.data_dir / RESTORED_FILE).exists() or BEHIND in database.marks:
             store.note_for_all(OUTDATED, 0)
@@ -52,6 +58,7 @@ async def run(ctx: Context[Config]) -> None:
         listener = ctx.listen(ctx.config.listen, usual_port=9878)
         await ctx.serve_grpc(DESCRIPTOR.services_by_name["FixService"], FixServicer(gateway))
         ctx.spawn(gateway.prune())
+        ctx.spawn(follow_edition())
         ctx.spawn(store.maintain())
         ctx.publish("fix", ctx.address_of(listener))
         ctx.ready()

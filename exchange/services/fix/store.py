@@ -122,6 +122,12 @@ class SessionStore:
         """Disconnect."""
         self._disconnect()
 
+    def set_fsync(self, *, fsync: bool) -> None:
+        """Change whether later commits are synced."""
+        with self._lock:
+            self._fsync = fsync
+            self._disconnect()
+
     def settle(self, comp_id: str = "") -> None:
         """Bring the database up to date for a session, or for all. Here it always is."""
 
