@@ -115,7 +115,8 @@ def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
                 service, direct_url(service, url, tables) if is_postgres(url) else url
             )
     skipped = {*external, f"{SERVICES}/instance"}  # a restored copy is another process
-    skipped |= {f"{SERVICES}/{one.name}" for one in directory.glob("*.commits")}
+    own = *directory.glob("*.commits"), *directory.glob("*.unread")
+    skipped |= {f"{SERVICES}/{one.name}" for one in own}
     yield from (one for one in read_tree(SERVICES, directory) if one[0] not in skipped)
     yield from read_tree(RESTORED_CONFIG, config)
 

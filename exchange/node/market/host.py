@@ -53,6 +53,7 @@ from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
 from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
 from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
+from exchange.rpc.access.access_gaps import GapMarker
 from exchange.rpc.access.access_log import Origin
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.principal import Principal
@@ -135,6 +136,7 @@ class MarketHost:
         self._capacity: CapacityWatch | None = None
         self._traces: OrderTraces | None = None
         self._pruner: Pruner | None = None
+        self._gaps: GapMarker | None = None
         self._credentials: Credentials | None = None
         self._server: GatewayServer | None = None
         self._metrics: asyncio.Server | None = None
@@ -229,6 +231,9 @@ class MarketHost:
     async def _serve(self, core: MarketCore, capacity: CapacityWatch) -> None:
         # Once: what somebody spoiled in the files since would end the node, and is only an alarm.
         self._credentials = self._credentials or Credentials(self.config)
+        access_log, owner = self._credentials.access_log, f"node {self.config.node_name}"
+        self._gaps = GapMarker(self._data.path / "access.unread", access_log, owner)
+        await asyncio.to_thread(self._gaps.open)
         self._server = GatewayServer(
             core,
             self.config,
@@ -276,6 +281,9 @@ class MarketHost:
         if self._core is not None:
             await self._core.stop()
             self._core = self._capacity = None
+        if self._gaps is not None:
+            await asyncio.to_thread(self._gaps.close)
+            self._gaps = None
         if self._traces is not None:
             await asyncio.to_thread(self._traces.close)
             self._traces = None

@@ -198,12 +198,16 @@ def with_origins(
 
 
 class AccessLog:
-    """The newest events, numbered from 1. Event loop thread only."""
+    """The newest events, numbered from 1. Event loop thread only.
+
+    Attributes:
+        delivered: the last number that a reader has been sent.
+    """
 
     def __init__(self, gateway: str = "grpc") -> None:
         self.gateway = gateway
         self.log_id = secrets.token_hex(8)
-        self.count = 0
+        self.count = self.delivered = 0
         self._items: deque[_Item] = deque(maxlen=EVENTS_MAX)
         self._before: deque[int] = deque(maxlen=EVENTS_MAX)  # the number before each item
 

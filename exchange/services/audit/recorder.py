@@ -13,11 +13,11 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.client import SeqNotAvailableError
 from exchange.errors import OperatorFault
 from exchange.model.batches.batch import EventBatch
 from exchange.model.versions.stored_format import decode_stored
+from exchange.rpc.access.access_gaps import gap_event
 from exchange.rpc.access.access_log import numbers_in
 from exchange.services.audit import merkle, proofs
 from exchange.services.audit.access_records import Access
@@ -38,6 +38,7 @@ LINGER_MS = LONG_PAGE_MS
 FLUSH_S = 1.0
 FRESH_S = 3.0
 SEAL_CHECK_S = 60.0
+SILENT_S = 30.0
 
 
 def today() -> str:
@@ -71,7 +72,12 @@ class Recorder:
         """Record until cancelled."""
         ctx = self._ctx
         ctx.stored(self._position)
-        for work in (self._follow_access, self._keep_flushing, self._keep_sealing):
+        for work in (
+            self._follow_access,
+            self._watch_nodes,
+            self._keep_flushing,
+            self._keep_sealing,
+        ):
             ctx.spawn(work())
         try:
             while True:
@@ -177,9 +183,21 @@ class Recorder:
             self._access.append(page)
             await self._added(len(numbers))
 
+    async def _watch_nodes(self) -> None:
+        """A node reports its own loss at its next start, which may never come."""
+        heard: dict[str, float] = {}
+        while True:
+            heard |= dict.fromkeys(self._ctx.answering_nodes, now := time.monotonic())
+            for name in [name for name, at in heard.items() if now - at > SILENT_S]:
+                del heard[name]
+                text = f"node {name} stopped answering; its last access events may be lost"
+                self._access.append(gap_event(text))
+                await self._added(1)
+            await asyncio.sleep(SILENT_S / 30)
+
     def _gap(self, text: str) -> None:
         self._ctx.alarm("gap", text)
-        self._access.append(AccessEvent(ts_ns=time.time_ns(), kind="gap", detail=text))
+        self._access.append(gap_event(text))
 
     async def _added(self, count: int) -> None:
         self._waiting += count

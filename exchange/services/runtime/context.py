@@ -135,6 +135,11 @@ class Context(Clients, Generic[C]):
         return self._link.connected
 
     @property
+    def answering_nodes(self) -> set[str]:
+        """The names of the data nodes that answer."""
+        return {node.name for node in self._link.nodes if node.role}
+
+    @property
     def seq(self) -> int | None:
         """The last event that the service has processed; None if it follows no stream."""
         return self.home.seq

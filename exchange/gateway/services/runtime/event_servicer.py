@@ -126,6 +126,7 @@ class EventServicer:
             if count or time.monotonic() >= due:
                 page.last_number = log.count
                 yield page
+                log.delivered = max(log.delivered, after)
                 due = time.monotonic() + self._heartbeat_s
             if count < ACCESS_PAGE:
                 await asyncio.sleep(ACCESS_PERIOD_S)

@@ -9,6 +9,7 @@ from contextlib import aclosing
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import ClientError
+from exchange.rpc.access.access_gaps import gap_event
 from exchange.rpc.access.access_log import AccessLog, numbers_in, packed_events, unpacked
 from exchange.services.runtime.link.cluster_link import ClusterLink, NodeLink, log
 
@@ -22,21 +23,22 @@ class AccessReporter:
     def __init__(self, link: ClusterLink, name: str) -> None:
         self.log = AccessLog(name)
         self._link = link
-        self._sent = 0
 
     async def flush(self) -> None:
         """Send what is new. After a failure it stays buffered for the next call."""
-        while self._sent < self.log.count and self._link.connected:
-            events = self.log.read(self._sent, REPORT_EVENTS)
-            if lost := events[0].number - self._sent - 1:
-                log.warning("%d access events of %s overflowed its buffer", lost, self.log.gateway)
+        while self.log.delivered < self.log.count and self._link.connected:
+            events = self.log.read(self.log.delivered, REPORT_EVENTS)
+            if lost := events[0].number - self.log.delivered - 1:
+                text = f"{lost} access events overflowed the buffer of service {self.log.gateway}"
+                log.warning("%s", text)
+                events.insert(0, gap_event(text))
             try:
                 api = self._link.client.api(RuntimeServiceStub)
                 await api.ReportAccessEvents(pb.ReportAccessEventsRequest(events=events))
             except ClientError as error:
                 log.warning("cannot report access events yet: %s", error)
                 return
-            self._sent = events[-1].number
+            self.log.delivered = events[-1].number
 
 
 async def unread_access_logs(link: ClusterLink, after: Mapping[str, int]) -> dict[str, int]:

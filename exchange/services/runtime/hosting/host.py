@@ -11,6 +11,7 @@ from typing import Any
 
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.errors import OperatorFault
+from exchange.rpc.access.access_gaps import GapMarker
 from exchange.services.runtime.access.authentication import Verifier
 from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.context import Shared
@@ -83,6 +84,7 @@ class ServiceHost:
                 self._cleanup.callback((await serve_monitoring(self.shared, self.runners)).close)
         for name in self._plan.services:
             self.runners[name] = Runner(name, self.shared)
+            self._mark_gaps(name)
 
     async def settle(self, timeout_s: float) -> None:
         """Wait until no service is still starting, and the cluster knows their state."""
@@ -122,6 +124,14 @@ class ServiceHost:
         with suppress(TimeoutError):  # the cluster may have stopped first
             await asyncio.wait_for(self._flush(), 2 * REPORT_S)
         await self._cleanup.aclose()
+
+    def _mark_gaps(self, name: str) -> None:
+        placement = self._plan.placement
+        own = placement.role if placement and placement.copies else name
+        path = Path(self._plan.settings.data_dir, f"{own}.unread")
+        marker = GapMarker(path, self.runners[name].reporter.log, f"service {name}")
+        marker.open()
+        self._cleanup.callback(marker.close)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         self._tasks.append(asyncio.create_task(work))
