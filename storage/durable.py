@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -41,6 +41,7 @@ def new_file(
         with open(partial, "x+b", opener=create) as file:
             yield file
             file.flush()
+            _keep_owner(file.fileno(), path)
             if mode is not None:
                 os.fchmod(file.fileno(), mode)
             flush_all(file.fileno())
@@ -66,3 +67,12 @@ def fsync_directory(path: Path) -> None:
         flush_all(fd)
     finally:
         os.close(fd)
+
+
+def _keep_owner(descriptor: int, path: Path) -> None:
+    """A file that root replaces must stay readable for the service that owns it."""
+    if os.geteuid() == 0:
+        with suppress(FileNotFoundError, PermissionError):  # a new file, or root without the right
+            former = path.stat()
+            if former.st_uid or former.st_gid:
+                os.fchown(descriptor, former.st_uid, former.st_gid)

@@ -11,6 +11,7 @@ from exchange.engine.build import build_engine
 from exchange.errors import OperatorFault
 from exchange.gateway.session.codec_choice import build_codec
 from exchange.node.cluster.link_certificates import LinkCertificates
+from exchange.rpc.access.auth import read_token_file
 from exchange.rpc.access.credentials import Credentials
 from replication.links.port import LinkError
 
@@ -37,6 +38,15 @@ def problems_of(paths: Sequence[Path]) -> list[str]:
             if value != _shared(configs[first])[key]
         ]
     return problems
+
+
+def token_problems(path: Path) -> list[str]:
+    """Why a node would refuse a token file."""
+    try:
+        read_token_file(path)
+    except OperatorFault as error:
+        return [str(error).removeprefix(f"{path}: ")]
+    return []
 
 
 def _alarms(config: NodeConfig) -> list[str]:

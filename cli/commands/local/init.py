@@ -106,26 +106,28 @@ def init_command(
 
 @click.group("config")
 def config() -> None:
-    """Work with node configuration files."""
+    """Work with configuration files."""
 
 
 @config.command("check")
 @click.argument("files", nargs=-1, type=click.Path(dir_okay=False, path_type=Path))
 @click.option("--config", "more", multiple=True, type=Path, metavar="FILE", help="Same as FILES.")
 def check(files: tuple[Path, ...], more: tuple[Path, ...]) -> None:
-    """Check node configs with their certificates, keys and tokens, without starting anything.
+    """Check config files with their certificates, keys and tokens, without starting anything.
 
-    Several FILES must also describe the same cluster. Exits with 2 if anything is wrong.
+    It takes node.toml, services.toml, token files, schedules and exctl's contexts. Of a venue file
+    it checks the outline; `exctl apply --dry-run` checks the rest. The files of several nodes must
+    describe the same cluster. Exits with 2 if anything is wrong.
 
     \b
     Example:
-      exchange config check prod/n1/node.toml prod/n2/node.toml
+      exchange config check prod/n1/node.toml prod/n2/node.toml prod/services/services.toml
     """
-    from exchange.node.config_check import problems_of
+    from cli.inspection.config_files import problems_of
 
     paths = [*files, *more]
     if not paths:
-        raise click.UsageError("name at least one node.toml")
+        raise click.UsageError("name at least one file, such as node.toml")
     if problems := problems_of(paths):
         raise OperatorFault("\n".join(problems))
     for path in paths:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 import shutil
@@ -16,6 +17,7 @@ from click.testing import CliRunner
 from cryptography import x509
 
 from cli.exchange import main
+from cli.local.config_edits import edited
 from cli.local.ports import can_bind, free_ports
 from cli.security import pki
 from storage.child import child_environment
@@ -46,6 +48,39 @@ def test_config_check_finds_what_would_stop_a_node():
     shutil.copy("prod/n2/n2.key", "prod/n1/n1.key")
     assert "n1.key" in exchange("config check prod/n1/node.toml", 2)
     assert "not empty" in exchange(f"init prod --hosts {HOSTS} --context new", 2)
+
+
+@pytest.mark.parametrize(
+    ("good", "old", "new", "problem"),
+    [
+        ('[web]\nlisten = "127.0.0.1:80"', "listen", "lisen", "lisen"),
+        ('[web]\nlisten = "127.0.0.1:80"', "127.0.0.1", "10.0.0.1", "needs tls"),
+        ('endpoints = "a:1"', ":1", "", "'a' is not HOST:PORT"),
+        ('personal_data_key_file = "file.toml"', "file.toml", "gone", "gone does not exist"),
+        (
+            f'[[token]]\nname = "a"\nrole = "member"\nsha256 = "{"a" * 64}"',
+            "member",
+            "boss",
+            "boss",
+        ),
+        ('current = "a"\n[contexts.a]', '"a"', '"b"', "'b' names none"),
+        ('edition = "0.4"\n[[instruments]]\nsymbol = "A"', "edition", "editon", "editon"),
+    ],
+)
+def test_config_check_takes_every_kind_of_file(good, old, new, problem):
+    Path("file.toml").write_text(good, "utf-8-sig", newline="\r\n")
+    assert exchange("config check file.toml") == "file.toml: ok\n"
+    Path("file.toml").write_text(good.replace(old, new))
+    assert problem in exchange("config check file.toml", 2)
+
+
+@pytest.mark.root
+def test_an_edit_by_root_keeps_the_owner():
+    (path := Path("node.toml")).write_text('data_dir = "data"')
+    os.chown(path, 10001, 10002)
+    with edited(path) as document:
+        document["node_name"] = "n2"
+    assert (path.stat().st_uid, path.stat().st_gid) == (10001, 10002)
 
 
 @pytest.mark.parametrize("hosts", ["a,b", "a,,c", "a,b,10.0.0.300", "a:1,a:1,c", "a,b,c:x"])

@@ -1,0 +1,84 @@
+"""Recognise the kind of a configuration file, and check it without starting anything."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any
+
+from cli.framework.contexts import Context, ContextFile
+from exchange.config.node_config import NodeConfig
+from exchange.errors import OperatorFault
+from exchange.files import documents
+from exchange.files.text import read_bytes
+from exchange.node import config_check as nodes
+from exchange.schedule.document import Document, read_document
+from exchange.schedule.faults import ScheduleFault
+from exchange.services.backup.named_files import named_files
+from exchange.services.backup.stores import Stores
+from exchange.services.runtime.definition import service_names
+from exchange.services.runtime.hosting.config_check import service_problems
+from exchange.services.runtime.settings import Settings, make_plan
+from exchange.venue.document import Venue, read_venue
+
+Table = dict[str, Any]
+
+
+def problems_of(paths: Sequence[Path]) -> list[str]:
+    """What is wrong with each file, and where the nodes' files disagree."""
+    problems, of_nodes = list[str](), list[Path]()
+    for path in paths:
+        try:
+            table = documents.load(path, Table)
+            if (kind := _kind_of(path, table)) == "node":
+                of_nodes.append(path)
+            else:
+                problems += [f"{path}: {text}" for text in _CHECKS[kind](path, table) if text]
+        except (OperatorFault, ScheduleFault) as error:
+            problems.append(f"{path}: {str(error).removeprefix(f'{path}: ')}")
+    return problems + nodes.problems_of(of_nodes)
+
+
+def _kind_of(path: Path, table: Table) -> str:
+    """The kind that knows most of its keys. The file's name decides a tie."""
+    keys = {
+        "node": NodeConfig.__struct_encode_fields__,
+        "service": (*Settings.__struct_encode_fields__, *service_names()),
+        "venue": Venue.__struct_encode_fields__,
+        "schedule": Document.__struct_encode_fields__,
+        "token": ("token",),
+        "exctl": ContextFile.__struct_encode_fields__,
+    }
+    return max(keys, key=lambda kind: (len(table.keys() & keys[kind]), kind in path.name.lower()))
+
+
+def _services(path: Path, table: Table) -> list[str]:
+    plan = make_plan({}, table, path.parent, str(path))
+    named = named_files(Stores(table, path.parent, Path(plan.settings.data_dir)))
+    absent = [one for one in named if one.is_movable and not Path(one.path).exists()]
+    return [f"{one.setting}: {one.path} does not exist" for one in absent] or service_problems(plan)
+
+
+def _venue(path: Path, _: Table) -> list[str]:
+    return read_venue(path).errors
+
+
+def _schedule(path: Path, _: Table) -> list[str]:
+    read_document(read_bytes(path))
+    return []
+
+
+def _contexts(_: Path, table: Table) -> list[str]:
+    file = documents.convert(table, ContextFile)
+    documents.convert(file.contexts, dict[str, Context])
+    is_known = not file.current or file.current in file.contexts
+    return [] if is_known else [f"current = {file.current!r} names none of its contexts"]
+
+
+_CHECKS: dict[str, Callable[[Path, Table], list[str]]] = {
+    "service": _services,
+    "venue": _venue,
+    "schedule": _schedule,
+    "token": lambda path, _: nodes.token_problems(path),
+    "exctl": _contexts,
+}

@@ -1,0 +1,34 @@
+"""Check a service process's addresses and certificates, without opening ports or databases."""
+
+from __future__ import annotations
+
+from exchange.client import parse_endpoints
+from exchange.config.address import is_loopback
+from exchange.config.node_config import check_metrics_listen
+from exchange.services.runtime.access import listeners
+from exchange.services.runtime.access.certificates import Certificates
+from exchange.services.runtime.link.cluster_link import client_tls
+from exchange.services.runtime.settings import Plan
+
+
+def service_problems(plan: Plan) -> list[str]:
+    """What would stop it from starting or raise an alarm at once. Also raises OperatorFault."""
+    settings = plan.settings
+    try:
+        parse_endpoints(settings.endpoints)
+    except ValueError as error:
+        return [str(error)]
+    if settings.metrics_listen:
+        check_metrics_listen(settings.metrics_listen, settings.tls)
+    for key in sorted(plan.explicit):
+        service, _, name = key.partition(".")
+        if name.endswith("listen") and (address := getattr(getattr(settings, service), name)):
+            listeners.checked_address(key, address, settings, is_open=False)
+    certificates, by_host = Certificates(settings, client_tls(settings.cluster)), {}
+    for name, address in settings.grpc_listen.items():
+        host, port = listeners.checked_address(
+            f"grpc_listen.{name}", address, settings, is_open=False
+        )
+        if settings.advertise_host or is_loopback(host):  # else the name depends on the machine
+            by_host[host] = certificates.grpc_alarm(listeners.advertised(host, port, settings))
+    return [text for text in (certificates.alarm(), *by_host.values()) if text]
