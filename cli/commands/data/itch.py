@@ -44,7 +44,7 @@ def instruments(app: App) -> None:
 @click.option("--start", type=Whole(1), help="First sequence number; default: a snapshot.")
 @click.option("--out", type=click.File("wb"), help="Record an ITCH file instead of printing.")
 @click.option("--limit", type=Whole(1), help="Stop after this many messages.")
-@click.option("--interface", default="127.0.0.1", show_default=True, help="Local IPv4 address.")
+@click.option("--interface", default="", help="Local IPv4 address; default: that towards the line.")
 @click.option("--tls-ca", type=click.Path(exists=True), help="CA of the service, if it uses TLS.")
 @with_app
 def listen(
@@ -71,7 +71,10 @@ def listen(
         if not (lines := [Line.of(one) for one in running if "itch" in one]):
             raise OperatorFault("no line is running; start `exchange service run itch`")
         tls = ssl.create_default_context(cafile=tls_ca) if tls_ca else None
-        receiver, left = Receiver(lines, start=start or 0, interface=interface, tls=tls), limit
+        local = (
+            interface or min(lines, key=lambda x: not x.retransmit.startswith("127.")).interface()
+        )
+        receiver, left = Receiver(lines, start=start or 0, interface=local, tls=tls), limit
         async with aclosing(receiver.messages()) as stream:
             async for messages in stream:
                 if out:

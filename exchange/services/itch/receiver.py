@@ -14,6 +14,7 @@ from contextlib import ExitStack, closing, suppress
 from time import monotonic
 from typing import NamedTuple
 
+from exchange.config.address import is_loopback
 from exchange.errors import OperatorFault
 from exchange.feeds.readers import soupbintcp as soup
 from exchange.services.itch.fec import Fec
@@ -48,6 +49,23 @@ class Line(NamedTuple):
     def of(cls, endpoints: Mapping[str, str]) -> Line:
         """From services.json, or from a registered service's endpoints."""
         return cls(endpoints["itch"], *(endpoints.get(f"itch-{n}", "") for n in cls._fields[1:]))
+
+    def interface(self) -> str:
+        """This host's address towards the line. Raises OperatorFault if it cannot recover there."""
+        host, port = _address(self.retransmit)
+        with socket.socket(type=socket.SOCK_DGRAM) as probe:
+            try:
+                probe.connect((host, port))  # sends nothing
+            except OSError as error:
+                raise OperatorFault(f"cannot reach the line on {host}: {error.strerror}") from error
+            own: str = probe.getsockname()[0]
+        is_remote = own != host and not is_loopback(host)
+        if is_remote and any(is_loopback(_address(x)[0]) for x in (self.replay, self.snapshot)):
+            raise OperatorFault(
+                f"the line on {host} offers replay or snapshots only to its own host; set "
+                "itch.replay_listen and itch.snapshot_listen there"
+            )
+        return own
 
 
 class Receiver:
