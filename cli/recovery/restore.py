@@ -29,6 +29,7 @@ from exchange.services.backup.named_files import settings_of
 from exchange.services.backup.stores import DATABASE, DUMP, FILE, PLACES, Stores
 from exchange.services.fix.config import RESTORED_FILE
 from exchange.services.runtime.definition import load_service
+from exchange.services.runtime.drill import DRILL_FILE
 from exchange.services.runtime.state.store_errors import BEHIND
 from storage.durable import PRIVATE, fsync_directory, write_durably
 from storage.encryption.keyring import master_for
@@ -53,6 +54,7 @@ class Restore(NamedTuple):
         cut: the last entry of each shard.
         keep_databases: leave PostgreSQL as it is.
         notes: gets what the operator should know.
+        is_drill: the local venue must reach nothing of the original's.
     """
 
     backup: VenueBackup
@@ -60,6 +62,7 @@ class Restore(NamedTuple):
     key: str
     keep_databases: bool
     notes: list[str]
+    is_drill: bool = False
 
     def venue(
         self, data: Path, port: int, *, single: bool, databases: Sequence[str]
@@ -70,6 +73,7 @@ class Restore(NamedTuple):
         names = list(self.cut)
         tables = {name: self._local_tables(name) for name in names}
         _redirect(tables.values(), databases)
+        own_databases = self._drill_databases(tables) if self.is_drill else b""
         loads = self._loads({name: Stores(one, data, data) for name, one in tables.items()})
         with new_directory(data):
             new, done = data / "restoring", {}  # inside, since `data` may be a mount point
@@ -83,6 +87,8 @@ class Restore(NamedTuple):
                 root = new if name == names[0] else places[name]
                 self._local_services(name, root, tables[name])
                 self._mark_fix(name, Stores(tables[name], root, root / DATA_DIR), loads)
+                if self.is_drill:
+                    _write_private(root / DATA_DIR / DRILL_FILE, [own_databases])
                 if port == 0:
                     backups.use_free_ports(root)
             self._load(loads)
@@ -129,6 +135,18 @@ class Restore(NamedTuple):
         busy.rmdir()
         return restored
 
+    def _drill_databases(self, shards: Mapping[str, dict[str, Any]]) -> bytes:
+        """The content of the drill's mark. Raises BackupError if one is the original's."""
+        parts = [part for shard in shards for part in self._parts(shard, DATABASE)]
+        used = {postgres.address(shards[one.shard][one.service]["database"]) for one in parts}
+        for name in sorted(used & {part.name for part in parts}):
+            raise BackupError(f"a drill needs an empty database of its own: --database {name}=URL")
+        return "\n".join(sorted(used)).encode()
+
+    def _note_shared(self, setting: str, detail: str = "") -> None:
+        if not self.is_drill:
+            self.notes.append(f"{setting} is still the original's{detail}; for a test, use --drill")
+
     def _log(self, shard: str, data: Path, port: int | None, cluster: str, key: str) -> Restored:
         part, last = self.backup.shards[shard], self.cut[shard]
         return backups.restore(
@@ -158,7 +176,7 @@ class Restore(NamedTuple):
             table = tables.get(service)
             if isinstance(table, dict) and (place := str(table.get(key, ""))):
                 if place.lower().startswith("s3://"):
-                    self.notes.append(f"{service}.{key} is still the original's: {place}")
+                    self._note_shared(f"{service}.{key}", f": {place}")
                 elif not postgres.is_postgres(place) or key != "database":
                     del table[key]
         for part in self._parts(shard, DATABASE):
@@ -168,7 +186,7 @@ class Restore(NamedTuple):
             if name in files:
                 table[key] = f"{KEYS_DIR}/{name}"
             elif key in _OUTSIDE:
-                self.notes.append(f"{name} in {CONFIG_FILE} is still the original's")
+                self._note_shared(f"{name} in {CONFIG_FILE}")
         return tables
 
     def _local_services(self, shard: str, root: Path, tables: dict[str, Any]) -> None:

@@ -8,7 +8,9 @@ import subprocess
 import psycopg
 import pytest
 
+from exchange.api.v1.runtime_service_pb2 import SubscribeEventsRequest
 from exchange.config.node_config import EncryptionConfig, RetentionConfig
+from exchange.node.archive_replay import ArchiveReplays
 from exchange.node.market import pruner
 from storage.archive import archived
 from tests.conformance.judges import program
@@ -55,6 +57,26 @@ async def test_segments_move_to_s3_after_an_outage_and_replay_when_fetched(tmp_p
         assert offline("journal", "dump", stray[0]["path"])["commands"][0]["log_index"] == 1
         s3.client().put_object(Bucket=s3.bucket, Key=first["key"], Body=b"damaged")
         assert "checksum" in offline("archive", "fetch", url, tmp_path / "out", *where, code=5)
+
+
+async def test_a_restored_node_replays_the_archive_of_its_former_cluster_id(tmp_path, monkeypatch):
+    monkeypatch.setattr(pruner, "CHECK_PERIOD_S", 0.2)
+    data, backup, new = (tmp_path / name for name in ("data", "backup", "new"))
+    with seaweed(tmp_path / "s3") as s3:
+        where = {"archive_endpoint": s3.endpoint, "archive_region": s3.region}
+        limits = RetentionConfig(bytes=1, archive_url=f"s3://{s3.bucket}/log", **where)
+        async with running(settings(data, retention=limits)) as node:
+            async with load(node.endpoint) as history:
+                await node.core.create_snapshot()
+                await progress(history)
+            await eventually(lambda: node.core.first_seq > 1 and not archived(data / "archive"))
+        offline("backup", "create", backup, "--data", data)
+        offline("backup", "restore", backup, "--data", new)
+
+        async def replayed(path):
+            return [x async for x in ArchiveReplays(path, limits).pages(SubscribeEventsRequest())]
+
+        assert await replayed(new) == await replayed(data) != []
 
 
 async def test_a_node_runs_rotates_and_restores_with_its_key_in_a_token(tmp_path):

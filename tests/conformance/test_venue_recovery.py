@@ -44,6 +44,7 @@ async def test_a_shared_database_is_dumped_once_and_restored_from_s3(tmp_path):
 
         restore = "venue", "restore", *place, "--data", new, "--port", 0
         assert "has tables" in offline(*restore, code=1)
+        assert "database of its own" in offline(*restore, "--drill", code=1)
         assert not new.exists()
         with psycopg.connect(url, autocommit=True) as db:
             tip = db.execute("SELECT * FROM audit_tip").fetchall()

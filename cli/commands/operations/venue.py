@@ -149,6 +149,11 @@ def verify(app: App, place: str, s3_endpoint: str, encryption_key: str) -> None:
     help="With --data: an empty PostgreSQL database in place of the original's.",
 )
 @click.option("--keep-databases", is_flag=True, help="Leave a database that has tables as it is.")
+@click.option(
+    "--drill",
+    is_flag=True,
+    help="With --data: a test on free ports, cut off from buckets, brokers, mail and custodians.",
+)
 @click.option("--if-empty", is_flag=True, help="Do nothing if the target has data already.")
 @s3_option
 @key_option
@@ -178,6 +183,10 @@ def restore(app: App, /, place: str, **given: Any) -> None:
         raise click.UsageError("give --to-time or --to-seq, not both")
     if (given["databases"] and not given["data"]) or (given["only"] and not given["services"]):
         raise click.UsageError("--database goes with --data, and --only with --services")
+    if given["drill"]:
+        if not given["data"] or given["keep_databases"]:
+            raise click.UsageError("--drill goes with --data, and not with --keep-databases")
+        given["port"] = 0
     if shard and given["data"]:
         raise click.UsageError("--data restores all shards; leave --shard out")
     with file_errors():
@@ -187,7 +196,7 @@ def restore(app: App, /, place: str, **given: Any) -> None:
         with reading(place, given["s3_endpoint"]) as source:
             checked = VenueBackup(source, key)
             cut = checked.cut(time_ns=given["to_time"], seq=given["to_seq"])
-            job = Restore(checked, cut, key, given["keep_databases"], [])
+            job = Restore(checked, cut, key, given["keep_databases"], [], given["drill"])
             try:
                 _carry_out(app, job, shard, given)
             except (PortTaken, InvariantViolation) as error:

@@ -15,6 +15,7 @@ from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.services.runtime.definition import Service, load_service, service_names
+from exchange.services.runtime.drill import is_drill, isolate
 from exchange.services.runtime.ipc.copies import Copies
 from exchange.services.runtime.ipc.shared_memory import SharedMemory
 
@@ -118,6 +119,7 @@ class Plan(NamedTuple):
     base: Path
     placement: Placement | None = None
     explicit: frozenset[str] = frozenset()
+    is_drill: bool = False
 
     @property
     def web_processes(self) -> int:
@@ -129,6 +131,17 @@ def make_plan(
     services: Mapping[str, Service], table: Mapping[str, Any], base: Path, source: str = "settings"
 ) -> Plan:
     """Check a configuration, including the tables of services that run elsewhere."""
+    plan = _checked(services, table, base, source)
+    if is_drill(plan.settings.data_dir):
+        table, stopped = isolate(table, Path(plan.settings.data_dir))
+        services = {name: one for name, one in services.items() if name not in stopped}
+        return _checked(services, table, base, source)._replace(is_drill=True)
+    return plan
+
+
+def _checked(
+    services: Mapping[str, Service], table: Mapping[str, Any], base: Path, source: str
+) -> Plan:
     known = {name: load_service(name) for name in service_names() if name in table} | {**services}
     fields = [(name, service.config, None) for name, service in known.items()]
     kind: Any = msgspec.defstruct("Settings", fields, bases=(Settings,))

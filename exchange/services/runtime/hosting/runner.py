@@ -18,6 +18,7 @@ from exchange.model.store.namespaces import REBUILDS
 from exchange.redaction import describe
 from exchange.services.runtime.access.access_events import AccessReporter
 from exchange.services.runtime.context import Context, Shared
+from exchange.services.runtime.drill import NOTICE as DRILL_NOTICE
 from exchange.services.runtime.edition_defaults import config_under, overrides_of
 from exchange.services.runtime.hosting.checkpoint_rewind import rewind_checkpoint
 from exchange.services.runtime.hosting.progress import ProgressWatch
@@ -113,7 +114,8 @@ class Runner:
     def _link_notices(self) -> list[str]:
         """Unlike stored notices, these end with their cause. A process's services share links."""
         logs = self._shared.logs.all()
-        return sorted({text for log in logs for text in log.link.link_problems.values()})
+        problems = sorted({text for log in logs for text in log.link.link_problems.values()})
+        return [DRILL_NOTICE, *problems] if self._shared.plan.is_drill else problems
 
     @property
     def is_ready(self) -> bool:

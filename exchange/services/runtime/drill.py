@@ -1,0 +1,59 @@
+"""Cut a restore drill's services off from everything that the original venue reaches.
+
+The mark is in the data directory, so it holds whichever configuration the services are given.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from exchange.errors import OperatorFault
+from exchange.files import postgres
+
+DRILL_FILE: Final = "DRILL"
+"""It lists the drill's own databases, one HOST:PORT/NAME a line."""
+
+NOTICE: Final = "this is a restore drill: nothing is sent to buckets, brokers, mail or custodians"
+
+IGNORED: Final = {
+    "": "advertise_host grpc_listen metrics_listen tracing kafka consolidator",
+    "algos": "venues",
+    "audit": "key_file segments_dir",
+    "backup": "direct_urls",
+    "clearing": "smtp notify",
+    "fix": "listen",
+    "funding": "custodians",
+    "history": "store s3_endpoint",
+    "identity": "smtp sign_up",
+    "itch": "interface ttl port fec_port retransmit_port replay_listen snapshot_listen",
+    "surveillance": "webhook_urls halt_webhook_urls",
+    "web": "listen",
+}
+"""By table: the settings that a drill leaves at their defaults."""
+
+
+def is_drill(data_dir: str | Path) -> bool:
+    """Whether `exctl venue restore --drill` made a data directory."""
+    return Path(data_dir, DRILL_FILE).exists()
+
+
+def isolate(table: Mapping[str, Any], data_dir: Path) -> tuple[dict[str, Any], set[str]]:
+    """A drill's configuration, and the services that it must not run. Raises OperatorFault."""
+    own = (data_dir / DRILL_FILE).read_text("utf-8").splitlines()
+    kept = copy.deepcopy(dict(table))
+    for name, keys in IGNORED.items():
+        for key in keys.split():
+            (kept.get(name, {}) if name else kept).pop(key, None)
+    kept.setdefault("identity", {})["webhooks"] = False
+    for name, settings in kept.items():
+        url = settings.get("database", "") if isinstance(settings, dict) else ""
+        if url and not (postgres.is_postgres(url) and postgres.address(url) in own):
+            raise OperatorFault(
+                f"{name}.database is not one of this drill's ({', '.join(own) or 'it has none'}); "
+                "use the services.toml that the restore wrote"
+            )
+    signs_in_token = kept.get("audit", {}).get("pkcs11")
+    return kept, {"kafka", "consolidator", *(["audit"] if signs_in_token else [])}
