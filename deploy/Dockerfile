@@ -6,10 +6,12 @@ RUN python -m venv /opt/lockstep \
  && /opt/lockstep/bin/python -I -c 'import exchange.engine.native._core, exchange.native._auxiliary, exchange.native._loop'
 
 FROM python:3.11-slim-bookworm
-# curl runs the health probes, which need a client certificate. Backups need pg_dump, and
-# statements need fonts.
+# curl runs the health probes, which need a client certificate. Statements need fonts.
+# pg_dump refuses a newer server, so it comes from PostgreSQL's own repository.
 RUN apt-get update \
- && apt-get install -y --no-install-recommends curl fonts-noto-cjk fonts-noto-core postgresql-client \
+ && apt-get install -y --no-install-recommends ca-certificates curl fonts-noto-cjk fonts-noto-core gnupg postgresql-common \
+ && /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y \
+ && apt-get install -y --no-install-recommends postgresql-client \
  && rm -r /var/lib/apt/lists \
  && useradd --uid 10001 lockstep \
  && install -d -o lockstep /lockstep/data

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import os
 import shutil
-import signal
 import subprocess
 import tempfile
 from collections.abc import Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from itertools import islice
 from typing import IO, Final, cast
 from urllib.parse import parse_qsl, quote, unquote, urlsplit
 
@@ -18,6 +19,9 @@ from exchange.redaction import conceal, redact
 _TABLES: Final = (
     "SELECT count(*) FROM pg_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema')"
 )
+_HEAD_LINES: Final = 20
+_TOO_NEW: Final = b"SET transaction_timeout = 0;\n"
+"""From release 17 on, pg_restore writes it even for a server that does not know the setting."""
 _BEGIN_LOAD: Final = f"""BEGIN ISOLATION LEVEL READ COMMITTED;
 SELECT pg_advisory_xact_lock(hashtext('lockstep restore'));
 {_TABLES} \\gset
@@ -86,17 +90,21 @@ def load(url: str, content: Iterable[bytes], then: str = "") -> bool:
 
 def _write_script(what: str, content: Iterable[bytes], script: IO[bytes]) -> None:
     options = "--no-owner", "--no-privileges", "--file=-"
-    with _running(what, "", "pg_restore", *options, output=script) as process:
-        with suppress(BrokenPipeError), cast("IO[bytes]", process.stdin) as dumped:
-            dumped.writelines(content)
-        if process.wait() == -signal.SIGPIPE:
-            raise BrokenPipeError
+
+    def feed(pipe: IO[bytes]) -> None:
+        with suppress(BrokenPipeError), pipe:
+            pipe.writelines(content)
+
+    with _running(what, "", "pg_restore", *options) as process, ThreadPoolExecutor(1) as thread:
+        feeding = thread.submit(feed, cast("IO[bytes]", process.stdin))
+        with cast("IO[bytes]", process.stdout) as lines:
+            script.writelines(x for x in islice(lines, _HEAD_LINES) if x != _TOO_NEW)
+            shutil.copyfileobj(lines, script)
+        feeding.result()
 
 
 @contextmanager
-def _running(
-    what: str, url: str, name: str, *options: str, output: IO[bytes] | None = None
-) -> Iterator[subprocess.Popen[bytes]]:
+def _running(what: str, url: str, name: str, *options: str) -> Iterator[subprocess.Popen[bytes]]:
     connects = bool(url)
     url = libpq_url(url)
     environment = {"PGCONNECT_TIMEOUT": "10", **os.environ}
@@ -121,7 +129,7 @@ def _running(
             [program, *options, *(["--no-password", f"--dbname={url}"] if connects else [])],
             env=environment,
             stdin=subprocess.PIPE,
-            stdout=output or subprocess.PIPE,
+            stdout=subprocess.PIPE,
             stderr=errors,
         ) as process,
     ):
