@@ -1,10 +1,26 @@
 image: lockstep:0.4.0
+# Such as [{name: registry}].
+imagePullSecrets: []
+# An existing ServiceAccount for all pods, for example one with a role for S3.
+serviceAccountName: ""
 # Empty selects the cluster's default.
 storageClass: ""
 # No two nodes share a value of this label. topology.kubernetes.io/zone spreads them over zones.
 topologyKey: kubernetes.io/hostname
 # The defaults of a new venue. An existing one keeps its edition until `exctl edition set`.
 edition: "0.4"
+# Files by Secret, without the release's name. Empty expects the Secrets to exist.
+secrets: {}
+# A kubernetes.io/tls Secret for web and FIX, such as one from cert-manager.
+publicTlsSecret: ""
+
+# `exchange init --kubernetes` turns the next three on.
+# Advertise NAME.NAMESPACE.svc, for clients in other namespaces. The certificates must list those names.
+fullNames: false
+# An upgrade also replaces a service's pod that is not ready.
+replaceUnreadyPods: false
+# The share of a node's volume beyond which its log moves to the archive; 0 = no limit.
+logPercent: 0
 
 # Each node is a StatefulSet and Service named RELEASE-NAME, with its keys in a Secret of that name.
 # Every entry here and under `services` also takes nodeSelector and tolerations.
@@ -17,8 +33,8 @@ nodes:
 ouch: false
 
 # Groups of services, one pod each. With `storage` a group is a StatefulSet; without, it is an
-# autoscaled Deployment. With `split` it runs one process per role. Their keys are in the Secret
-# RELEASE-services.
+# autoscaled Deployment. `cache: 50Gi` gives each autoscaled copy a volume that outlives its pod.
+# With `split` it runs one process per role. Their keys are in the Secret RELEASE-services.
 services:
   web: {run: [web], cpu: 1, memory: 1Gi, minReplicas: 2, maxReplicas: 10}
   marketdata: {run: [marketdata], cpu: 1, memory: 1Gi, minReplicas: 2, maxReplicas: 10}
@@ -70,6 +86,8 @@ backup:
   url: ""
   claim: ""
   schedule: "30 1 * * *"
+  # A complete backup deletes those that are older; 0 keeps all.
+  keepDays: 0
   cpu: 1
   # It loads each shard's state to find the cut.
   memory: 4Gi

@@ -33,6 +33,9 @@
             - {name: keys, mountPath: /lockstep/keys}
             - {name: data, mountPath: /lockstep/data}
             - {name: tmp, mountPath: /tmp}
+            {{- if .publicTls }}
+            - {name: public, mountPath: /lockstep/public}
+            {{- end }}
 {{- end }}
 
 {{/* ConfigMap, Service, NetworkPolicy and workload of one node or group of services. */}}
@@ -42,7 +45,9 @@
 {{- $release := dict "app.kubernetes.io/name" "lockstep" "app.kubernetes.io/instance" .root.Release.Name }}
 {{- $labels := merge (dict "app.kubernetes.io/component" .name) $release }}
 {{- $nodes := merge (dict "lockstep.exchange/tier" .tier) $release }}
-{{- $probe := list "curl" "--fail" "--silent" "--max-time" "4" "--noproxy" "*" "--resolve" (printf "%s:9100:127.0.0.1" $name) "--cacert" .config.tls.client_ca_file "--cert" .config.tls.certificate_file "--key" .config.tls.key_file }}
+{{- $host := print $name (include "lockstep.domain" .root) }}
+{{- $volume := .spec.storage | default .spec.cache }}
+{{- $probe := list "curl" "--fail" "--silent" "--max-time" "4" "--noproxy" "*" "--resolve" (printf "%s:9100:127.0.0.1" $host) "--cacert" .config.tls.client_ca_file "--cert" .config.tls.certificate_file "--key" .config.tls.key_file }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -58,10 +63,11 @@ kind: Service
 metadata: {name: {{ $name }}, labels: {{ toJson $labels }}}
 spec:
   selector: {{ toJson $labels }}
-  {{- if .spec.kind }}
-  # Nodes must reach each other to become ready.
+  {{- if or .spec.kind .spec.storage }}
+  # Nodes must reach each other to become ready. In a group's only pod, one stalled service must not hide the others.
   publishNotReadyAddresses: true
-  {{- else }}
+  {{- end }}
+  {{- if not .spec.kind }}
   # Each copy counts a client's rate and connections for itself.
   sessionAffinity: ClientIP
   {{- end }}
@@ -96,7 +102,7 @@ spec:
     {{- end }}
 ---
 apiVersion: apps/v1
-kind: {{ if .spec.storage }}StatefulSet{{ else }}Deployment{{ end }}
+kind: {{ if $volume }}StatefulSet{{ else }}Deployment{{ end }}
 metadata: {name: {{ $name }}, labels: {{ toJson $labels }}}
 spec:
   selector: {matchLabels: {{ toJson $labels }}}
@@ -104,14 +110,19 @@ spec:
   # A Helm upgrade must not restart all nodes at once.
   updateStrategy: {type: OnDelete}
   {{- end }}
-  {{- if .spec.storage }}
+  {{- if $volume }}
+  {{- $policy := empty $values.replaceUnreadyPods | ternary "OrderedReady" "Parallel" }}
+  {{- include "lockstep.checkStatefulSet" (dict "namespace" .root.Release.Namespace "release" .root.Release.Name "name" $name "size" $volume "policy" $policy) }}
+  podManagementPolicy: {{ $policy }}
   serviceName: {{ $name }}
+  {{- if .spec.storage }}
   replicas: 1
+  {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
-        resources: {requests: {storage: {{ .spec.storage }}}}
+        resources: {requests: {storage: {{ $volume }}}}
         {{- with $values.storageClass }}
         storageClassName: {{ quote . }}
         {{- end }}
@@ -121,6 +132,12 @@ spec:
       labels: {{ merge (dict "lockstep.exchange/tier" .tier) $labels | toJson }}
       annotations: {checksum/config: {{ toJson .config | sha256sum | quote }}}
     spec:
+      {{- with $values.imagePullSecrets }}
+      imagePullSecrets: {{ toJson . }}
+      {{- end }}
+      {{- with $values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
@@ -162,19 +179,22 @@ spec:
           # Recovery may take 30 minutes, and installing a peer's snapshot 10.
           startupProbe: {tcpSocket: {port: metrics}, periodSeconds: 5, failureThreshold: 360}
           livenessProbe:
-            exec: {command: {{ append $probe (printf "https://%s:9100/metrics" $name) | toJson }}}
+            exec: {command: {{ append $probe (printf "https://%s:9100/metrics" $host) | toJson }}}
             timeoutSeconds: 5
             periodSeconds: 30
             failureThreshold: {{ if .spec.kind }}20{{ else }}4{{ end }}
           readinessProbe:
-            exec: {command: {{ append $probe (printf "https://%s:9100/healthz" $name) | toJson }}}
+            exec: {command: {{ append $probe (printf "https://%s:9100/healthz" $host) | toJson }}}
             timeoutSeconds: 5
             periodSeconds: 5
       volumes:
         - {name: config, configMap: {name: {{ $name }}}}
         - {name: keys, secret: {secretName: {{ .root.Release.Name }}-{{ .secret }}, defaultMode: 0440}}
         - {name: tmp, emptyDir: {}}
-        {{- if not .spec.storage }}
+        {{- with .publicTls }}
+        - {name: public, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
+        {{- end }}
+        {{- if not $volume }}
         - {name: data, emptyDir: {}}
         {{- end }}
 {{- end }}

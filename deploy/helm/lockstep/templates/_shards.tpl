@@ -1,5 +1,6 @@
 {{/* Every shard by name as JSON, the home shard included, with its overrides applied. */}}
 {{- define "lockstep.shards" -}}
+{{- include "lockstep.completeValues" . }}
 {{- $shards := dict }}
 {{- range $name := concat (list "s1") (keys .Values.shards) }}
   {{- $isHome := eq $name "s1" }}

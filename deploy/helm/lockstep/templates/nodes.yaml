@@ -2,7 +2,7 @@
 {{- $members := list }}
 {{- range $name, $node := $own.nodes }}
   {{- $host := printf "%s-%s%s" $.Release.Name $own.prefix $name }}
-  {{- $members = append $members (dict "name" (print $own.prefix $name) "kind" $node.kind "api" (print $host ":7001") "peer" (print $host ":7101")) }}
+  {{- $members = append $members (dict "name" (print $own.prefix $name) "kind" $node.kind "api" (print $host (include "lockstep.domain" $) ":7001") "peer" (print $host ":7101")) }}
 {{- end }}
 {{- $tier := print $own.prefix "node" }}
 {{- range $short, $node := $own.nodes }}
@@ -24,6 +24,9 @@
   {{- end }}
   {{- with $own.s3 }}
     {{- $_ := set $config "retention" (dict "archive_url" (print . "/archive") "archive_endpoint" $.Values.s3.endpoint) }}
+  {{- end }}
+  {{- if and $.Values.logPercent $node.storage (ne $node.kind "arbiter") }}
+    {{- $_ := merge $config (dict "retention" (dict "bytes" (div (mul (include "lockstep.bytes" $node.storage) $.Values.logPercent) 100))) }}
   {{- end }}
   {{- $ports := dict "grpc" 7001 }}
   {{- if and $.Values.ouch (ne $node.kind "arbiter") }}

@@ -19,7 +19,7 @@
   {{- $config := dict
     "endpoints" $own.endpoints
     "data_dir" "/lockstep/data/services"
-    "advertise_host" $host
+    "advertise_host" (print $host (include "lockstep.domain" $))
     "metrics_listen" "0.0.0.0:9100"
     "grpc_listen" (dict)
     "companions" false
@@ -27,6 +27,13 @@
     "cluster" (dict "ca_file" "/lockstep/keys/ca.pem" "certificate_file" "/lockstep/keys/services.pem" "key_file" "/lockstep/keys/services.key")
     "tls" (dict "certificate_file" "/lockstep/keys/gateway.pem" "key_file" "/lockstep/keys/gateway.key"
       "client_ca_file" "/lockstep/keys/ca.pem" "client_crl_file" "/lockstep/keys/crl.pem") }}
+  {{- if not $own.servicesConfig.tls }}
+    {{- include "lockstep.checkGatewayName" (dict "root" $ "host" $config.advertise_host) }}
+  {{- end }}
+  {{- $publicTls := and (or (has "web" $run) (has "fix" $run)) $.Values.publicTlsSecret }}
+  {{- if $publicTls }}
+    {{- $_ := set $config "public_tls" (dict "certificate_file" "/lockstep/public/tls.crt" "key_file" "/lockstep/public/tls.key") }}
+  {{- end }}
   {{- range $number, $service := $run }}
     {{- $table := dict }}
     {{- $_ := set $config $service $table }}
@@ -45,7 +52,7 @@
       {{- $_ = merge $table (dict "store" (print $own.s3 "/history") "s3_endpoint" $.Values.s3.endpoint) }}
     {{- end }}
   {{- end }}
-  {{- include "lockstep.process" (dict "root" $ "name" $name "shard" $shard "tier" "service" "restore" $restore "spec" $group "secret" "services" "ports" $ports
+  {{- include "lockstep.process" (dict "root" $ "name" $name "shard" $shard "tier" "service" "restore" $restore "spec" $group "secret" "services" "ports" $ports "publicTls" $publicTls
     "command" (concat (list "exchange" "service" "run") $run)
     "config" (mergeOverwrite $config (deepCopy $own.servicesConfig))) }}
 {{- if not $group.storage }}
@@ -54,7 +61,7 @@ apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata: {name: {{ $host }}}
 spec:
-  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: {{ $host }}}
+  scaleTargetRef: {apiVersion: apps/v1, kind: {{ if $group.cache }}StatefulSet{{ else }}Deployment{{ end }}, name: {{ $host }}}
   minReplicas: {{ $group.minReplicas }}
   maxReplicas: {{ $group.maxReplicas }}
   metrics:

@@ -1,0 +1,34 @@
+{{/* Stop an upgrade that would leave a broken venue, before it changes anything. */}}
+
+{{- define "lockstep.checkStatefulSet" }}
+{{- with lookup "apps/v1" "StatefulSet" .namespace .name }}
+  {{- $kubectl := print "kubectl -n " $.namespace }}
+  {{- $recreate := printf "%s delete statefulset %s --cascade=orphan" $kubectl $.name }}
+  {{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
+  {{- $has := include "lockstep.bytes" $size | int64 }}
+  {{- $wanted := include "lockstep.bytes" $.size | int64 }}
+  {{- if gt $has $wanted }}
+    {{- fail (printf "the volume of %s has %s, and cannot shrink to %v" $.name $size $.size) }}
+  {{- else if lt $has $wanted }}
+    {{- $claims := list }}
+    {{- range until (max .spec.replicas 1 | int) }}{{ $claims = append $claims (printf "data-%s-%d" $.name .) }}{{ end }}
+    {{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" $.size))) | toJson }}
+    {{- fail (printf "to grow the volume of %s, first run: %s patch pvc %s -p '%s' && %s" $.name $kubectl (join " " $claims) $patch $recreate) }}
+  {{- else if ne .spec.podManagementPolicy $.policy }}
+    {{- fail (printf "to change replaceUnreadyPods, first run: %s delete statefulset --cascade=orphan -l app.kubernetes.io/instance=%s" $kubectl $.release) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* A certificate holds its DNS names as plain text. */}}
+{{- define "lockstep.checkGatewayName" }}
+{{- $secret := print .root.Release.Name "-services" }}
+{{- $pem := dig "services" "gateway.pem" "" (.root.Values.secrets | default dict) }}
+{{- $pem = $pem | default (lookup "v1" "Secret" .root.Release.Namespace $secret | dig "data" "gateway.pem" "" | b64dec) }}
+{{- with regexFind "(?s)CERTIFICATE-----.*?-----END" $pem }}
+  {{- $names := . | trimPrefix "CERTIFICATE-----" | trimSuffix "-----END" | nospace | b64dec }}
+  {{- if not (or (contains $.host $names) (and $.root.Values.fullNames (contains (print "*" (include "lockstep.domain" $.root)) $names))) }}
+    {{- fail (printf "gateway.pem in Secret %s does not list %s; issue it again as under Upgrading in docs/venue/deployment.md" $secret $.host) }}
+  {{- end }}
+{{- end }}
+{{- end }}
