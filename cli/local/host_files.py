@@ -7,7 +7,7 @@ import shutil
 import tempfile
 import uuid
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import msgspec
@@ -45,10 +45,13 @@ def write_cluster(
     *,
     metrics_port: int | None = None,
     edition: str | None = None,
+    aliases: Sequence[str] = (),
+    complete: Callable[[Path], None] = lambda _: None,
 ) -> None:
     """Fill a new or empty directory, completely or not at all. Raises OperatorFault.
 
     A shard of `venue` shares its secrets key, and its certificates are added to that one's `pki`.
+    The certificates also list `aliases`. `complete` adds to the files before they are moved in.
     """
     if directory.exists() and any(directory.iterdir()):
         raise OperatorFault(f"{directory} is not empty, and keys are never overwritten")
@@ -59,7 +62,7 @@ def write_cluster(
     cluster_id = f"lockstep-{uuid.uuid4().hex[:12]}"
     # Data nodes share it, to decrypt API secrets.
     secrets_key = _secrets_key(venue) if venue else secrets.token_hex(32)
-    names, addresses = [node.name for node in nodes], sorted(set(hosts))
+    names, addresses = [node.name for node in nodes], sorted({*hosts, *aliases})
     with tempfile.TemporaryDirectory(dir=directory.parent, prefix=".new") as name:
         new = Path(name)
         try:
@@ -80,6 +83,10 @@ def write_cluster(
                 _node_toml(node, nodes, cluster_id, metrics_port, edition), "utf-8"
             )
             load_config(folder / "node.toml")
+        try:
+            complete(new)
+        except ValueError as error:  # a name that no certificate can hold
+            raise OperatorFault(str(error)) from error
         directory.mkdir(exist_ok=True)
         for part in list(new.iterdir()):
             if venue and part.name == PKI_DIR:
@@ -118,13 +125,13 @@ def _node_toml(
     if metrics_port:  # nodes that share a host count up
         hosts = [parse_address("host", one.api)[0] for one in nodes[: nodes.index(node) + 1]]
         port = metrics_port + hosts.count(hosts[-1]) - 1
-        metrics["metrics_listen"] = _listen(join_address(hosts[-1], port))
+        metrics["metrics_listen"] = listen_address(join_address(hosts[-1], port))
     return tomli_w.dumps(
         {
             "node_name": node.name,
             "cluster_id": cluster_id,
             "data_dir": "data",
-            "listen": _listen(node.api),
+            "listen": listen_address(node.api),
             **_link(node),
             **metrics,
             **({"edition": edition} if edition else {}),
@@ -137,7 +144,7 @@ def _node_toml(
             "cluster": {
                 "kind": node.kind,
                 "generation": 1,
-                "peer_listen": _listen(node.peer),
+                "peer_listen": listen_address(node.peer),
                 "tls": {"cert": cert, "key": key, "ca": "ca.pem", "crl": "crl.pem"},
                 "nodes": msgspec.to_builtins(nodes),
             },
@@ -150,10 +157,10 @@ def _link(node: ClusterNode) -> dict[str, str]:
     host, port = parse_address("host", node.api)
     if node.kind == "arbiter" or is_loopback(host) or port + LINK_OFFSET > PORT_LAST:
         return {}
-    return {"link_listen": _listen(join_address(host, port + LINK_OFFSET))}
+    return {"link_listen": listen_address(join_address(host, port + LINK_OFFSET))}
 
 
-def _listen(address: str) -> str:
+def listen_address(address: str) -> str:
     """Behind NAT, and by /etc/hosts, a host's public name is often not one of its interfaces."""
     host, port = parse_address("host", address)
     if is_loopback(host):

@@ -19,7 +19,10 @@ class Hosts:
         self._publish()
 
     def _publish(self):
-        lines = [f"{address} {name}\n" for name, address in self.network.addresses.items()]
+        lines = [
+            f"{address} {name} {name}.trading.svc\n"
+            for name, address in self.network.addresses.items()
+        ]
         (self.folder / "hosts").write_text("127.0.0.1 localhost\n" + "".join(lines))
 
     def _inside(self, host, command):

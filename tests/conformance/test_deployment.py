@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -15,11 +15,15 @@ from pathlib import Path
 import pytest
 import yaml
 
+from cli.deployment.helm_values import GROUPS
+from cli.deployment.service_files import WITH_API
 from exchange.config import load_config
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import make_plan
+from tests.cli.commands.local.test_init import commands_of
 from tests.conformance.hosts import hosts
 from tests.conformance.judges import program
+from tests.conformance.kubernetes import kubernetes
 from tests.tidy_source import ROOT
 from tests.waiting import until
 
@@ -62,7 +66,7 @@ def keys(tmp_path, monkeypatch):
     """Run the manual's commands that make the keys."""
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
     monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "exctl.toml"))
-    script = re.search(r"```sh\n([^`]+)", (ROOT / "docs/venue/deployment.md").read_text())[1]
+    script = commands_of("venue/deployment.md", "## Kubernetes").splitlines()[0]
     subprocess.check_call(["bash", "-ec", script], cwd=tmp_path)
     return tmp_path / "venue"
 
@@ -95,34 +99,14 @@ def test_ouch_gets_a_listener_and_a_way_in():
 
 @pytest.mark.covers("kubernetes-helm", "kubernetes-client", "kubernetes-server", "etcd")
 def test_a_real_api_server_accepts_the_chart(tmp_path):
-    text, key = render("--set", OUTSIDE + ",envSecret=env,storageClass=fast"), "accounts.key"
+    text = render("--set", OUTSIDE + ",envSecret=env,storageClass=fast")
     (tmp_path / "good.yaml").write_text(text)
     (tmp_path / "bad.yaml").write_text(text.replace("readinessProbe", "readynessProbe"))
-    (tmp_path / "tokens").write_text("test,admin,1,system:masters\n")
-    with hosts(tmp_path, "api") as net:
-        net.run("api", program("openssl"), "genrsa", "-out", key)
-        net.start("api", program("etcd"))
-        net.start(
-            "api",
-            program("kube-apiserver"),
-            "--etcd-servers=http://127.0.0.1:2379",
-            "--bind-address=127.0.0.1",
-            f"--advertise-address={net.network.addresses['api']}",
-            "--cert-dir=certs",
-            "--token-auth-file=tokens",
-            "--service-account-issuer=https://localhost",
-            f"--service-account-key-file={key}",
-            f"--service-account-signing-key-file={key}",
-        )
-        access = ("--server=https://127.0.0.1:6443", "--token=test", "--insecure-skip-tls-verify")
-        kubectl = ("api", program("kubectl"), *access, "--cache-dir=cache")
-        label = ("label", "namespace", "default", "pod-security.kubernetes.io/warn=restricted")
-        poll(lambda: net.run(*kubectl, "get", "--raw=/readyz", check=False).stdout == "ok")
-        poll(lambda: not net.run(*kubectl, *label, check=False).returncode)
-        apply = (*kubectl, "apply", "--dry-run=server", "--warnings-as-errors", "-f")
+    with kubernetes(tmp_path) as shell:
+        apply = "kubectl apply --dry-run=server --warnings-as-errors -f"
 
-        assert net.run(*apply, "good.yaml").stdout.count("created") == text.count("\nkind: ")
-        assert "readynessProbe" in net.run(*apply, "bad.yaml", check=False).stderr
+        assert shell(f"{apply} good.yaml").stdout.count("created") == text.count("\nkind: ")
+        assert "readynessProbe" in shell(f"{apply} bad.yaml", check=False).stderr
 
 
 def test_every_service_with_an_api_has_a_port_of_its_own():
@@ -134,7 +118,7 @@ def test_every_service_with_an_api_has_a_port_of_its_own():
         if ".serve_grpc(" in path.read_text()
     }
 
-    assert set(ports) == serving
+    assert set(ports) == serving == set(WITH_API)
     assert len(set(ports.values())) == len(ports)
 
 
@@ -152,18 +136,20 @@ def test_the_chart_can_run_every_service_but_multicast(tmp_path):
     assert words.count("consolidator") == 1
     assert settings.consolidator.symbols() == ["ABC"]
     assert "consolidator" not in render()
+    assert {*groups, "mirror"} == {*GROUPS}
     assert f"lockstep-{{{','.join(groups)}}}" in (ROOT / "docs/venue/deployment.md").read_text()
 
 
 def lay_out_pods(folder, keys):
     """Each workload's container, with its volumes as folders."""
-    text, containers = render(), {}
+    text, containers = render("-n", "trading", "-f", keys / "values.yaml"), {}
     for name, workload in objects(text, "StatefulSet", "Deployment").items():
         pod, home = workload["spec"]["template"]["spec"], f"{folder / name}/"
         secret = next(v["secret"]["secretName"] for v in pod["volumes"] if "secret" in v)
-        shutil.copytree(keys / secret.removeprefix("lockstep-"), Path(home, "keys"))
-        for volume in ("config", "data"):
-            Path(home, volume).mkdir()
+        for volume in ("config", "data", "keys"):
+            Path(home, volume).mkdir(parents=True)
+        for file, content in objects(text, "Secret")[secret]["data"].items():
+            Path(home, "keys", file).write_bytes(base64.b64decode(content))
         config = objects(text, "ConfigMap")[name]["data"]["config.toml"]
         Path(home, "config/config.toml").write_text(config.replace("/lockstep/", home))
         containers[name] = json.loads(json.dumps(pod["containers"][0]).replace("/lockstep/", home))
@@ -196,7 +182,7 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         def order(side):
             body = {"symbol": "ABC", "side": side, "orderType": "limit", "quantity": 1, "price": 5}
             bearer = "Authorization: Bearer {key}:{secret}".format(**api_keys[side])
-            url = "https://lockstep-web:8443/api/v1/orders"
+            url = "https://lockstep-web.trading.svc:8443/api/v1/orders"
             return json.loads(curl(url, "-H", bearer, "--json", json.dumps(body)))
 
         processes = {name: start(name) for name in pods}

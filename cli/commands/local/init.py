@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from cli.framework.params import EDITION, Whole
 from cli.local.local_exchange import DEFAULT_PORT
 from exchange.errors import OperatorFault
+
+if TYPE_CHECKING:
+    from cli.deployment.helm_values import Release
+    from exchange.config.cluster_config import ClusterNode
 
 SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
 """Short enough for the node name NAME-arbiter."""
@@ -19,9 +24,26 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 @click.option(
     "--hosts",
-    required=True,
+    default="",
     metavar="HOST[:PORT],...",
     help="DNS names or IP addresses of n1, n2, the arbiter and optionally dr.",
+)
+@click.option(
+    "--services",
+    metavar="HOST",
+    help="Also write the services for this host, and a systemd installer for every host.",
+)
+@click.option(
+    "--kubernetes",
+    metavar="NAMESPACE[/RELEASE]",
+    help="Instead of --hosts: write Helm values, with the Secrets of nodes and services.",
+)
+@click.option(
+    "--public-name",
+    "public",
+    multiple=True,
+    metavar="NAME",
+    help="A further DNS name of web and FIX, such as a load balancer's.",
 )
 @click.option(
     "--port",
@@ -47,6 +69,9 @@ def init_command(
     *,
     directory: Path,
     hosts: str,
+    services: str | None,
+    kubernetes: str | None,
+    public: tuple[str, ...],
     port: int,
     metrics_port: int | None,
     context: str | None,
@@ -55,32 +80,84 @@ def init_command(
 ) -> None:
     """Write the configs and certificates of a TLS cluster, and an operator's exctl context.
 
-    Copy each node's folder to its host and run `exchange serve` there. Keep DIRECTORY/pki to
+    It prints how to start the venue. Keep DIRECTORY/pki to
     yourself: it holds the CA's key. The context becomes current if it is your first.
 
     \b
     Examples:
       exchange init prod --edition 0.4 --hosts a.example.com,b.example.com,c.example.com
+      exchange init prod --edition 0.4 --hosts a,b,c --services c
+      exchange init prod --kubernetes trading
       exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """
-    from cli.framework.contexts import Context, read_contexts, refuse_taken, save
+    from cli.deployment.helm_values import NODES, Release, write_shard_values, write_values
+    from cli.deployment.installers import write_installers
+    from cli.deployment.service_files import write_services
+    from cli.framework.contexts import refuse_taken
     from cli.local.host_files import place_nodes, write_cluster
 
-    names = [host.strip() for host in hosts.split(",")]
+    _check_options(click.get_current_context().params)
+    release = Release.parse(kubernetes) if kubernetes else None
+    parts = [f"{directory.resolve().name}-{name}" if venue else name for name in NODES]
+    names = release.hosts(parts) if release else [host.strip() for host in hosts.split(",")]
     if len(names) not in {3, 4}:
         raise click.UsageError(f"--hosts needs 3 hosts, or 4 with a DR node; got {len(names)}")
-    if venue and edition:
-        raise click.UsageError("a shard gets the edition of its venue; leave --edition out")
     root = directory.resolve()
-    if venue and not SHARD_NAME.fullmatch(root.name):
-        raise click.UsageError(
-            f"{root.name!r} names the shard and its nodes; use 1 to 24 of a-z 0-9 -"
-        )
     nodes = place_nodes(names, port, f"{root.name}-" if venue else "")
-    keys = (venue or root).resolve() / "pki"
     context = context or root.name
     refuse_taken(context)
-    write_cluster(root, nodes, venue, metrics_port=metrics_port, edition=edition)
+
+    def complete(new: Path) -> None:
+        if release and venue:
+            write_shard_values(new, root.name, parts)
+        elif release:
+            write_values(new, release, edition, public)
+        elif services:
+            write_services(new, nodes, host := services.strip(" []").lower(), public)
+            write_installers(new, nodes, host)
+
+    aliases = release.aliases(parts) if release else ()
+    write_cluster(
+        root,
+        nodes,
+        venue,
+        metrics_port=metrics_port,
+        edition=edition,
+        aliases=aliases,
+        complete=complete,
+    )
+    is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
+    _show_next_steps(directory, nodes, release, is_shard=bool(venue))
+    state = "it is now current" if is_first else f"select it with `exctl context use {context}`"
+    click.echo(f"added the context {context}; {state}")
+    if venue:
+        endpoints = ",".join(node.api for node in nodes if node.kind != "arbiter")
+        click.echo(
+            f"when they run, in the venue's context: exctl shard add {root.name} {endpoints}"
+        )
+
+
+def _check_options(given: dict[str, Any]) -> None:
+    if bool(given["hosts"]) == bool(given["kubernetes"]):
+        raise click.UsageError("give --hosts or --kubernetes")
+    if given["kubernetes"] and (
+        given["services"] or given["metrics_port"] or given["port"] != DEFAULT_PORT
+    ):
+        raise click.UsageError("the chart places the services and sets the ports; leave those out")
+    if given["venue"] and (given["services"] or given["public"]):
+        raise click.UsageError("--services and --public-name are for the venue, not for a shard")
+    if given["public"] and not (given["services"] or given["kubernetes"]):
+        raise click.UsageError("--public-name goes with --services or --kubernetes")
+    if given["venue"] and given["edition"]:
+        raise click.UsageError("a shard gets the edition of its venue; leave --edition out")
+    if given["venue"] and not SHARD_NAME.fullmatch(name := given["directory"].resolve().name):
+        raise click.UsageError(f"{name!r} names the shard and its nodes; use 1 to 24 of a-z 0-9 -")
+
+
+def _add_context(context: str, nodes: list[ClusterNode], keys: Path) -> bool:
+    """Returns whether it is the first, and so the current one."""
+    from cli.framework.contexts import Context, read_contexts, save
+
     operator = Context(
         endpoints=",".join(node.api for node in nodes),
         cacert=str(keys / "ca.pem"),
@@ -90,17 +167,26 @@ def init_command(
     )
     is_first = not read_contexts().contexts
     save(context, operator, use=is_first)
-    for node in nodes:
+    return is_first
+
+
+def _show_next_steps(
+    directory: Path, nodes: list[ClusterNode], release: Release | None, *, is_shard: bool
+) -> None:
+    from cli.deployment.helm_values import VALUES_FILE
+    from cli.deployment.installers import INSTALL_DIR
+
+    if release:
+        verb, last = ("upgrade", "--reuse-values") if is_shard else ("install", "--set image=IMAGE")
+        chart = f"{release.name} deploy/helm/lockstep -n {release.namespace}"
+        click.echo(f"helm {verb} {chart} -f {directory / VALUES_FILE} {last}")
+    scripts = sorted((directory / INSTALL_DIR).glob("*.sh"))
+    for script in scripts:
+        click.echo(f"ssh {script.stem} sudo sh < {script}")
+    for node in () if release or scripts else nodes:
         click.echo(
             f"{node.api}: copy {directory / node.name} there and run "
             f"`exchange serve --config {node.name}/node.toml`"
-        )
-    state = "it is now current" if is_first else f"select it with `exctl context use {context}`"
-    click.echo(f"added the context {context}; {state}")
-    if venue:
-        endpoints = ",".join(node.api for node in nodes if node.kind != "arbiter")
-        click.echo(
-            f"when they run, in the venue's context: exctl shard add {root.name} {endpoints}"
         )
 
 

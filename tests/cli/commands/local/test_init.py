@@ -83,7 +83,19 @@ def test_an_edit_by_root_keeps_the_owner():
     assert (path.stat().st_uid, path.stat().st_gid) == (10001, 10002)
 
 
-@pytest.mark.parametrize("hosts", ["a,b", "a,,c", "a,b,10.0.0.300", "a:1,a:1,c", "a,b,c:x"])
+@pytest.mark.parametrize(
+    "hosts",
+    [
+        "a,b",
+        "a,,c",
+        "a,b,10.0.0.300",
+        "a:1,a:1,c",
+        "a,b,c:x",
+        "a,b,c --services ../x",
+        "a,b,c --services c --public-name a_b",
+        "a,b,c --kubernetes n",
+    ],
+)
 def test_wrong_hosts_leave_nothing_behind(hosts):
     exchange(f"init prod --hosts {hosts}", 2)
     assert list(Path().iterdir()) == []

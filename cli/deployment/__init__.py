@@ -1,0 +1,1 @@
+"""What `exchange init` writes beyond the nodes: services, systemd installers and Helm values."""

@@ -1,0 +1,85 @@
+"""The Helm values of a new venue, with the content of its Secrets."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from cli.deployment.service_files import FOLDER, KEEP_DAYS, PERSONAL_KEY, write_keys
+from cli.local.cluster_files import DEMO_KINDS
+from exchange.errors import OperatorFault
+from exchange.files.text import replace_text
+
+VALUES_FILE = "values.yaml"
+NODES = tuple(name for name, _ in DEMO_KINDS)
+GROUPS = (
+    *("web", "marketdata", "fix", "orders", "backoffice", "clearing", "audit", "compliance"),
+    *("algos", "consolidator", "kafka", "mirror"),
+)
+_LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+
+
+class Release(NamedTuple):
+    """Where the chart is installed."""
+
+    namespace: str
+    name: str
+
+    @classmethod
+    def parse(cls, text: str) -> Release:
+        """From NAMESPACE or NAMESPACE/RELEASE. Raises OperatorFault."""
+        namespace, _, name = text.strip().partition("/")
+        release = cls(namespace, name or "lockstep")
+        if not all(map(_LABEL.fullmatch, release)):
+            raise OperatorFault(f"--kubernetes {text!r} must be NAMESPACE[/RELEASE], of a-z 0-9 -")
+        return release
+
+    def hosts(self, parts: Sequence[str]) -> list[str]:
+        """The names of some Services, as the chart advertises them."""
+        return [f"{self.name}-{part}.{self.namespace}.svc" for part in parts]
+
+    def aliases(self, parts: Sequence[str]) -> list[str]:
+        """All names that the cluster's DNS gives them."""
+        domains = ["", *(f".{self.namespace}{end}" for end in ("", ".svc", ".svc.cluster.local"))]
+        return [f"{self.name}-{part}{domain}" for part in parts for domain in domains]
+
+
+def write_values(venue: Path, release: Release, edition: str | None, public: Sequence[str]) -> None:
+    """Make the services' keys and values.yaml, which is JSON and private."""
+    # The wildcard covers later groups and shards.
+    write_keys(venue, [*release.aliases(GROUPS), f"*.{release.namespace}.svc", *public])
+    values = {
+        **({"edition": edition} if edition else {}),
+        "fullNames": True,
+        "replaceUnreadyPods": True,
+        "logPercent": 35,
+        "backup": {"keepDays": KEEP_DAYS},
+        "services": {"marketdata": {"cache": "50Gi"}},
+        "servicesConfig": {
+            "personal_data_key_file": f"/lockstep/keys/{PERSONAL_KEY}",
+            "web": {"hosts": [*public, *release.aliases(["web"])]},
+        },
+    }
+    _write(venue, values, (*NODES, FOLDER))
+
+
+def write_shard_values(shard: Path, name: str, nodes: Sequence[str]) -> None:
+    """Write the values that add a shard to a release."""
+    _write(shard, {"shards": {name: {}}}, nodes)
+
+
+def _write(directory: Path, values: Mapping[str, object], folders: Sequence[str]) -> None:
+    secrets = {
+        name: {
+            one.name: one.read_text("utf-8")
+            for one in sorted((directory / name).iterdir())
+            if one.suffix != ".toml"
+        }
+        for name in folders
+    }
+    replace_text(
+        directory / VALUES_FILE, json.dumps({**values, "secrets": secrets}, indent=2) + "\n"
+    )
