@@ -17,8 +17,11 @@ from tests.waiting import until
 
 
 @contextmanager
-def postgres(port=0, standby_of=""):
-    """Yields the URL of an empty database, or of a standby that gets no later commits."""
+def postgres(port=0, standby_of="", inside=()):
+    """Yields the URL of an empty database, or of a standby that gets no later commits.
+
+    `inside` is a command prefix that enters a network namespace.
+    """
     programs = program("initdb", *Path("/usr/lib/postgresql").glob("*/bin")).parent
     user = "nobody" if os.geteuid() == 0 else None  # the server does not run as root
     # With subprocess's own `user`, gRPC's fork handlers run and may crash the child.
@@ -26,7 +29,7 @@ def postgres(port=0, standby_of=""):
     with tempfile.TemporaryDirectory() as folder:
 
         def run(name, *arguments):
-            command = [*as_user, programs / name, "-D", "data", *arguments]
+            command = [*inside, *as_user, programs / name, "-D", "data", *arguments]
             subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL)
 
         if user:
