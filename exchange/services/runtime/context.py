@@ -408,13 +408,16 @@ class Context(Clients, Generic[C]):
         from exchange.services.runtime.state.commit_count import CommitCount
 
         path, client = self.data_dir.with_suffix(".commits"), self._link.client
-        count = CommitCount(self.name, directory_id(self.instance), self.cluster_id, path)
+        writer, is_shared = directory_id(self.instance), store.engine.dialect.name != "sqlite"
+        count = CommitCount(self.name, writer, self.cluster_id, path)
         self.cleanup.callback(count.close)
         self.cleanup.push_async_callback(store.close)  # its last write is counted first
         reported = commit_reports.reported_counts(self.records, self.name)
+        if not is_shared:  # other writers have copies of their own
+            reported = {name: one for name, one in reported.items() if name == writer}
         if await store.count_commits(count, reported):
             await self.notice(commit_reports.WENT_BACK)
-        if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
+        if is_shared:  # before a standby gets the lease
             self.cleanup.push_async_callback(commit_reports.report, client, count)
         self.spawn(commit_reports.keep_reporting(client, count))
         alarm = partial(self.alarm, "went back")
