@@ -44,7 +44,12 @@ def instruments(app: App) -> None:
 @click.option("--start", type=Whole(1), help="First sequence number; default: a snapshot.")
 @click.option("--out", type=click.File("wb"), help="Record an ITCH file instead of printing.")
 @click.option("--limit", type=Whole(1), help="Stop after this many messages.")
-@click.option("--interface", default="", help="Local IPv4 address; default: that towards the line.")
+@click.option(
+    "--interface",
+    default="127.0.0.1",
+    show_default=True,
+    help="Local IPv4 address. If no line is on loopback, it defaults to the one towards the first.",
+)
 @click.option("--tls-ca", type=click.Path(exists=True), help="CA of the service, if it uses TLS.")
 @with_app
 def listen(
@@ -66,14 +71,16 @@ def listen(
     from exchange.services.itch.mold import join_messages
     from exchange.services.itch.receiver import Line, Receiver
 
+    source = click.get_current_context().get_parameter_source("interface")
+    is_default = source is click.core.ParameterSource.DEFAULT
+
     async def work(client: AsyncClient) -> None:
         running = (one.endpoints for one in await client.services() if one.state == "running")
         if not (lines := [Line.of(one) for one in running if "itch" in one]):
             raise OperatorFault("no line is running; start `exchange service run itch`")
         tls = ssl.create_default_context(cafile=tls_ca) if tls_ca else None
-        local = (
-            interface or min(lines, key=lambda x: not x.retransmit.startswith("127.")).interface()
-        )
+        is_on_network = not any(one.retransmit.startswith("127.") for one in lines)
+        local = lines[0].interface() if is_on_network and is_default else interface
         receiver, left = Receiver(lines, start=start or 0, interface=local, tls=tls), limit
         async with aclosing(receiver.messages()) as stream:
             async for messages in stream:
