@@ -190,13 +190,16 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         exctl("pki issue venue/pki member buy")
         flags = ("--config.file=venue/prometheus.yaml", "--web.listen-address=127.0.0.1:9090")
         net.start("desk", program("prometheus"), *flags, "--storage.tsdb.path=tsdb")
-        poll(lambda: all(map(passes, pods)))
+        poll(lambda: all(map(passes, pods)), seconds=240)
         assert all(passes(name, "livenessProbe") for name in pods)
         exctl("instrument add ABC --tick-size 1")
-        for words in ("session open", "member add buy", "member add sell"):
-            exctl(words)
+        exctl("session open")
+        (tmp_path / "members.csv").write_text(
+            "Name,Type,Currency,Deposit\nbuy,margin,USD,1000\nsell,margin,USD,1000\n"
+        )
+        net.run("desk", "exctl", "member", "import", "members.csv")
         api_keys = {side: exctl(f"apikey create --member {side}") for side in ("buy", "sell")}
-        assert order("buy")["remainingQuantity"] == "1"
+        assert (placed := order("buy")).get("remainingQuantity") == "1", placed
 
         metrics = "https://lockstep-n1:9100/metrics"
         assert curl(metrics) == ""

@@ -53,5 +53,10 @@ async def test_an_arbiter_tells_how_it_is(tmp_path: Path) -> None:
         found = await scrape(port)
     finally:
         await node.stop()
-    assert set(found) == {"exchange_epoch", "exchange_disk_free_bytes", "exchange_alarms"}
+    assert set(found) == {
+        "exchange_epoch",
+        "exchange_disk_free_bytes",
+        "exchange_disk_days_left",
+        "exchange_alarms",
+    }
     assert found["exchange_disk_free_bytes"] > 0
