@@ -68,6 +68,7 @@ DOCUMENTS = {
         services.surveillance.cases:Step services.surveillance.watch_lists:Entry
         model.payments:AssetTerms model.shard_moves:Total services.funding.payment:PaymentEntry
         services.funding.removals:Removal services.runtime.state.commit_count:Count
+        feeds.refdata.brand:Brand rpc.access.credential_rule:Change
         services.identity.accounts.limits:Limit services.runtime.announcements:Announcement
         services.web.binance.listen_keys:Grant""",
     "move records": "model.shard_moves:Step",

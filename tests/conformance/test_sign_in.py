@@ -92,10 +92,14 @@ async def test_a_reviewer_enrols_signs_in_with_totp_and_approves_an_account(tmp_
         await eventually(is_renewed)  # and the open dialog stays
         await submit(page, "Save decision", {"Reason": "documents checked"})
         await expect(rows(page, "Reviews")).to_have_count(0)
-        assert await (await v.http("bob")).get("/kyc/status") == {"status": "approved"}
+        assert await (await v.http("bob")).get("/kyc/status") == {
+            "status": "approved",
+            "state": "approved",
+            "message": "",
+        }
 
         await v.admin.update_user("cora", disabled=True)
-        await expect(page.locator(".sign-in")).to_contain_text("cora is disabled")
+        await expect(page.locator(".sign-in")).to_contain_text("Your session has ended")
 
 
 @pytest.mark.covers("oidc-provider-mock", "authlib")
@@ -129,13 +133,13 @@ async def test_an_admin_signs_in_with_oidc_and_approves_a_request(tmp_path, prov
 
         await v.admin.require_approval(["roles"])
         assert await refusal(v.admin.create_user("rita", "risk")) == "APPROVAL_REQUIRED"
-        await page.get_by_role("link", name="Access").click()
+        await page.get_by_role("link", name="Approvals").click()
         await expect(rows(page, "Approvals")).to_contain_text("rita")
         await check_accessible(page)
         await submit(page, "Approve")
         await submit(page, "Confirm")
-        # Both tables change height, which would move the next button during the click.
         await expect(rows(page, "Approvals")).to_have_count(0)
+        await page.get_by_role("link", name="Access").click()
         await expect(rows(page, "Users")).to_have_count(2)
         await submit(page, "Create key")
         await submit(page, "Confirm", {"Named": "ada"})

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.api.v1.customer_service_pb2 import VerifySecondFactorRequest
+from exchange.api.v1.support_service_pb2 import AddCustomerNoteRequest
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
@@ -22,8 +23,11 @@ from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound
 from exchange.services.funding.accounts import (
     bring_home,
+    credential_hold,
+    named_owner,
     owner_of,
     refused,
+    require_no_hold,
     require_no_kill_switch,
     require_open,
     withdrawable,
@@ -51,6 +55,9 @@ from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import Terms, line, terms_of
 from exchange.services.runtime import Principal
 from exchange.services.runtime.lookups import timestamp
+from exchange.services.runtime.peers.credential_changes import hold_withdrawals
+from exchange.services.runtime.personal_data import fingerprint
+from exchange.services.runtime.qr import qr_rows
 
 OPEN_MAX, DAILY_MAX = 20, 200
 """Requests of one kind that an account may have open, and may make in 24 hours."""
@@ -76,7 +83,10 @@ class CustomerDesk:
         if custodian := self._payouts.custodians.get(terms.custodian):
             found = await custodian.address(owner.name, terms.asset, terms.network)
         return pb.GetDepositAddressResponse(
-            address=found.address, memo=found.memo, network=terms.network
+            address=found.address,
+            memo=found.memo,
+            network=terms.network,
+            qr_rows=qr_rows(found.address),
         )
 
     async def CreateDeposit(
@@ -170,6 +180,9 @@ class CustomerDesk:
         key = digest(owner.name, terms.asset, terms.network, address, memo)
         if not (await self._verify(caller, request.code, key) or caller.operator):
             raise refused("adding an address needs an authenticator; ask staff to add it")
+        is_new = not await self._store.rows(ADDRESSES.select().filter_by(id=key))
+        if is_new and caller.operator and self._is_customers(owner.account_id):
+            await hold_withdrawals(self._ctx, caller, owner.name, "withdrawal addresses")
         usable_ns = (
             terms.address_delay_hours and time.time_ns() + terms.address_delay_hours * DAY_NS // 24
         )
@@ -196,9 +209,13 @@ class CustomerDesk:
         """The whole allow-list."""
         owner = await owner_of(self._ctx, request, call.principal)
         query = ADDRESSES.select().filter_by(owner=owner.name).order_by("asset", "usable_ns", "id")
-        return pb.ListWithdrawalAddressesResponse(
+        answer = pb.ListWithdrawalAddressesResponse(
             addresses=map(_entry, await self._store.rows(query))
         )
+        if hold := credential_hold(self._ctx, owner.name):
+            answer.hold_end_time.FromDatetime(hold[0])
+            answer.hold_reason = hold[1]
+        return answer
 
     async def RemoveWithdrawalAddress(
         self, request: Any, call: Call
@@ -217,6 +234,37 @@ class CustomerDesk:
 
         await self._books.exclusively(remove)
         return pb.RemoveWithdrawalAddressResponse()
+
+    def fingerprint(self, raw: bytes) -> str:
+        """What the log keeps of a held request."""
+        return fingerprint(self._store, raw)
+
+    def concerns_customer(self, request: pb.AddWithdrawalAddressRequest) -> bool:
+        """Whether staff add the address for a customer."""
+        if not request.member:
+            raise invalid("member", "is required")
+        return self._is_customers(
+            named_owner(self._ctx, f"{request.member}/{request.account}").account_id
+        )
+
+    def _is_customers(self, account_id: int) -> bool:
+        account = self._ctx.directory.account(account_id)
+        return bool(account and account.independent)
+
+    async def _address_sentence(self, request: pb.AddWithdrawalAddressRequest) -> str:
+        """It enters the log, so the address goes into the customer's notes."""
+        terms, (address, memo) = terms_of(self._ctx.records, request.asset), _destination(request)
+        check_address(address, terms.network)
+        owner = named_owner(self._ctx, f"{request.member}/{request.account}")
+        proposal = f"{terms.asset} to {address}" + (memo and f" with memo {memo}")
+        tag = self.fingerprint(f"{owner.name} {proposal}".encode())[:16]
+        text = f"Proposed withdrawal address {tag}: {proposal}"
+        await self._ctx.client.call(
+            AddCustomerNoteRequest(
+                request_id=tag, member=owner.member, account=owner.account, text=text
+            )
+        )
+        return f"Allow {owner.name} to withdraw {terms.asset} to address {tag} in their notes."
 
     def _done(self, one: Payment, call: Call) -> pb.Payment:
         self._ctx.audit("action", call.principal, one.kind, f"{one.id} of {one.owner}: {one.state}")
@@ -257,6 +305,7 @@ class CustomerDesk:
         require_open(self._ctx, owner)
         if kind != DEPOSIT:
             require_no_kill_switch(self._ctx, owner)
+            require_no_hold(self._ctx, owner)
             require_no_stop(self._ctx.records, *owner.split("/", 1))
         if terms.deposits_paused if kind == DEPOSIT else terms.withdrawals_paused:
             raise refused(f"{kind}s of {terms.asset} are paused")

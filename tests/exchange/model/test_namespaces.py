@@ -30,14 +30,14 @@ surveillance.announcements surveillance.cases surveillance.insiders surveillance
 venue.funding venue.listing venue.settings web.countdown web.listen_key web.order_list
 """
 MIRRORED = """shard.map shard.symbol auth.user auth.sub_accounts auth.key auth.session auth.policy
-kyc.status parties clearing.own_account"""
+kyc.status parties clearing.own_account venue.brand"""
 IN_CUT = """shard.inbox shard.received shard.outbox shard.move shard.step shard.parcel shard.symbol
 shard.map shard.self"""
 WRITTEN_ON_A_FULL_DISK = """runtime.consumer runtime.lease fix.scope ouch.session shard.control
 shard.copied shard.compared auth.inherited_stops web.countdown algos.breaches kafka.sink
-funding.removal"""
+funding.removal auth.change"""
 DELETED_ON_A_FULL_DISK = """auth.key auth.session auth.user auth.invitation web.listen_key
-runtime.consumer runtime.lease web.countdown"""
+runtime.consumer runtime.lease web.countdown auth.change"""
 STOPPED_ON_A_FULL_DISK = """auth.key auth.session auth.user kyc.status funding.asset algos.parents
 funding.mark"""
 USES_RECORDS = r"store\.namespaces|\b(put|get|delete|list|write)_record|records\.\w+\([\"A-Z]"
