@@ -19,7 +19,8 @@ from exchange.redaction import conceal, redact
 _TABLES: Final = (
     "SELECT count(*) FROM pg_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema')"
 )
-_HEAD_LINES: Final = 20
+_HEAD_LINES: Final = 24
+_BLOCK_BYTES: Final = 1 << 16
 _TOO_NEW: Final = b"SET transaction_timeout = 0;\n"
 """From release 17 on, pg_restore writes it even for a server that does not know the setting."""
 _BEGIN_LOAD: Final = f"""BEGIN ISOLATION LEVEL READ COMMITTED;
@@ -89,7 +90,9 @@ def load(url: str, content: Iterable[bytes], then: str = "") -> bool:
 
 
 def _write_script(what: str, content: Iterable[bytes], script: IO[bytes]) -> None:
-    options = "--no-owner", "--no-privileges", "--file=-"
+    """Write a dump as SQL that neither begins nor ends a transaction."""
+    # Without --single-transaction, the script would commit after any large objects.
+    options = "--single-transaction", "--no-owner", "--no-privileges", "--file=-"
 
     def feed(pipe: IO[bytes]) -> None:
         with suppress(BrokenPipeError), pipe:
@@ -98,9 +101,13 @@ def _write_script(what: str, content: Iterable[bytes], script: IO[bytes]) -> Non
     with _running(what, "", "pg_restore", *options) as process, ThreadPoolExecutor(1) as thread:
         feeding = thread.submit(feed, cast("IO[bytes]", process.stdin))
         with cast("IO[bytes]", process.stdout) as lines:
-            script.writelines(x for x in islice(lines, _HEAD_LINES) if x != _TOO_NEW)
-            shutil.copyfileobj(lines, script)
+            head = islice(lines, _HEAD_LINES)
+            held = b"".join(x for x in head if x not in {_TOO_NEW, b"BEGIN;\n"})
+            while block := lines.read(_BLOCK_BYTES):
+                script.write(held[:-_BLOCK_BYTES])
+                held = held[-_BLOCK_BYTES:] + block
         feeding.result()
+    script.write(b"\n".join(held.rsplit(b"\nCOMMIT;\n", 1)))
 
 
 @contextmanager

@@ -222,3 +222,16 @@ def test_one_of_several_loads_wins_and_a_failed_one_leaves_nothing():
             won = pool.map(lambda _: dumps.load(url, [dump], "INSERT INTO t VALUES (0)"), range(3))
         assert sorted(won) == [False, False, True]
         assert sql(url, "SELECT count(*) FROM t") == [(100_001,)]
+
+
+@pytest.mark.conformance
+def test_a_load_that_fails_after_large_objects_leaves_nothing():
+    with postgres() as url:
+        sql(url, "CREATE TABLE t AS SELECT 'COMMIT;' AS word, lo_from_bytea(0, 'x') AS object")
+        dump = b"".join(dumps.dump("s", url))
+        sql(url, "SELECT lo_unlink(object) FROM t; DROP TABLE t")
+        with pytest.raises(StoreError, match="division by zero"):
+            dumps.load(url, [dump], "SELECT 1 / 0")
+        assert dumps.is_empty(url)
+        assert dumps.load(url, [dump])
+        assert sql(url, "SELECT word, lo_get(object) FROM t") == [("COMMIT;", b"x")]
