@@ -6,6 +6,7 @@ Every layer may import this module, as it may `storage.platform`.
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -70,8 +71,11 @@ def fsync_directory(path: Path) -> None:
 
 
 def _keep_owner(descriptor: int, path: Path) -> None:
-    """A file that root replaces must stay readable for the service that owns it."""
-    if os.geteuid() == 0:
+    """A file that root replaces must stay readable for the service that owns it.
+
+    In a directory such as /tmp, anybody may have put the former file there.
+    """
+    if os.geteuid() == 0 and not path.parent.stat().st_mode & stat.S_ISVTX:
         with suppress(FileNotFoundError, PermissionError):  # a new file, or root without the right
             former = path.stat()
             if former.st_uid or former.st_gid:

@@ -54,3 +54,16 @@ def test_a_file_that_must_not_be_overwritten_stays(tmp_path):
         file.write(b"second")
 
     assert contents(tmp_path) == {"key": b"first"}
+
+
+@pytest.mark.parametrize(("mode", "is_kept"), [(0o700, True), (0o1777, False)])
+def test_root_keeps_a_files_owner_unless_anybody_could_have_made_it(tmp_path, mode, is_kept):
+    (path := tmp_path / "key").touch()
+    if os.geteuid() == 0:
+        os.chown(path, 1000, 1000)
+    tmp_path.chmod(mode)
+
+    with mock.patch.object(os, "geteuid", return_value=0), mock.patch.object(os, "fchown") as give:
+        write_durably(path, b"secret")
+
+    assert give.called == is_kept
