@@ -18,7 +18,7 @@ from cli.local.local_auth import invite_first_admin, local_token
 from cli.local.local_edition import not_settled, settle_edition
 from cli.local.local_exchange import forget_endpoint, running, write_endpoint
 from cli.local.own_clients import own_client
-from cli.local.service_process import ServiceProcess, services_notice
+from cli.local.service_process import DATA_DIR, ServiceProcess, services_notice
 from cli.local.shard_files import (
     SHARDS_DIR,
     LocalShard,
@@ -137,6 +137,7 @@ class LocalVenue:
         """Returns only if the venue cannot start."""
         from exchange.client import ClientError
         from exchange.services.mirror.copier import run_mirror
+        from exchange.services.runtime.drill import is_drill
         from exchange.services.shards.courier import run_courier
 
         while not all(one.endpoints or one.ended is not None for one in self._shards):  # noqa: ASYNC110 - processes tell nobody
@@ -144,7 +145,8 @@ class LocalVenue:
         up = {one.shard.name: one.endpoints for one in self._shards if one.endpoints}
         stopped = [one.shard.name for one in self._shards if one.shard.name not in up]
         home = self._shards[0].shard.name
-        if not up:
+        # In a drill, the directory's entry of a stopped shard may still lead to the original.
+        if not up or (stopped and is_drill(self._data / DATA_DIR)):
             click.echo(f"exchange: shard {', '.join(stopped)} did not start", err=True)
             return
         try:

@@ -6,6 +6,7 @@ Stores go back as they were backed up. A service that is ahead of the restored l
 from __future__ import annotations
 
 import shutil
+import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -83,12 +84,14 @@ class Restore(NamedTuple):
                 lay_out_shards(new, len(names), port, single=single, names=names)
                 ports = [row.port for row in read_layout(new).shards]
             for name, own in zip(names, ports, strict=True):
-                done[name] = self._log(name, places[name], None if single else own, "", key)
+                cluster = f"drill-{uuid.uuid4().hex[:12]}" if self.is_drill else ""
+                done[name] = self._log(name, places[name], None if single else own, cluster, key)
                 root = new if name == names[0] else places[name]
                 self._local_services(name, root, tables[name])
                 self._mark_fix(name, Stores(tables[name], root, root / DATA_DIR), loads)
                 if self.is_drill:
-                    _write_private(root / DATA_DIR / DRILL_FILE, [own_databases])
+                    mark = f"{cluster}\n".encode(), own_databases
+                    _write_private(root / DATA_DIR / DRILL_FILE, mark)
                 if port == 0:
                     backups.use_free_ports(root)
             self._load(loads)
@@ -127,7 +130,9 @@ class Restore(NamedTuple):
         restored = sorted({part.service for part in parts})
         for name in restored:
             refuse_occupied(stores.data_dir / name)
-        self._load(loads := self._loads({shard: stores}, names))
+        loads = self._loads({shard: stores}, names)
+        self._refuse_lost_databases(stores, parts)
+        self._load(loads)
         (busy := stores.data_dir / "INCOMPLETE").mkdir(parents=True)
         self._write(stores, parts)
         if FIX in restored:
@@ -135,8 +140,19 @@ class Restore(NamedTuple):
         busy.rmdir()
         return restored
 
+    def _refuse_lost_databases(self, stores: Stores, parts: Iterable[StorePart]) -> None:
+        """The chart always passes --keep-databases, so that is no consent to start without one."""
+        dumped = {part.name for part in self.backup.manifest.stores if part.kind == DUMP}
+        for part in (one for one in parts if one.kind == DATABASE and one.name not in dumped):
+            if postgres.is_empty(url := stores.setting(part.service, "database")):
+                raise BackupError(
+                    f"the backup lacks database {part.name}, and {postgres.address(url)} is empty. "
+                    "Restore it by other means or use a complete backup. To go on without its "
+                    "data, create any table in it. Nothing was changed."
+                )
+
     def _drill_databases(self, shards: Mapping[str, dict[str, Any]]) -> bytes:
-        """The content of the drill's mark. Raises BackupError if one is the original's."""
+        """Their lines in the drill's mark. Raises BackupError if one is the original's."""
         parts = [part for shard in shards for part in self._parts(shard, DATABASE)]
         used = {postgres.address(shards[one.shard][one.service]["database"]) for one in parts}
         for name in sorted(used & {part.name for part in parts}):

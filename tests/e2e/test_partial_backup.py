@@ -17,6 +17,7 @@ from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.e2e.test_backup import offline
 from tests.e2e.test_venue_backup import in_thread
+from tests.exchange.services.runtime.test_lost_commits import sql
 from tests.service_rig import venue
 
 pytestmark = pytest.mark.slow
@@ -59,6 +60,12 @@ async def test_a_failing_dump_leaves_the_log_and_the_signing_keys(tmp_path, monk
         async with venue(tmp_path, *config, "identity", "backup", config=config) as v:
             backup = "--endpoints", v.endpoint, "venue", "backup", night
             assert "version mismatch" in await in_thread(*backup, code=6)
+        (pod := tmp_path / "pod.toml").write_text(f'data_dir = "p"\naudit.database = "{url}"')
+        as_helm = "venue", "restore", night, "--only=audit", "--keep-databases", "--services", pod
+        sql(url, "DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+        assert "is empty" in offline(*as_helm, code=1)
+        sql(url, "CREATE TABLE restored ()")
+        offline(*as_helm)
     manifest = VenueBackup(night).manifest
     assert manifest.missing == ["audit", "orders"]
     assert {"signing-keys.json", "store.sqlite"} <= {one.name for one in manifest.stores}

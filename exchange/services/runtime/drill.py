@@ -14,7 +14,7 @@ from exchange.errors import OperatorFault
 from exchange.files import postgres
 
 DRILL_FILE: Final = "DRILL"
-"""It lists the drill's own databases, one HOST:PORT/NAME a line."""
+"""The id of the drill's cluster, then its own databases, one HOST:PORT/NAME a line."""
 
 NOTICE: Final = "this is a restore drill: nothing is sent to buckets, brokers, mail or custodians"
 
@@ -40,9 +40,18 @@ def is_drill(data_dir: str | Path) -> bool:
     return Path(data_dir, DRILL_FILE).exists()
 
 
+def require_own_cluster(data_dir: Path, cluster_id: str) -> None:
+    """Raise OperatorFault for another cluster: the original accepts the drill's credentials."""
+    if _lines(data_dir)[:1] != [cluster_id]:
+        raise OperatorFault(
+            f"`endpoints` leads to cluster {cluster_id}, which is not this drill's; "
+            "start the drill with `exchange up`"
+        )
+
+
 def isolate(table: Mapping[str, Any], data_dir: Path) -> tuple[dict[str, Any], set[str]]:
     """A drill's configuration, and the services that it must not run. Raises OperatorFault."""
-    own = (data_dir / DRILL_FILE).read_text("utf-8").splitlines()
+    own = _lines(data_dir)[1:]
     kept = copy.deepcopy(dict(table))
     for name, keys in IGNORED.items():
         for key in keys.split():
@@ -57,3 +66,7 @@ def isolate(table: Mapping[str, Any], data_dir: Path) -> tuple[dict[str, Any], s
             )
     signs_in_token = kept.get("audit", {}).get("pkcs11")
     return kept, {"kafka", "consolidator", *(["audit"] if signs_in_token else [])}
+
+
+def _lines(data_dir: Path) -> list[str]:
+    return (data_dir / DRILL_FILE).read_text("utf-8").splitlines()

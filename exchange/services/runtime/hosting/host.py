@@ -15,6 +15,7 @@ from exchange.rpc.access.access_gaps import GapMarker
 from exchange.services.runtime.access.authentication import Verifier
 from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.context import Shared
+from exchange.services.runtime.drill import require_own_cluster
 from exchange.services.runtime.hosting.runner import Runner
 from exchange.services.runtime.ipc.directory_lock import DirectoryLock, process_instance
 from exchange.services.runtime.link.cluster_link import ClusterLink, log
@@ -69,6 +70,8 @@ class ServiceHost:
         for node in link.nodes:
             self._spawn(link.keep_reporting(node))
         await _until_connected(link)
+        if self._plan.is_drill:
+            require_own_cluster(Path(settings.data_dir), link.latest.header.cluster_id)
         await reference.load()
         self._spawn(reference.follow())
         self._spawn(verifier.keep_checking())
