@@ -6,8 +6,9 @@ Every layer may import this module, as it may `storage.platform`.
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -41,6 +42,7 @@ def new_file(
         with open(partial, "x+b", opener=create) as file:
             yield file
             file.flush()
+            _keep_owner(file.fileno(), path)
             if mode is not None:
                 os.fchmod(file.fileno(), mode)
             flush_all(file.fileno())
@@ -66,3 +68,15 @@ def fsync_directory(path: Path) -> None:
         flush_all(fd)
     finally:
         os.close(fd)
+
+
+def _keep_owner(descriptor: int, path: Path) -> None:
+    """A file that root replaces must stay readable for the service that owns it.
+
+    In a directory such as /tmp, anybody may have put the former file there.
+    """
+    if os.geteuid() == 0 and not path.parent.stat().st_mode & stat.S_ISVTX:
+        with suppress(FileNotFoundError, PermissionError):  # a new file, or root without the right
+            former = path.stat()
+            if former.st_uid or former.st_gid:
+                os.fchown(descriptor, former.st_uid, former.st_gid)

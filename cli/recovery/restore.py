@@ -6,6 +6,7 @@ Stores go back as they were backed up. A service that is ahead of the restored l
 from __future__ import annotations
 
 import shutil
+import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -29,12 +30,20 @@ from exchange.services.backup.named_files import settings_of
 from exchange.services.backup.stores import DATABASE, DUMP, FILE, PLACES, Stores
 from exchange.services.fix.config import RESTORED_FILE
 from exchange.services.runtime.definition import load_service
+from exchange.services.runtime.drill import DRILL_FILE
+from exchange.services.runtime.state.store_errors import BEHIND
 from storage.durable import PRIVATE, fsync_directory, write_durably
 from storage.encryption.keyring import master_for
 from storage.marker import MARKER_FILE
 
 KEYS_DIR: Final = "keys"
 FIX: Final = "fix"
+_MARK_FIX: Final = f"""DO $$ BEGIN
+    IF to_regclass('fix_sessions') IS NOT NULL THEN
+        INSERT INTO service_state VALUES ('{FIX}!{BEHIND}', 0, 1, 0) ON CONFLICT DO NOTHING;
+    END IF;
+END $$"""  # noqa: S608 - constants
+"""Part of the load, since the process that loads a shared database need not be the gateway's."""
 _OUTSIDE: Final = frozenset({"brokers", "webhook_urls", "webhooks", "smtp", "url", "venues"})
 """Settings through which a restored venue reaches what the original did."""
 
@@ -46,6 +55,7 @@ class Restore(NamedTuple):
         cut: the last entry of each shard.
         keep_databases: leave PostgreSQL as it is.
         notes: gets what the operator should know.
+        is_drill: the local venue must reach nothing of the original's.
     """
 
     backup: VenueBackup
@@ -53,6 +63,7 @@ class Restore(NamedTuple):
     key: str
     keep_databases: bool
     notes: list[str]
+    is_drill: bool = False
 
     def venue(
         self, data: Path, port: int, *, single: bool, databases: Sequence[str]
@@ -63,6 +74,7 @@ class Restore(NamedTuple):
         names = list(self.cut)
         tables = {name: self._local_tables(name) for name in names}
         _redirect(tables.values(), databases)
+        own_databases = self._drill_databases(tables) if self.is_drill else b""
         loads = self._loads({name: Stores(one, data, data) for name, one in tables.items()})
         with new_directory(data):
             new, done = data / "restoring", {}  # inside, since `data` may be a mount point
@@ -72,10 +84,14 @@ class Restore(NamedTuple):
                 lay_out_shards(new, len(names), port, single=single, names=names)
                 ports = [row.port for row in read_layout(new).shards]
             for name, own in zip(names, ports, strict=True):
-                done[name] = self._log(name, places[name], None if single else own, "", key)
+                cluster = f"drill-{uuid.uuid4().hex[:12]}" if self.is_drill else ""
+                done[name] = self._log(name, places[name], None if single else own, cluster, key)
                 root = new if name == names[0] else places[name]
                 self._local_services(name, root, tables[name])
                 self._mark_fix(name, Stores(tables[name], root, root / DATA_DIR), loads)
+                if self.is_drill:
+                    mark = f"{cluster}\n".encode(), own_databases
+                    _write_private(root / DATA_DIR / DRILL_FILE, mark)
                 if port == 0:
                     backups.use_free_ports(root)
             self._load(loads)
@@ -114,13 +130,38 @@ class Restore(NamedTuple):
         restored = sorted({part.service for part in parts})
         for name in restored:
             refuse_occupied(stores.data_dir / name)
-        self._load(loads := self._loads({shard: stores}, names))
+        loads = self._loads({shard: stores}, names)
+        self._refuse_lost_databases(stores, parts)
+        self._load(loads)
         (busy := stores.data_dir / "INCOMPLETE").mkdir(parents=True)
         self._write(stores, parts)
         if FIX in restored:
             self._mark_fix(shard, stores, loads)
         busy.rmdir()
         return restored
+
+    def _refuse_lost_databases(self, stores: Stores, parts: Iterable[StorePart]) -> None:
+        """The chart always passes --keep-databases, so that is no consent to start without one."""
+        dumped = {part.name for part in self.backup.manifest.stores if part.kind == DUMP}
+        for part in (one for one in parts if one.kind == DATABASE and one.name not in dumped):
+            if postgres.is_empty(url := stores.setting(part.service, "database")):
+                raise BackupError(
+                    f"the backup lacks database {part.name}, and {postgres.address(url)} is empty. "
+                    "Restore it by other means or use a complete backup. To go on without its "
+                    "data, create any table in it. Nothing was changed."
+                )
+
+    def _drill_databases(self, shards: Mapping[str, dict[str, Any]]) -> bytes:
+        """Their lines in the drill's mark. Raises BackupError if one is the original's."""
+        parts = [part for shard in shards for part in self._parts(shard, DATABASE)]
+        used = {postgres.address(shards[one.shard][one.service]["database"]) for one in parts}
+        for name in sorted(used & {part.name for part in parts}):
+            raise BackupError(f"a drill needs an empty database of its own: --database {name}=URL")
+        return "\n".join(sorted(used)).encode()
+
+    def _note_shared(self, setting: str, detail: str = "") -> None:
+        if not self.is_drill:
+            self.notes.append(f"{setting} is still the original's{detail}; for a test, use --drill")
 
     def _log(self, shard: str, data: Path, port: int | None, cluster: str, key: str) -> Restored:
         part, last = self.backup.shards[shard], self.cut[shard]
@@ -151,7 +192,7 @@ class Restore(NamedTuple):
             table = tables.get(service)
             if isinstance(table, dict) and (place := str(table.get(key, ""))):
                 if place.lower().startswith("s3://"):
-                    self.notes.append(f"{service}.{key} is still the original's: {place}")
+                    self._note_shared(f"{service}.{key}", f": {place}")
                 elif not postgres.is_postgres(place) or key != "database":
                     del table[key]
         for part in self._parts(shard, DATABASE):
@@ -161,7 +202,7 @@ class Restore(NamedTuple):
             if name in files:
                 table[key] = f"{KEYS_DIR}/{name}"
             elif key in _OUTSIDE:
-                self.notes.append(f"{name} in {CONFIG_FILE} is still the original's")
+                self._note_shared(f"{name} in {CONFIG_FILE}")
         return tables
 
     def _local_services(self, shard: str, root: Path, tables: dict[str, Any]) -> None:
@@ -197,6 +238,13 @@ class Restore(NamedTuple):
                 url = stores.setting(part.service, "database")
                 if not postgres.is_postgres(url):
                     raise BackupError(f"{part.service} was on PostgreSQL; set its `database`")
+                if part.name not in dumps:
+                    if not self.keep_databases:
+                        raise BackupError(
+                            f"the backup lacks database {part.name}. Restore it by other means, "
+                            "and pass --keep-databases. Nothing was changed."
+                        )
+                    continue
                 load = loads.setdefault(postgres.address(url), (url, dumps[part.name]))
                 if load[1] != dumps[part.name]:
                     raise BackupError(
@@ -216,7 +264,15 @@ class Restore(NamedTuple):
 
     def _load(self, loads: Iterable[tuple[str, StorePart]]) -> None:
         for url, dump in loads:
-            postgres.load(url, self.backup.content(dump))
+            has_fix = any(
+                (part.kind, part.service, part.name) == (DATABASE, FIX, dump.name)
+                for part in self.backup.manifest.stores
+            )
+            if not postgres.load(url, self.backup.content(dump), _MARK_FIX if has_fix else ""):
+                filled = f"database {postgres.address(url)} was filled by another process meanwhile"
+                if not self.keep_databases:
+                    raise BackupError(f"{filled}; pass --keep-databases to go on with it")
+                self.notes.append(filled)
 
 
 def _redirect(shards: Iterable[dict[str, Any]], databases: Sequence[str]) -> None:

@@ -28,11 +28,12 @@ from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation
 from exchange.feeds.index.history import History
 from exchange.feeds.refdata.records import alarm_text
+from exchange.files.disk_forecast import DiskForecast
 from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.ouch.connection import commands_per_turn
 from exchange.gateway.server import GatewayServer
 from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
-from exchange.model.store.namespaces import POLICIES
+from exchange.model.store.namespaces import BACKUPS, POLICIES
 from exchange.model.venue.editions import edition_notice
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8
@@ -52,6 +53,7 @@ from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
 from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
 from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
+from exchange.rpc.access.access_gaps import GapMarker
 from exchange.rpc.access.access_log import Origin
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.access.principal import Principal
@@ -125,6 +127,7 @@ class MarketHost:
         self._data = data
         self._log = replicated
         self._around = around
+        self._disk = DiskForecast()
         self._started_at_ns = time.time_ns()
         self._logged_edition = ""
         self.clock = clock_of(config)
@@ -133,6 +136,7 @@ class MarketHost:
         self._capacity: CapacityWatch | None = None
         self._traces: OrderTraces | None = None
         self._pruner: Pruner | None = None
+        self._gaps: GapMarker | None = None
         self._credentials: Credentials | None = None
         self._server: GatewayServer | None = None
         self._metrics: asyncio.Server | None = None
@@ -227,6 +231,9 @@ class MarketHost:
     async def _serve(self, core: MarketCore, capacity: CapacityWatch) -> None:
         # Once: what somebody spoiled in the files since would end the node, and is only an alarm.
         self._credentials = self._credentials or Credentials(self.config)
+        access_log, owner = self._credentials.access_log, f"node {self.config.node_name}"
+        self._gaps = GapMarker(self._data.path / "access.unread", access_log, owner)
+        await asyncio.to_thread(self._gaps.open)
         self._server = GatewayServer(
             core,
             self.config,
@@ -274,6 +281,9 @@ class MarketHost:
         if self._core is not None:
             await self._core.stop()
             self._core = self._capacity = None
+        if self._gaps is not None:
+            await asyncio.to_thread(self._gaps.close)
+            self._gaps = None
         if self._traces is not None:
             await asyncio.to_thread(self._traces.close)
             self._traces = None
@@ -322,6 +332,7 @@ class MarketHost:
     def _describe(self, core: MarketCore) -> list[NodeStatus]:
         host = self.config.listen_address()[0]
         statistics, why_python = core.statistics, core.why_python_path
+        backup_s = core.directory.records.decoded(BACKUPS, "complete", int) or 0
         own = NodeStatus(
             name=self.config.node_name,
             role=core.role,
@@ -339,6 +350,8 @@ class MarketHost:
             pending_commands=core.pending_commands,
             subscribers=core.feeds.subscriber_count,
             disk_free_bytes=self._data.free_bytes(),
+            backup_s=backup_s if 0 < backup_s < 2 * time.time() else 0,
+            disk_days_left=self._disk.days_left,
             alarms=self.alarms.texts,
             memory_needed_bytes=self._capacity.needed_bytes if self._capacity else 0,
             memory_limit_bytes=self._capacity.limit_bytes if self._capacity else 0,
@@ -463,7 +476,8 @@ class MarketHost:
     def _check_disk(self) -> None:
         reserve = self.config.limits.disk_reserve_bytes
         text = ""
-        if self._data.free_bytes() < reserve:
+        self._disk.note(time.monotonic(), free := self._data.free_bytes())
+        if free < reserve:
             way_on = "" if self._around.cluster is None else ": `exctl cluster transfer` to another"
             text = (
                 f"{self._data.path}: free disk is below the reserve of {reserve >> 20} MiB "

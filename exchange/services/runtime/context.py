@@ -24,7 +24,6 @@ from exchange.model.versions.stored_format import Unreadable
 from exchange.redaction import redact
 from exchange.rpc.access.access_log import AccessLog, Origin
 from exchange.rpc.access.principal import NOBODY, Principal
-from exchange.rpc.access.tls_context import server_context
 from exchange.rpc.call import Policy
 from exchange.services.runtime.access import listeners
 from exchange.services.runtime.access.access_events import (
@@ -33,8 +32,11 @@ from exchange.services.runtime.access.access_events import (
     unread_access_logs,
 )
 from exchange.services.runtime.access.authentication import Authentication, Verifier
+from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.edition_defaults import config_under
+from exchange.services.runtime.ipc.directory_lock import directory_id
 from exchange.services.runtime.link.cluster_link import ClusterLink
+from exchange.services.runtime.link.dependency_watch import DependencyWatch
 from exchange.services.runtime.link.lease import Lease
 from exchange.services.runtime.link.reference_data import ReferenceData
 from exchange.services.runtime.link.shard_logs import ShardLogs
@@ -44,6 +46,7 @@ from exchange.services.runtime.shard import Clients, Diverged, Shard
 from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.state.rebuilding import SUFFIX, set_aside
 from exchange.services.runtime.state.rewinding import Notices, Rewinds
+from exchange.services.runtime.state.store_errors import LOST_AT
 
 if TYPE_CHECKING:
     from exchange.rpc.order_traces import OrderTraces
@@ -62,6 +65,8 @@ class Shared(NamedTuple):
     reference: ReferenceData
     verifier: Verifier
     logs: ShardLogs
+    certificates: Certificates
+    dependencies: DependencyWatch
     traces: OrderTraces | None = None
 
 
@@ -128,6 +133,11 @@ class Context(Clients, Generic[C]):
     def connected(self) -> bool:
         """Whether any data node answers."""
         return self._link.connected
+
+    @property
+    def answering_nodes(self) -> set[str]:
+        """The names of the data nodes that answer."""
+        return {node.name for node in self._link.nodes if node.role}
 
     @property
     def seq(self) -> int | None:
@@ -259,6 +269,7 @@ class Context(Clients, Generic[C]):
         store.on_failure = self.fail
         self.cleanup.push_async_callback(store.close)
         await store.migrate(migrations)
+        await self._count_commits(store)
         if rewind == "start over":
             rewind = partial(start_over, self.name, is_own=not url)
         if callable(rewind):
@@ -362,8 +373,8 @@ class Context(Clients, Generic[C]):
         return listeners.advertised(host, port, self.settings)
 
     def tls(self) -> ssl.SSLContext | None:
-        """The TLS 1.3 context for listeners; None if `[tls]` is not configured."""
-        return server_context(self.settings.tls)
+        """The TLS 1.3 context for listeners, which follows renewals; None without a certificate."""
+        return self._shared.certificates.public
 
     async def serve_grpc(self, *apis: Any, policies: Sequence[Policy] = ()) -> None:
         """Serve and publish gRPC services, given as descriptor, servicer, descriptor, ..."""
@@ -391,6 +402,26 @@ class Context(Clients, Generic[C]):
                 task.cancel()
             await asyncio.wait(self._tasks)
         await self.cleanup.aclose()
+
+    async def _count_commits(self, store: Store) -> None:
+        from exchange.services.runtime.state import commit_reports
+        from exchange.services.runtime.state.commit_count import CommitCount
+
+        path, client = self.data_dir.with_suffix(".commits"), self._link.client
+        writer, is_shared = directory_id(self.instance), store.engine.dialect.name != "sqlite"
+        count = CommitCount(self.name, writer, self.cluster_id, path)
+        self.cleanup.callback(count.close)
+        self.cleanup.push_async_callback(store.close)  # its last write is counted first
+        reported = commit_reports.reported_counts(self.records, self.name)
+        if not is_shared:  # other writers have copies of their own
+            reported = {name: one for name, one in reported.items() if name == writer}
+        if await store.count_commits(count, reported):
+            await self.notice(commit_reports.WENT_BACK)
+        if is_shared:  # before a standby gets the lease
+            self.cleanup.push_async_callback(commit_reports.report, client, count)
+        self.spawn(commit_reports.keep_reporting(client, count))
+        alarm = partial(self.alarm, "went back")
+        self.spawn(commit_reports.hold_alarm(alarm, store.marks.get(LOST_AT, 0)))
 
     def _enter(self, state: str) -> None:
         if state != self.state:

@@ -15,6 +15,7 @@ from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.services.runtime.definition import Service, load_service, service_names
+from exchange.services.runtime.drill import is_drill, isolate
 from exchange.services.runtime.ipc.copies import Copies
 from exchange.services.runtime.ipc.shared_memory import SharedMemory
 
@@ -30,6 +31,17 @@ class ClusterAccess(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     token_file: str = ""
     ca_file: str = ""
+    certificate_file: str = ""
+    key_file: str = ""
+
+
+class PublicTls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The certificate of web, FIX and ITCH, such as one that browsers trust.
+
+    Attributes:
+        certificate_file, key_file: the chain and its key; "" = those of `tls`.
+    """
+
     certificate_file: str = ""
     key_file: str = ""
 
@@ -55,7 +67,8 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         personal_data_key_file: encrypts the personal data in the services' databases; "" = none.
         former_personal_data_key_file: the key that is being replaced or removed.
         cluster: credentials for the cluster.
-        tls: for every listener of the services. Required beyond loopback.
+        tls: for the services' listeners, from the nodes' authority. Required beyond loopback.
+        public_tls: replaces that certificate for web, FIX and ITCH.
     """
 
     endpoints: str | tuple[str, ...] = "127.0.0.1:7001"
@@ -73,6 +86,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tls: TlsConfig = TlsConfig()
     tracing: TracingConfig = TracingConfig()
     free_ports: bool = False
+    public_tls: PublicTls = PublicTls()
 
 
 class Placement(NamedTuple):
@@ -105,6 +119,7 @@ class Plan(NamedTuple):
     base: Path
     placement: Placement | None = None
     explicit: frozenset[str] = frozenset()
+    is_drill: bool = False
 
     @property
     def web_processes(self) -> int:
@@ -116,6 +131,17 @@ def make_plan(
     services: Mapping[str, Service], table: Mapping[str, Any], base: Path, source: str = "settings"
 ) -> Plan:
     """Check a configuration, including the tables of services that run elsewhere."""
+    plan = _checked(services, table, base, source)
+    if is_drill(plan.settings.data_dir):
+        table, stopped = isolate(table, Path(plan.settings.data_dir))
+        services = {name: one for name, one in services.items() if name not in stopped}
+        return _checked(services, table, base, source)._replace(is_drill=True)
+    return plan
+
+
+def _checked(
+    services: Mapping[str, Service], table: Mapping[str, Any], base: Path, source: str
+) -> Plan:
     known = {name: load_service(name) for name in service_names() if name in table} | {**services}
     fields = [(name, service.config, None) for name, service in known.items()]
     kind: Any = msgspec.defstruct("Settings", fields, bases=(Settings,))
@@ -129,7 +155,7 @@ def make_plan(
             load_service(name)
         parse_address(f"grpc_listen.{name}", address)
     placed: dict[str, Any] = {"data_dir": str(base / settings.data_dir)}
-    for key in ("cluster", "tls"):
+    for key in ("cluster", "tls", "public_tls"):
         part = getattr(settings, key)
         if bool(part.certificate_file) != bool(part.key_file):
             raise OperatorFault(f"{source}: give both {key}.certificate_file and {key}.key_file")

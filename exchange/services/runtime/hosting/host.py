@@ -11,11 +11,15 @@ from typing import Any
 
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.errors import OperatorFault
+from exchange.rpc.access.access_gaps import GapMarker
 from exchange.services.runtime.access.authentication import Verifier
+from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.context import Shared
+from exchange.services.runtime.drill import require_own_cluster
 from exchange.services.runtime.hosting.runner import Runner
 from exchange.services.runtime.ipc.directory_lock import DirectoryLock, process_instance
 from exchange.services.runtime.link.cluster_link import ClusterLink, log
+from exchange.services.runtime.link.dependency_watch import DependencyWatch
 from exchange.services.runtime.link.reference_data import ReferenceData
 from exchange.services.runtime.link.shard_logs import ShardLogs
 from exchange.services.runtime.settings import Plan
@@ -57,14 +61,21 @@ class ServiceHost:
 
             traces = OrderTraces(settings.tracing, "lockstep-services", link.instance)
             self._cleanup.push_async_callback(asyncio.to_thread, traces.close)
-        self.shared = Shared(self._plan, link, reference, verifier, logs, traces)
+        certificates = Certificates(settings, link.tls)
+        watch = DependencyWatch(settings.data_dir, logs)
+        self.shared = Shared(
+            self._plan, link, reference, verifier, logs, certificates, watch, traces
+        )
         link.statuses = self.statuses
         for node in link.nodes:
             self._spawn(link.keep_reporting(node))
         await _until_connected(link)
+        if self._plan.is_drill:
+            require_own_cluster(Path(settings.data_dir), link.latest.header.cluster_id)
         await reference.load()
         self._spawn(reference.follow())
         self._spawn(verifier.keep_checking())
+        self._spawn(watch.watch())
         self._spawn(self._keep_flushing())
         await self._open_shards()
         if settings.metrics_listen:
@@ -76,6 +87,7 @@ class ServiceHost:
                 self._cleanup.callback((await serve_monitoring(self.shared, self.runners)).close)
         for name in self._plan.services:
             self.runners[name] = Runner(name, self.shared)
+            self._mark_gaps(name)
 
     async def settle(self, timeout_s: float) -> None:
         """Wait until no service is still starting, and the cluster knows their state."""
@@ -115,6 +127,14 @@ class ServiceHost:
         with suppress(TimeoutError):  # the cluster may have stopped first
             await asyncio.wait_for(self._flush(), 2 * REPORT_S)
         await self._cleanup.aclose()
+
+    def _mark_gaps(self, name: str) -> None:
+        placement = self._plan.placement
+        own = placement.role if placement and placement.copies else name
+        path = Path(self._plan.settings.data_dir, f"{own}.unread")
+        marker = GapMarker(path, self.runners[name].reporter.log, f"service {name}")
+        marker.open()
+        self._cleanup.callback(marker.close)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         self._tasks.append(asyncio.create_task(work))

@@ -18,6 +18,7 @@ from exchange.model.store.namespaces import REBUILDS
 from exchange.redaction import describe
 from exchange.services.runtime.access.access_events import AccessReporter
 from exchange.services.runtime.context import Context, Shared
+from exchange.services.runtime.drill import NOTICE as DRILL_NOTICE
 from exchange.services.runtime.edition_defaults import config_under, overrides_of
 from exchange.services.runtime.hosting.checkpoint_rewind import rewind_checkpoint
 from exchange.services.runtime.hosting.progress import ProgressWatch
@@ -81,13 +82,18 @@ class Runner:
         ctx = self.context
         seq = self._watch_progress()
         ctx.alarm("revocations", self._shared.verifier.crl_alarm)
+        ctx.alarm("certificate", self._shared.certificates.alarm())
+        ctx.alarm(
+            "unreachable", self._shared.certificates.grpc_alarm(ctx.endpoints.get("grpc", ""))
+        )
         for shard in ctx.shards:
             ctx.alarm(f"shard {shard.name}", shard.outage().message if shard.is_down else "")
         ended = dict.fromkeys(self._record_alarms, "")
         self._record_alarms = record_alarms(ctx, self._shared.plan.services)
-        for name, text in (ended | self._record_alarms).items():
+        for name, text in (ended | self._record_alarms | self._shared.dependencies.alarms).items():
             ctx.alarm(name, text)
-        findings = self._service.review(ctx) if self._service.review else ()
+        findings = list(self._shared.dependencies.findings())
+        findings += self._service.review(ctx) if self._service.review else ()
         return ServiceStatus(
             name=self.name,
             state=ctx.state,
@@ -108,7 +114,8 @@ class Runner:
     def _link_notices(self) -> list[str]:
         """Unlike stored notices, these end with their cause. A process's services share links."""
         logs = self._shared.logs.all()
-        return sorted({text for log in logs for text in log.link.link_problems.values()})
+        problems = sorted({text for log in logs for text in log.link.link_problems.values()})
+        return [DRILL_NOTICE, *problems] if self._shared.plan.is_drill else problems
 
     @property
     def is_ready(self) -> bool:
