@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from cli.local.local_auth import turn_on_auth
+from cli.local.local_auth import local_token
 from cli.local.local_exchange import running
 from exchange.client import AsyncClient
 from tests.backtest_rig import BOOK, MAKER_FILE, lobster
@@ -42,8 +42,10 @@ async def test_one_paper_venue_replays_a_file_and_another_follows_it(tmp_path):
             f'[consolidator]\nhome = false\nfeeds = [{{name = "east", address = "{east}", '
             'symbols = ["TEST"]}]\n'
         )
-        west = up("west", f"--follow={feeds}", "--tick=0.05")
-        async with AsyncClient(west, member="bob") as bob:
+        west = up("west", f"--follow={feeds}", "--tick=0.05", "--auth")
+        async with AsyncClient(west, token=local_token(tmp_path / "west")) as operator:
+            key = await operator.create_api_key("bob")
+        async with AsyncClient(west, token=f"{key.key}:{key.secret}") as bob:
             await has_book(bob, (10, 100), (10.05, 100))
             command = [sys.executable, "-m", "cli.exctl", f"--endpoints={east}", "-ojson"]
             command += ["strategy", "run", MAKER_FILE, "test", "--member=alice", "--set=lots=3"]
@@ -63,11 +65,3 @@ def test_another_exchanges_directory_is_refused(tmp_path):
     assert exchange(*options).returncode == exchange("down", options[-1]).returncode == 0
 
     assert "is no paper venue" in exchange(*options, f"--replay={lobster(tmp_path, BOOK)}").stderr
-
-
-def test_a_directory_that_already_has_authentication_is_refused(tmp_path):
-    turn_on_auth(tmp_path / "d", 0, single=True)
-
-    done = exchange("up", "--single", f"--data={tmp_path}/d", f"--replay={lobster(tmp_path, BOOK)}")
-
-    assert "runs without --demo and" in done.stderr
