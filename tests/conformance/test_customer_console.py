@@ -22,6 +22,7 @@ from tests.conformance.customer_steps import (
 from tests.conformance.forms import click, complete, fill
 from tests.conformance.test_clearing import pdf_text
 from tests.customer_rig import code_of
+from tests.shard_rig import sharded
 from tests.waiting import eventually
 from tests.web_rig import web_venue
 
@@ -331,3 +332,22 @@ async def test_search_and_pages_cover_the_whole_list(v):
             await click(page, turn)
         await page.route("**/deposits?*", lambda route: route.abort())
         await expect(page.get_by_text("Deposits may be missing")).to_be_visible()
+
+
+async def test_the_ticket_offers_funds_of_another_shard_and_history_shows_a_correction(tmp_path):
+    services = "marketdata", "web", "orders", "clearing", "funding", "shards"
+    async with sharded(tmp_path, *services, config={"web": {"listen": "127.0.0.1:0"}}) as v:
+        await v.admin.create_member("new")
+        await v.admin.adjust_cash("new", "new", "USD", "9000", reason="goodwill")
+        token = ":".join(await v.api_key("new"))
+        async with console(v.endpoints["http"], token, "history") as page:
+            await expect(rows(page, "Transactions")).to_contain_text("goodwill")
+            await go(page, "Markets")
+            await page.get_by_role("link", name="XYZ").click()
+            await expect(page.get_by_role("button", name="100%")).to_be_enabled()
+            await fill(page, {"Quantity": "2", "Limit price": "25"})
+            await click(page, "Buy XYZ")
+            await expect(page.get_by_role("dialog")).to_contain_text("XYZ trades on s2")
+            await complete(page, {"Amount in USD": "100"}, "Move funds")
+            await click(page, "Buy XYZ")
+            await expect(rows(page, "Open orders")).to_contain_text("XYZ")

@@ -185,7 +185,7 @@ async def test_support_finds_a_customer_by_whatever_it_quotes(tmp_path, monkeypa
         payment, order = await deposit(v, "500"), await v.own.order("BUY", "1", "99")
         for matched, queries in {
             "mail address": (EMAIL.upper(), f"Zoë <{EMAIL}>\u200b"),
-            "name": ("QUILLFEATHER", "saemple", "sample, zoe", "Zoë Quillfeather Sample"),
+            "name": ("QUILLFEATHER", "zoe saemple", "sample, zoe", "Zoë Quillfeather Sample"),
             "account": (v.name.upper(), f" alice/{v.name}"),
             "order": (f"#{order['orderId']}",),
             "deposit": (payment["id"].lower(), payment["requestId"]),
