@@ -16,7 +16,8 @@ from exchange.backtest.readers.table_sources import ArrowSource
 def reader_of(source: Any, selection: Selection) -> Reader:
     """`source` is a Path or a table in memory. Raises DataError."""
     if not isinstance(source, Path):
-        return Table(Path(f"DATA ({type(source).__name__})"), selection, ArrowSource(source))
+        name = f"{selection.symbol.replace('/', '-') or 'DATA'} ({type(source).__name__})"
+        return Table(Path(name), selection, ArrowSource(source))
     if source.is_dir():
         if not (source / "events").is_dir():
             raise DataError(f"{source} is no history store; name files, or DATA/services/history")

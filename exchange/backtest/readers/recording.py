@@ -25,6 +25,7 @@ from exchange.backtest.instruments import (
 )
 from exchange.backtest.messages import Contract, DataError, Message, displayed
 from exchange.backtest.readers import lobster
+from exchange.backtest.readers.bundles import unbundled
 from exchange.backtest.readers.conversion import Conversion, Found
 from exchange.backtest.readers.formats import reader_of
 from exchange.backtest.readers.source import Reader, Selection
@@ -171,6 +172,7 @@ def open_recordings(
 
     Args:
         *paths: data files, definition files, the folder of a history store, or tables in memory.
+            Also a list of them, or a dict by symbol of tables that name none.
         symbols: which instruments, as SYMBOL or VENUE:SYMBOL; needed if a vendor's file has many.
         day: the date of LOBSTER and ITCH files that have none in their name.
         start_ns: a history store skips to here. Other formats need their start to build the book.
@@ -181,23 +183,24 @@ def open_recordings(
     """
     terms, symbols = checked_terms(terms), [symbols] if isinstance(symbols, str) else list(symbols)
     stated, mapped, sources = list[tuple[str, Terms]](), dict[str, str](), dict[object, Any]()
-    for one in paths:
+    for symbol, one in unbundled(paths):
         if not isinstance(one, str | os.PathLike):
-            sources[id(one)] = one
+            sources[symbol, id(one)] = symbol, one
         elif (path := Path(one).resolve()).suffix.lower() == ".toml":
             definitions = read_definitions(path)
             stated += definitions.instruments.items()
             mapped |= definitions.columns
         else:
             path = lobster.sibling(path, "orderbook", "message") or path
-            sources[path] = path
+            sources[symbol, path] = symbol, path
     if paths and not sources:
         raise DataError(f"{paths[0]} has terms, so add a file of market data")
     stated += [(name, checked_terms(given)) for name, given in (instruments or {}).items()]
     unnamed = symbols[0] if len(symbols) == 1 else terms.get("symbol", "")
-    selection = Selection(unnamed, day, start_ns, end_ns, mapped | dict(columns or {}))
+    mapped |= columns or {}
     conversion = Conversion(symbols, end_ns)
-    for source in sources.values():
+    for symbol, source in sources.values():
+        selection = Selection(symbol or unnamed, day, start_ns, end_ns, mapped)
         conversion.read(reader_of(source, selection))
     found = conversion.instruments()
     _check_names([name for name, _ in stated], instruments or (), found)

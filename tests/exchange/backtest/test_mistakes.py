@@ -1,0 +1,45 @@
+"""What a newcomer gets wrong, or writes in another way than the manual."""
+
+from __future__ import annotations
+
+import pandas as pd
+import pytest
+
+from exchange.backtest import Backtest, Strategy, open_recordings
+from tests.backtest_rig import T0
+
+PRICES = dict.fromkeys(("open", "high", "low", "close"), (100, 102, 104, 109))
+BARS = pd.DataFrame(PRICES, pd.date_range("2024-01-01", periods=4))
+
+
+class Hold(Strategy):
+    qty = 1
+
+    def on_bar(self, bar):
+        if not self.position(bar.symbol):
+            self.submit(bar.symbol, "buy", self.qty)
+
+
+def run(*sources, strategy=None, **options):
+    return Backtest(open_recordings(*sources, **options)).run(strategy or Hold())
+
+
+def test_frames_are_named_by_a_dict_or_a_second_level_of_columns():
+    named = {"AAPL": BARS, "MSFT": BARS * 2}
+    wide = pd.concat(named, axis=1)
+
+    for source in (named, wide, wide.swaplevel(axis=1)):
+        results = run(source)
+        assert (results.positions, results.pnl) == ({"AAPL": 1, "MSFT": 1}, 7 + 14)
+        assert run(source, symbols="MSFT").pnl == 14
+    assert run({"A": BARS, "B": BARS}).pnl == 14
+
+
+def test_sources_may_come_in_a_list_or_from_a_glob(tmp_path):
+    BARS.to_csv(tmp_path / "A.csv", index_label="time")
+
+    assert run([BARS[:2], BARS[2:]]).pnl == run(tmp_path.glob("*.csv")).pnl == 7
+    with pytest.raises(ValueError, match="list of sources is empty"):
+        run(tmp_path.glob("*.zip"))
+    with pytest.raises(ValueError, match="make a frame"):
+        run([[T0, 1, 1, 1, 1, 1]])
