@@ -64,6 +64,11 @@ def notes(
         )
     for one in recordings:
         symbol, key = one.contract.symbol, one.description.key
+        if one.overlapping:
+            yield (
+                f"{symbol}: sources that overlap were merged ({', '.join(one.overlapping):.200}); "
+                "if they are different instruments, give each a symbol column"
+            )
         if not one.has_book:
             price = "the next trade's price" if one.has_trades else "the open of their bar"
             yield f"{symbol}: the data has no book, so market orders fill whole at {price}"

@@ -48,6 +48,26 @@ def combined(tracks: Sequence[Track]) -> Iterator[Block]:
         yield _without_copies(block, twins) if twins else block
 
 
+def rivals(tracks: Sequence[Track]) -> Iterator[tuple[Track, Track]]:
+    """Each source that starts within an earlier one of its layout, after that one."""
+    longest: dict[str, Track] = {}
+    for track in sorted(tracks, key=lambda one: one.spans[0][0]):
+        earlier = longest.setdefault(track.layout, track)
+        if earlier is not track and track.spans[0][0] < earlier.spans[-1][1]:
+            yield earlier, track
+        longest[track.layout] = max(earlier, track, key=lambda one: one.spans[-1][1])
+
+
+def open_at(track: Track, ts_ns: int) -> int:
+    """The first price of the bar that starts at a time, or 0."""
+    for block in track.blocks() if track.count(m.OPEN) else ():
+        for price in block[b.PRICE, (block[TS] == ts_ns) & (block[b.KIND] == m.OPEN)]:
+            return int(price)
+        if (block[TS] > ts_ns).any():
+            break
+    return 0
+
+
 def _rank(track: Track, tracks: Sequence[Track]) -> tuple[float, ...]:
     """Orders, then the deepest book, then the most events, then the earliest of a layout."""
     counts = np.sum([one.counts for one in tracks if one.layout == track.layout], axis=0)

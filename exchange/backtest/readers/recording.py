@@ -6,7 +6,7 @@ import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
-from math import gcd
+from math import gcd, isclose
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
 from exchange.backtest.events import overlap
+from exchange.backtest.events.track import Track
 from exchange.backtest.instruments import (
     Description,
     Terms,
@@ -34,6 +35,7 @@ from exchange.model.notation.spelling import suggestion
 from exchange.model.units import LARGE_QTY_MAX, SYMBOL_MAX, TIMESTAMP_MAX_NS
 from exchange.schedule.moments import show_moment
 
+_SAME_PRICE = 0.01
 _SHOWN_TERMS = ("kind", "tick", "lot", "multiplier", "currency")
 
 
@@ -44,6 +46,7 @@ class Recording:
         contract: the instrument's terms.
         guessed: the names of the terms that neither the user nor a file stated.
         sources: the names of the files.
+        overlapping: those without a venue that share a layout and a time.
         first_ns, last_ns: the times of the first and the last event.
         first_price: a price from the start of the data.
         has_book, has_trades, has_bars: what the data holds.
@@ -82,6 +85,21 @@ class Recording:
         layout = " + ".join(sorted({track.layout for track in tracks}))
         self.description = Description(found.key, stated, guessed, tracks[-1].day, layout)
         self._check_steps()
+        rivals = [] if found.key.venue else list(overlap.rivals(tracks))
+        self.overlapping = list(dict.fromkeys(one.name for pair in rivals for one in pair))
+        for pair in rivals:
+            self._check_same_bars(*pair)
+
+    def _check_same_bars(self, earlier: Track, later: Track) -> None:
+        ts_ns = later.spans[0][0]
+        first, second = overlap.open_at(earlier, ts_ns), overlap.open_at(later, ts_ns)
+        if first and second and not isclose(first, second, rel_tol=_SAME_PRICE):
+            raise DataError(
+                f"{earlier.name} and {later.name} are both taken for {self.contract.symbol}, but at "
+                f"{show_moment(ts_ns)} they open at {displayed(first):f} and {displayed(second):f}. "
+                "Give each instrument a symbol column, or start its file's name with its symbol; "
+                "in Python, pass {symbol: table}. If they are one instrument, remove the overlap"
+            )
 
     def _steps(self, found: Found, given: Terms) -> Terms:
         """The coarsest tick and lot that fit all events, and divide those that a file gives."""

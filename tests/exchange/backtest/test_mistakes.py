@@ -43,3 +43,13 @@ def test_sources_may_come_in_a_list_or_from_a_glob(tmp_path):
         run(tmp_path.glob("*.zip"))
     with pytest.raises(ValueError, match="make a frame"):
         run([[T0, 1, 1, 1, 1, 1]])
+
+
+def test_two_stocks_under_one_name_are_not_merged_in_silence():
+    trades = pd.DataFrame({"price": 100, "qty": 1}, BARS.index)
+
+    with pytest.raises(ValueError, match=r"open at 102 and 204.*symbol column"):
+        run(BARS, BARS[1:] * 2)
+    assert run(BARS[:3], BARS[1:]).pnl == 7
+    assert "were merged" in str(run(trades, trades * 2).notes)
+    assert "were merged" not in str(run(BARS[:2], BARS[2:]).notes)
