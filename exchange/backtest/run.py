@@ -212,6 +212,8 @@ class Backtest:
         results.orders, results.rejections = own.sent, dict(own.rejections)
         results.unfilled = own.unfilled
         results.notes = list(run_notes.notes(results, self._recordings, self._margined))
+        if not own.sent:
+            results.notes += run_notes.idle_callbacks(own, [] if self._agents else self._recordings)
         return results
 
     def _prepare(self, recording: Recording, own: SimulatedSession, recorder: Recorder) -> None:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from difflib import get_close_matches
+from inspect import iscoroutinefunction
 from typing import Any
 
 from msgspec.structs import asdict
 
 from exchange.backtest.readers.recording import Recording
 from exchange.backtest.results import Results
-from exchange.backtest.strategy import Strategy
+from exchange.backtest.strategy import Session, Strategy
 from exchange.model.money.risk import FIXED_FEE_DECIMALS, FeeSchedule
 from exchange.model.notation.decimals import decimal_of, trimmed_text
 from exchange.schedule.moments import show_length
@@ -85,3 +87,28 @@ def notes(
             x.first_ns >= one.last_ns > one.first_ns for x in family
         ):
             yield f"{symbol}: the position was open at the roll, and is valued at its last price"
+
+
+def idle_callbacks(session: Session, recordings: Sequence[Recording]) -> Iterator[str]:
+    """Why a strategy may have sent no order. With no recordings, the data is not judged."""
+    kind = type(session.strategy)
+    known = [name for name in vars(Strategy) if name.startswith("on_")]
+    for name in dir(kind):
+        if name in known:
+            if iscoroutinefunction(getattr(kind, name)):
+                yield f"{name} is async, so it never ran; define it with a plain def"
+        elif name.startswith("on") and callable(getattr(kind, name)):
+            for meant in get_close_matches(name, known, 1):
+                yield f"{name} is not a callback; did you mean {meant}?"
+    has_trades = any(one.has_trades for one in recordings)
+    supplied = {
+        "on_book": any(one.has_book for one in recordings),
+        "on_trade": has_trades,
+        "on_bar": any(one.has_bars for one in recordings) or (has_trades and session.bar_ns),
+    }
+    usable = " or ".join(name for name in supplied if supplied[name])
+    for name, is_supplied in supplied.items():
+        if usable and session.wants(name) and not is_supplied:
+            can_build = name == "on_bar" and has_trades
+            fix = 'call request_bars("1m") in on_start' if can_build else f"use {usable}"
+            yield f"the data has no {name.removeprefix('on_')}s for {name}; {fix}"

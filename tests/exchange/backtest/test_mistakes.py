@@ -53,3 +53,19 @@ def test_two_stocks_under_one_name_are_not_merged_in_silence():
     assert run(BARS[:3], BARS[1:]).pnl == 7
     assert "were merged" in str(run(trades, trades * 2).notes)
     assert "were merged" not in str(run(BARS[:2], BARS[2:]).notes)
+
+
+async def waits(*_):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("methods", "note"),
+    [
+        ({"on_bars": Hold.on_bar}, "on_bars is not a callback; did you mean on_bar?"),
+        ({"on_book": lambda *_: None}, "the data has no books for on_book; use on_bar"),
+        ({"on_fill": waits}, "on_fill is async, so it never ran; define it with a plain def"),
+    ],
+)
+def test_a_run_without_orders_names_its_idle_callbacks(methods, note):
+    assert note in run(BARS, strategy=type("Idle", (Strategy,), methods)()).notes
