@@ -34,6 +34,9 @@ def refusing_bad_input(strategy: str = "") -> Iterator[None]:
         yield
     except ValueError as error:
         files = {Path(one.filename).resolve() for one in traceback.extract_tb(error.__traceback__)}
-        if Path(strategy.partition(":")[0]).resolve() in files:
+        if (path := Path(strategy.partition(":")[0])).resolve() in files:
             raise
-        raise Refusal(printable(str(error))) from error
+        if strategy and f'File "{path.absolute()}"' in str(error.__cause__):
+            raise  # a sweep's worker sends its traceback as text
+        text = "; ".join([str(error), *getattr(error, "__notes__", ())])
+        raise Refusal(printable(text)) from error

@@ -51,6 +51,11 @@ def _like(default: object, name: str, text: str) -> object:
     if isinstance(default, bool):
         return TRUTH[choose(text, TRUTH)]
     if isinstance(default, int):
+        if (value := a.number(name, text)) != value.to_integral_value():
+            raise ValueError(
+                f"{name}: {text} must be a whole number like its default; for fractions, "
+                f"write {name} = Decimal({default}) in the strategy"
+            )
         return a.scaled(name, text, 0)
     if isinstance(default, float | Decimal):
         return type(default)(a.number(name, text))

@@ -79,6 +79,9 @@ class Backtest:
         leverage: int = 0,
     ) -> None:
         self._recordings = list(recordings)
+        if not all(hasattr(one, "first_ns") for one in self._recordings):
+            given = type(recordings).__name__
+            raise TypeError(f"this {given} holds no recordings; pass open_recordings(data)")
         first_ns = min((one.first_ns for one in self._recordings), default=START_NS)
         self._market = Market(engine, start_ns=first_ns)
         self._market.apply(SetIdWindow(ID_WINDOW, "", OPERATOR))
@@ -179,6 +182,8 @@ class Backtest:
 
         Messages before `start_ns` only build the book. `progress` gets the share that is done.
         """
+        if isinstance(strategy, type):
+            raise TypeError(f"{strategy.__name__} is a class; pass {strategy.__name__}()")
         if self._has_run:
             raise ValueError("a Backtest runs once; make another from the same recordings")
         if not self._venue.contracts or not (self._recordings or duration):

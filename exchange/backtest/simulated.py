@@ -320,7 +320,14 @@ class SimulatedSession(Session):
             commands.new_order(self._venue.log.directory.listing(order.symbol), basics, terms)
             self._venue.allow_terms()
         else:
-            units.qty[order.qty * self.contracts[order.symbol].unit]
+            try:
+                units.qty[order.qty * self.contracts[order.symbol].unit]
+            except ValueError as error:
+                lot = self.contracts[order.symbol].lot
+                if order.qty > 0 and order.qty / lot != (order.qty / lot).to_integral_value():
+                    fix = f"round it to the lot of {order.symbol}, {lot:f}, or state a smaller lot"
+                    raise ValueError(f"{error}; {fix}") from None
+                raise
             if order.price is not None:
                 units.price[order.price]
         self.sent += 1

@@ -30,7 +30,12 @@ def sweep(
     points = [dict(zip(values, one, strict=True)) for one in product(*values.values())]
 
     def work(number: int) -> Results:
-        results = run(**points[number])
+        try:
+            results = run(**points[number])
+        except Exception as error:
+            point = ", ".join(f"{name}={value}" for name, value in points[number].items())
+            error.add_note(f"in the sweep's run with {point}")
+            raise
         results.swept = points[number]
         return results
 

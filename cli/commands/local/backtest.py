@@ -131,7 +131,10 @@ def _sweep(source: str, data: list[Recording], options: dict[str, Any], as_json:
         times = {"start_ns": options["start"] or 0, "duration": options["duration"]}
         return _set_up(data, options).run(strategy, **times)
 
-    grid = {k: map(str.strip, v.split(",")) for k, v in _pairs("--sweep", options["sweep"]).items()}
+    grid: dict[str, list[str]] = {}
+    for text in options["sweep"]:
+        [(name, listed)] = _pairs("--sweep", (text,)).items()
+        grid.setdefault(name, []).extend(map(str.strip, listed.split(",")))
     runs = sweep(run, grid, workers=options["workers"])
     return json.dumps([one.summary() for one in runs]) if as_json else sweep_text(runs)
 

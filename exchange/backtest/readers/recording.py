@@ -95,8 +95,8 @@ class Recording:
         first, second = overlap.open_at(earlier, ts_ns), overlap.open_at(later, ts_ns)
         if first and second and not isclose(first, second, rel_tol=_SAME_PRICE):
             raise DataError(
-                f"{earlier.name} and {later.name} are both taken for {self.contract.symbol}, but at "
-                f"{show_moment(ts_ns)} they open at {displayed(first):f} and {displayed(second):f}. "
+                f"{earlier.name} and {later.name} both count as {self.contract.symbol}, but at "
+                f"{show_moment(ts_ns)} open at {displayed(first):f} and {displayed(second):f}. "
                 "Give each instrument a symbol column, or start its file's name with its symbol; "
                 "in Python, pass {symbol: table}. If they are one instrument, remove the overlap"
             )

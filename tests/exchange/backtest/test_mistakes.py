@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import json
+
 import pandas as pd
 import pytest
+from click.testing import CliRunner
 
+from cli.exchange import main
 from exchange.backtest import Backtest, Strategy, open_recordings
 from tests.backtest_rig import T0
 
@@ -69,3 +73,35 @@ async def waits(*_):
 )
 def test_a_run_without_orders_names_its_idle_callbacks(methods, note):
     assert note in run(BARS, strategy=type("Idle", (Strategy,), methods)()).notes
+
+
+def test_wrong_arguments_name_the_fix():
+    with pytest.raises(TypeError, match="pass open_recordings"):
+        Backtest(BARS)
+    with pytest.raises(TypeError, match=r"pass Hold\(\)"):
+        run(BARS, strategy=Hold)
+    with pytest.raises(ValueError, match="round it to the lot of DATA, 1,"):
+        run(BARS, strategy=Hold(qty=0.5))
+
+
+@pytest.fixture
+def command(tmp_path):
+    BARS.to_csv(data := tmp_path / "A.csv", index_label="time")
+    return lambda *more: CliRunner().invoke(main, ["backtest", __file__, str(data), *more])
+
+
+def test_a_fraction_for_a_whole_parameter_names_the_fix(command):
+    assert "write qty = Decimal(1)" in command("--set", "qty=1.5").output
+
+
+def test_a_parameter_that_is_swept_twice_gets_all_its_values(command):
+    done = command("--sweep", "qty=1,2", "--sweep", "qty=3", "--workers", "1", "--json")
+
+    assert [one["pnl"] for one in json.loads(done.output)] == ["7", "14", "21"]
+
+
+@pytest.mark.parametrize("workers", ["1", "2"])
+def test_a_failed_sweep_keeps_the_traceback_and_names_the_run(command, workers):
+    error = command("--sweep", "qty=1,0", "--workers", workers).exception
+
+    assert error.__notes__ == ["in the sweep's run with qty=0"]
