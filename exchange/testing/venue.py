@@ -72,6 +72,10 @@ class Venue:
     def connect_ccxt(self, client: C, trader: str = "") -> C:
         """Give one of ccxt's Binance clients this venue for every URL, and a trader's key."""
         ccxt: Any = client
+        if isinstance(client, type):
+            raise ValueError(f"{ccxt.__name__} is a class; pass {ccxt.__name__}()")  # noqa: TRY004
+        if trader and trader not in self.keys:
+            raise ValueError(f"{trader}: no such trader; there are: {', '.join(self.keys)}")
         if not ccxt.id.startswith("binance"):
             raise ValueError(f"the venue speaks Binance's API, not {ccxt.id}'s; use ccxt.binance")
         ccxt.urls = self._local(ccxt.urls)

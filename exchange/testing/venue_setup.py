@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from decimal import Decimal
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -59,7 +60,17 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             found[Contract(**terms)] = Decimal(0)
         for contract in found:
             refuse_inverse(contract)
+        self._check_funds(found)
         return found
+
+    def _check_funds(self, contracts: Iterable[Contract]) -> None:
+        assets = {x for one in contracts for x in (one.currency, one.base_asset) if x}
+        for asset, amount in (self.funds or {}).items():
+            if not amount.is_finite() or amount < 0:
+                raise ValueError(f"funds: {amount} {asset} must be 0 or more")
+        if self.funds and assets.isdisjoint(map(str.upper, self.funds)):
+            given, used = ", ".join(self.funds), ", ".join(sorted(assets))
+            raise ValueError(f"funds: no market uses {given}; name at least one of {used}")
 
     async def apply(
         self, operator: AsyncClient, listings: dict[Contract, Decimal]

@@ -231,6 +231,10 @@ def test_bad_arguments_are_named_and_the_venue_goes_on(venue):
         "count": lambda: venue.reject_next(count=0),
         "no such trader": lambda: venue.orders("eve"),
         "fund.*funds": lambda: venue.set_up(fund={}),
+        "no market uses USTD.*USDT": lambda: venue.set_up(funds={"USTD": 5}),
+        "-5 USDT must be 0 or more": lambda: venue.set_up(funds={"USDT": -5}),
+        "eve: no such trader": lambda: venue.connect_ccxt(object(), "eve"),
+        "object is a class": lambda: venue.connect_ccxt(object),
         "name": lambda: venue.set_up(traders=["a b"]),
     }
     for message, call in calls.items():
