@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -33,10 +34,9 @@ def refusing_bad_input(strategy: str = "") -> Iterator[None]:
     try:
         yield
     except ValueError as error:
-        files = {Path(one.filename).resolve() for one in traceback.extract_tb(error.__traceback__)}
-        if (path := Path(strategy.partition(":")[0])).resolve() in files:
+        files = [one.filename for one in traceback.extract_tb(error.__traceback__)]
+        files += re.findall(r'File "(.+)", line', str(error.__cause__))  # from a sweep's worker
+        if Path(strategy.partition(":")[0]).resolve() in {Path(one).resolve() for one in files}:
             raise
-        if strategy and f'File "{path.absolute()}"' in str(error.__cause__):
-            raise  # a sweep's worker sends its traceback as text
         text = "; ".join([str(error), *getattr(error, "__notes__", ())])
         raise Refusal(printable(text)) from error

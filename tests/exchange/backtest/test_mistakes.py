@@ -87,7 +87,8 @@ def test_wrong_arguments_name_the_fix():
 @pytest.fixture
 def command(tmp_path):
     BARS.to_csv(data := tmp_path / "A.csv", index_label="time")
-    return lambda *more: CliRunner().invoke(main, ["backtest", __file__, str(data), *more])
+    source = "/./".join(__file__.rsplit("/", 1))
+    return lambda *more: CliRunner().invoke(main, ["backtest", source, str(data), *more])
 
 
 def test_a_fraction_for_a_whole_parameter_names_the_fix(command):
