@@ -49,13 +49,14 @@ def combined(tracks: Sequence[Track]) -> Iterator[Block]:
 
 
 def rivals(tracks: Sequence[Track]) -> Iterator[tuple[Track, Track]]:
-    """Each source that starts within an earlier one of its layout, after that one."""
-    longest: dict[str, Track] = {}
+    """Each source that starts within an earlier with the same kinds of event, after that one."""
+    longest: dict[object, Track] = {}
     for track in sorted(tracks, key=lambda one: one.spans[0][0]):
-        earlier = longest.setdefault(track.layout, track)
+        kinds = "bars" if track.count(m.OPEN) else tuple(track.counts > 0)
+        earlier = longest.setdefault(kinds, track)
         if earlier is not track and track.spans[0][0] < earlier.spans[-1][1]:
             yield earlier, track
-        longest[track.layout] = max(earlier, track, key=lambda one: one.spans[-1][1])
+        longest[kinds] = max(earlier, track, key=lambda one: one.spans[-1][1])
 
 
 def open_at(track: Track, ts_ns: int) -> int:

@@ -46,7 +46,7 @@ class Recording:
         contract: the instrument's terms.
         guessed: the names of the terms that neither the user nor a file stated.
         sources: the names of the files.
-        overlapping: those without a venue that share a layout and a time.
+        overlapping: those without a venue that have the same kinds of event at one time.
         first_ns, last_ns: the times of the first and the last event.
         first_price: a price from the start of the data.
         has_book, has_trades, has_bars: what the data holds.

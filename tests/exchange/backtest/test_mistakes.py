@@ -54,6 +54,8 @@ def test_two_stocks_under_one_name_are_not_merged_in_silence():
 
     with pytest.raises(ValueError, match=r"open at 102 and 204.*symbol column"):
         run(BARS, BARS[1:] * 2)
+    with pytest.raises(ValueError, match="open at 100 and 200"):
+        run(BARS, (BARS * 2).assign(volume=5))
     assert run(BARS[:3], BARS[1:]).pnl == 7
     assert "were merged" in str(run(trades, trades * 2).notes)
     assert "were merged" not in str(run(BARS[:2], BARS[2:]).notes)

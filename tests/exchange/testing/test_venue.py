@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import hmac
 import json
 import socket
 import subprocess
@@ -261,3 +262,14 @@ def test_the_command_is_one_process_and_leaves_nothing(tmp_path, monkeypatch):
         assert psutil.Process(process.pid).children() == []
 
     assert (process.returncode, list(tmp_path.iterdir())) == (0, [setup])
+
+
+@slow
+async def test_a_market_order_without_any_price_is_not_called_a_lack_of_funds(venue, http):
+    key, secret = venue.keys["alice"]
+    now = (await get(http, "/api/v3/time"))["serverTime"]
+    query = f"symbol=ETHUSDT&side=BUY&type=MARKET&quantity=1&timestamp={now}"
+    query += f"&signature={hmac.digest(secret.encode(), query.encode(), 'sha256').hex()}"
+    answer = await http.post(f"/api/v3/order?{query}", headers={"X-MBX-APIKEY": key})
+
+    assert "has no price" in (await answer.json())["msg"]

@@ -87,6 +87,8 @@ FUTURES_CODES = {
     }.items()
     for name in names.split()
 }
+NO_PRICE = "has no price to value the order at"
+"""The engine rejects that as a lack of funds, which would mislead a client."""
 BY_STATUS = {400: -1102, 401: -2015, 403: -2015, 429: -1003, 503: -1001}
 BAD_REQUESTS = (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY)
 
@@ -161,7 +163,9 @@ def _code(problem: Problem, rejected: int) -> tuple[int, str]:
     if reason in BY_REASON:
         return BY_REASON[reason]
     if reason in SENTENCES or problem.status == HTTPStatus.UNPROCESSABLE_ENTITY:
-        return rejected or ORDER_REJECTED, SENTENCES.get(reason, "")
+        return rejected or ORDER_REJECTED, "" if NO_PRICE in problem.detail else SENTENCES.get(
+            reason, ""
+        )
     return BY_STATUS.get(problem.status, -1000), ""
 
 
