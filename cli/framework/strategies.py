@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -33,7 +34,9 @@ def refusing_bad_input(strategy: str = "") -> Iterator[None]:
     try:
         yield
     except ValueError as error:
-        files = {Path(one.filename).resolve() for one in traceback.extract_tb(error.__traceback__)}
-        if Path(strategy.partition(":")[0]).resolve() in files:
+        files = [one.filename for one in traceback.extract_tb(error.__traceback__)]
+        files += re.findall(r'File "(.+)", line', str(error.__cause__))  # from a sweep's worker
+        if Path(strategy.partition(":")[0]).resolve() in {Path(one).resolve() for one in files}:
             raise
-        raise Refusal(printable(str(error))) from error
+        text = "; ".join([str(error), *getattr(error, "__notes__", ())])
+        raise Refusal(printable(text)) from error

@@ -6,7 +6,7 @@ import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date
-from math import gcd
+from math import gcd, isclose
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
 from exchange.backtest.events import overlap
+from exchange.backtest.events.track import Track
 from exchange.backtest.instruments import (
     Description,
     Terms,
@@ -25,6 +26,7 @@ from exchange.backtest.instruments import (
 )
 from exchange.backtest.messages import Contract, DataError, Message, displayed
 from exchange.backtest.readers import lobster
+from exchange.backtest.readers.bundles import unbundled
 from exchange.backtest.readers.conversion import Conversion, Found
 from exchange.backtest.readers.formats import reader_of
 from exchange.backtest.readers.source import Reader, Selection
@@ -33,6 +35,7 @@ from exchange.model.notation.spelling import suggestion
 from exchange.model.units import LARGE_QTY_MAX, SYMBOL_MAX, TIMESTAMP_MAX_NS
 from exchange.schedule.moments import show_moment
 
+_SAME_PRICE = 0.01
 _SHOWN_TERMS = ("kind", "tick", "lot", "multiplier", "currency")
 
 
@@ -43,6 +46,7 @@ class Recording:
         contract: the instrument's terms.
         guessed: the names of the terms that neither the user nor a file stated.
         sources: the names of the files.
+        overlapping: those without a venue that have the same kinds of event at one time.
         first_ns, last_ns: the times of the first and the last event.
         first_price: a price from the start of the data.
         has_book, has_trades, has_bars: what the data holds.
@@ -81,6 +85,21 @@ class Recording:
         layout = " + ".join(sorted({track.layout for track in tracks}))
         self.description = Description(found.key, stated, guessed, tracks[-1].day, layout)
         self._check_steps()
+        rivals = [] if found.key.venue else list(overlap.rivals(tracks))
+        self.overlapping = list(dict.fromkeys(one.name for pair in rivals for one in pair))
+        for pair in rivals:
+            self._check_same_bars(*pair)
+
+    def _check_same_bars(self, earlier: Track, later: Track) -> None:
+        ts_ns = later.spans[0][0]
+        first, second = overlap.open_at(earlier, ts_ns), overlap.open_at(later, ts_ns)
+        if first and second and not isclose(first, second, rel_tol=_SAME_PRICE):
+            raise DataError(
+                f"{earlier.name} and {later.name} both count as {self.contract.symbol}, but at "
+                f"{show_moment(ts_ns)} open at {displayed(first):f} and {displayed(second):f}. "
+                "Give each instrument a symbol column, or start its file's name with its symbol; "
+                "in Python, pass {symbol: table}. If they are one instrument, remove the overlap"
+            )
 
     def _steps(self, found: Found, given: Terms) -> Terms:
         """The coarsest tick and lot that fit all events, and divide those that a file gives."""
@@ -171,6 +190,7 @@ def open_recordings(
 
     Args:
         *paths: data files, definition files, the folder of a history store, or tables in memory.
+            Also a list of them, or a dict by symbol of tables that name none.
         symbols: which instruments, as SYMBOL or VENUE:SYMBOL; needed if a vendor's file has many.
         day: the date of LOBSTER and ITCH files that have none in their name.
         start_ns: a history store skips to here. Other formats need their start to build the book.
@@ -181,23 +201,24 @@ def open_recordings(
     """
     terms, symbols = checked_terms(terms), [symbols] if isinstance(symbols, str) else list(symbols)
     stated, mapped, sources = list[tuple[str, Terms]](), dict[str, str](), dict[object, Any]()
-    for one in paths:
+    for symbol, one in unbundled(paths):
         if not isinstance(one, str | os.PathLike):
-            sources[id(one)] = one
+            sources[symbol, id(one)] = symbol, one
         elif (path := Path(one).resolve()).suffix.lower() == ".toml":
             definitions = read_definitions(path)
             stated += definitions.instruments.items()
             mapped |= definitions.columns
         else:
             path = lobster.sibling(path, "orderbook", "message") or path
-            sources[path] = path
+            sources[symbol, path] = symbol, path
     if paths and not sources:
         raise DataError(f"{paths[0]} has terms, so add a file of market data")
     stated += [(name, checked_terms(given)) for name, given in (instruments or {}).items()]
     unnamed = symbols[0] if len(symbols) == 1 else terms.get("symbol", "")
-    selection = Selection(unnamed, day, start_ns, end_ns, mapped | dict(columns or {}))
+    mapped |= columns or {}
     conversion = Conversion(symbols, end_ns)
-    for source in sources.values():
+    for symbol, source in sources.values():
+        selection = Selection(symbol or unnamed, day, start_ns, end_ns, mapped)
         conversion.read(reader_of(source, selection))
     found = conversion.instruments()
     _check_names([name for name, _ in stated], instruments or (), found)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import hmac
 import json
 import socket
 import subprocess
@@ -231,6 +232,10 @@ def test_bad_arguments_are_named_and_the_venue_goes_on(venue):
         "count": lambda: venue.reject_next(count=0),
         "no such trader": lambda: venue.orders("eve"),
         "fund.*funds": lambda: venue.set_up(fund={}),
+        "no market uses USTD.*USDT": lambda: venue.set_up(funds={"USTD": 5}),
+        "-5 USDT must be 0 or more": lambda: venue.set_up(funds={"USDT": -5}),
+        "eve: no such trader": lambda: venue.connect_ccxt(object(), "eve"),
+        "object is a class": lambda: venue.connect_ccxt(object),
         "name": lambda: venue.set_up(traders=["a b"]),
     }
     for message, call in calls.items():
@@ -257,3 +262,14 @@ def test_the_command_is_one_process_and_leaves_nothing(tmp_path, monkeypatch):
         assert psutil.Process(process.pid).children() == []
 
     assert (process.returncode, list(tmp_path.iterdir())) == (0, [setup])
+
+
+@slow
+async def test_a_market_order_without_any_price_is_not_called_a_lack_of_funds(venue, http):
+    key, secret = venue.keys["alice"]
+    now = (await get(http, "/api/v3/time"))["serverTime"]
+    query = f"symbol=ETHUSDT&side=BUY&type=MARKET&quantity=1&timestamp={now}"
+    query += f"&signature={hmac.digest(secret.encode(), query.encode(), 'sha256').hex()}"
+    answer = await http.post(f"/api/v3/order?{query}", headers={"X-MBX-APIKEY": key})
+
+    assert "has no price" in (await answer.json())["msg"]
