@@ -49,14 +49,15 @@ def combined(tracks: Sequence[Track]) -> Iterator[Block]:
 
 
 def rivals(tracks: Sequence[Track]) -> Iterator[tuple[Track, Track]]:
-    """Each source that starts within an earlier with the same kinds of event, after that one."""
+    """Each source that starts within an earlier of its layout or kinds of event, after that one."""
     longest: dict[object, Track] = {}
     for track in sorted(tracks, key=lambda one: one.spans[0][0]):
         kinds = "bars" if track.count(m.OPEN) else tuple(track.counts > 0)
-        earlier = longest.setdefault(kinds, track)
-        if earlier is not track and track.spans[0][0] < earlier.spans[-1][1]:
-            yield earlier, track
-        longest[kinds] = max(earlier, track, key=lambda one: one.spans[-1][1])
+        for group in (track.layout, kinds):
+            earlier = longest.setdefault(group, track)
+            if earlier is not track and track.spans[0][0] < earlier.spans[-1][1]:
+                yield earlier, track
+            longest[group] = max(earlier, track, key=lambda one: one.spans[-1][1])
 
 
 def open_at(track: Track, ts_ns: int) -> int:

@@ -12,7 +12,7 @@ import sqlalchemy as sa
 from exchange.api.v1 import funding_service_pb2 as funding
 from exchange.api.v1.access_service_pb2 import UpdateUserRequest
 from exchange.errors import ClientFault
-from exchange.model.store.namespaces import ASSETS
+from exchange.model.store.namespaces import ASSETS, GATES
 from exchange.rpc.access.kyc_status import APPROVED, CLOSED, ERASED, RESTRICTED, SUSPENDED
 from exchange.rpc.call import Call
 from exchange.services.identity import owners
@@ -62,18 +62,25 @@ class Closure:
         async with lifecycle.deciding:
             status, state = customers.status(customer), customers.state(customer)
             if state not in {CLOSED, ERASED}:
+                if await self._store.rows(
+                    ALERTS.select().filter_by(account_id=customer, kind=KIND, closed_by="")
+                ):
+                    why = "the account has an open sanctions alert; review and close that first"
+                    raise ClientFault("FAILED_PRECONDITION", why)
                 await self._require_empty(customer, "closed")
                 try:
                     await lifecycle.enforce(customer, SUSPENDED, RESTRICTED)
                     await self._require_empty(customer, "closed")
                     await self._mark_closed(customer)
+                    await lifecycle.decide(customer, Decision(SUSPENDED, actor, note, CLOSED))
                 except BaseException:  # also a deadline: the customer must not stay blocked
                     await asyncio.shield(lifecycle.enforce(customer, status or APPROVED, state))
                     raise
-                await lifecycle.decide(customer, Decision(SUSPENDED, actor, note, CLOSED))
+            if state != ERASED:
                 member, account = customers.names(customer).values()
                 text = f"Account {account} is closed. Send no more money to its deposit addresses."
-                notice = Notice(SECURITY, "Your account is closed", text)
+                version = self._ctx.records.version(GATES, str(customers.lineage(customer)[-1]))
+                notice = Notice(SECURITY, "Your account is closed", text, id=f"closed/{version}")
                 await self._outbox.to_account(member, account, notice)
             await self._end_access(customer)
 

@@ -36,6 +36,7 @@ from exchange.services.identity.schema import DECISIONS, NAME_TERMS, PARTIES
 from exchange.services.runtime import Context
 from exchange.services.runtime.state.store import Store
 
+EDITION_POLL_S = 5.0
 ADOPTED = "profiles_adopted"
 """A mark: customers that were approved under an earlier edition have their party data."""
 
@@ -75,7 +76,9 @@ class Lifecycle:
         store = self._store
         for customers in await details.profiles_without(store, NAME_TERMS):
             await store.write(partial(details.index_names, customers))
-        if self.is_strict and not store.marks.get(ADOPTED):
+        while not self.is_strict:  # noqa: ASYNC110 - no event marks a change of edition
+            await asyncio.sleep(EDITION_POLL_S)
+        if not store.marks.get(ADOPTED):
             for customers in await details.profiles_without(store, PARTIES):
                 async with self.deciding:
                     await details.adopt_approved(self._ctx, store, customers)

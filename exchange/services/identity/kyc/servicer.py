@@ -92,7 +92,16 @@ class KycServicer(ListServicer):
 
     async def _hold(self, customer: int) -> None:
         customers = self._customers
-        if customers.names(customer) and customers.state(customer) in {APPROVED, IN_REVIEW}:
+        if not customers.names(customer):
+            return
+        state, is_rejected = customers.state(customer), customers.status(customer) == REJECTED
+        # Staff can pay out a closed account and a rejected applicant's.
+        is_leaving = state == CLOSED or (
+            state == APPLIED and is_rejected and self._lifecycle.is_strict
+        )
+        if is_leaving:
+            await self._decide(customer, Decision(SUSPENDED, "screening", SANCTIONS_ALERT))
+        elif state in {APPROVED, IN_REVIEW}:
             await self._decide(
                 customer, Decision(PENDING, "screening", SANCTIONS_ALERT, RESTRICTED)
             )
@@ -103,7 +112,6 @@ class KycServicer(ListServicer):
             await self._ctx.reconfigured.wait()
             self._ctx.reconfigured.clear()
             await self.hold_flagged()
-            await self._lifecycle.complete_older_records()
 
     async def SubmitProfile(
         self, request: pb.SubmitProfileRequest, call: Call
@@ -228,6 +236,8 @@ class KycServicer(ListServicer):
             await self._decide(
                 account_id, Decision(status, call.principal.name, note, state, message)
             )
+            if is_flagged and self._ctx.config.hold_on_hit:
+                await self._hold(account_id)
         return pb.DecideReviewResponse()
 
     async def ApplyProviderResult(
@@ -261,6 +271,7 @@ class KycServicer(ListServicer):
                 elif state == RESTRICTED and status != APPROVED:
                     new = new._replace(state=RESTRICTED)
                 await self._decide(account_id, new._replace(note="") if state == ERASED else new)
+        await self.hold_flagged()
         return pb.ApplyProviderResultResponse(status=self._customers.status(account_id))
 
     async def EraseProfile(

@@ -54,7 +54,7 @@ async def monitor_transfers(ctx: Context[Config], store: Store, outbox: Outbox) 
 
 async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Outbox) -> None:
     number, stored = shard.number, store.positions
-    credentials = Changes(ctx, store, outbox)
+    credentials, own_name = Changes(ctx, store, outbox), (await ctx.client.whoami()).name
     kinds = kinds_of(
         CashAdjusted,
         MarginCall,
@@ -73,7 +73,7 @@ async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Out
             async for page in shard.events(stored[number], kinds=kinds, linger_ms=LINGER_MS):
                 for batch in page.batches:
                     await report_margin_calls(ctx, shard, outbox, batch)
-                    await report_debits(ctx, outbox, batch)
+                    await report_debits(ctx, outbox, batch, own_name)
                     if not number:
                         await credentials.report_logged(batch)
                 changes = [] if number else changes_in(page.batches)

@@ -22,9 +22,11 @@ from exchange.services.runtime.lookups import account_names
 _CASH = kinds_of(CashAdjusted)
 
 
-async def report_debits(ctx: Context[Config], outbox: Outbox, batch: EventBatch) -> None:
+async def report_debits(
+    ctx: Context[Config], outbox: Outbox, batch: EventBatch, own_name: str
+) -> None:
     """Queue a batch's notices, unless they are older than a day, as in a rebuild."""
-    services = {FUNDING_OPERATOR, SHARD_OPERATOR, *ctx.config.aml.ignore_operators}
+    services = {own_name, FUNDING_OPERATOR, SHARD_OPERATOR, *ctx.config.aml.ignore_operators}
     if batch.head.ts_ns < time.time_ns() - DAY_NS or not is_in_force(ctx.directory):
         return
     for seq, _, event in batch.of_kinds(_CASH):
@@ -34,7 +36,7 @@ async def report_debits(ctx: Context[Config], outbox: Outbox, batch: EventBatch)
         is_fill = AwayFill.of(event.reason) and any(seq in seqs for seqs, _ in bookings(batch))
         if account and account.independent and not is_fill:
             amount = f"{cash_text(-event.amount)} {event.currency}"
-            text = f"The venue has debited {amount} from account {account.name}: {event.reason}"
+            text = f"The venue has debited {amount} from account {account.name}."
             notice = Notice(
                 FUNDING, f"Debit of {amount}", text, id=f"debit/{batch.head.ts_ns}/{seq}"
             )

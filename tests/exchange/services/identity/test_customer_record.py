@@ -166,7 +166,7 @@ async def test_only_an_empty_closed_account_is_erased(v):
     await v.admin.adjust_cash("alice", v.name, "USD", "5", reason="late deposit")
     assert "5 USD" in str(await v.staff.post("/kyc/erasures", v.names, status=422))
     await v.first.adjust_cash("alice", v.name, "USD", "-5", reason="returned")
-    assert "returned" in await v.mail.take(EMAIL, "Debit of 5 USD")
+    assert "returned" not in await v.mail.take(EMAIL, "Debit of 5 USD")
     await v.staff.post("/kyc/erasures", v.names)
     assert await state(v) == "erased"
     left = str([await v.staff.get(v.page), await v.staff.get(f"{v.page}/activity")])
@@ -298,3 +298,21 @@ async def test_a_review_that_a_restore_has_lost_is_reduce_only_again(v):
     await v.rewound()
     assert (await call(v.admin, "GetCustomer", **v.names)).customer.state == "in_review"
     assert (await v.admin.portfolios(**v.names))[0].reduce_only
+
+
+@pytest.mark.slow
+async def test_a_rejected_applicants_money_is_returned_unless_it_is_on_a_sanctions_list(v):
+    def book(amount):
+        return v.first.adjust_cash("alice", new.name, "USD", amount, reason="wire")
+
+    async def is_suspended():
+        return (await new.http.get("/kyc/status"))["status"] == "suspended"
+
+    await submit((new := await sign_up(v, OTHER)).http, fullName="Listed Holder")
+    await book("10")
+    await decide(v, "rejected", new.name)
+    await book("-1")
+    await call(v.admin, "ImportSanctions", list="own", total=1, names=[{"name": "Listed Holder"}])
+    await eventually(is_suspended)
+    await decide(v, "rejected", new.name)
+    assert await refusal(book("-1")) == "KYC_REQUIRED"
