@@ -311,6 +311,7 @@ async def test_search_and_pages_cover_the_whole_list(v):
         if number % 7 == 0:
             await v.root.post("/deposits", owner | {"asset": "USD", "amount": number})
             expected.append(f"+{number} USD")
+    expected.append("+100,000 USD")  # a booking by staff has only a date, and heads its day
     await v.caught_up()
     async with console(v.url, "root-token", "operations") as page:
         await click(page.get_by_label("Member exposure"), "Next")

@@ -44,7 +44,7 @@ async def test_one_paper_venue_replays_a_file_and_another_follows_it(tmp_path):
         )
         west = up("west", f"--follow={feeds}", "--tick=0.05", "--auth")
         async with AsyncClient(west, token=local_token(tmp_path / "west")) as operator:
-            key = await operator.create_api_key("bob")
+            key = await operator.create_api_key(member="bob")
         async with AsyncClient(west, token=f"{key.key}:{key.secret}") as bob:
             await has_book(bob, (10, 100), (10.05, 100))
             command = [sys.executable, "-m", "cli.exctl", f"--endpoints={east}", "-ojson"]

@@ -53,7 +53,7 @@ async def run(ctx: Context[Config]) -> None:
         (party_service_pb2.DESCRIPTOR.services_by_name["PartyService"], parties),
         (support_service_pb2.DESCRIPTOR.services_by_name["SupportService"], support),
     )
-    ctx.spawn(lifecycle.complete_older_records())
+    ctx.spawn(kyc.adopt_lifecycle())
     ctx.spawn(screening.keep_screening(kyc.hold_flagged))
     ctx.spawn(kyc.follow_edition())
     ctx.spawn(keep_house(ctx, store))

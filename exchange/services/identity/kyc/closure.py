@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
 import sqlalchemy as sa
@@ -68,13 +69,14 @@ class Closure:
                     why = "the account has an open sanctions alert; review and close that first"
                     raise ClientFault("FAILED_PRECONDITION", why)
                 await self._require_empty(customer, "closed")
+                undo = partial(lifecycle.enforce, was_admitted=customers.was_admitted(customer))
                 try:
                     await lifecycle.enforce(customer, SUSPENDED, RESTRICTED)
                     await self._require_empty(customer, "closed")
                     await self._mark_closed(customer)
                     await lifecycle.decide(customer, Decision(SUSPENDED, actor, note, CLOSED))
                 except BaseException:  # also a deadline: the customer must not stay blocked
-                    await asyncio.shield(lifecycle.enforce(customer, status or APPROVED, state))
+                    await asyncio.shield(undo(customer, status or APPROVED, state))
                     raise
             if state != ERASED:
                 member, account = customers.names(customer).values()

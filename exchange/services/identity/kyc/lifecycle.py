@@ -108,10 +108,14 @@ class Lifecycle:
             notice = Notice(ACCOUNT, f"Identity check {status}", text.strip(), {"status": status})
             await self._outbox.to_account(member, account, notice)
 
-    async def enforce(self, customer: int, status: str, state: str) -> None:
+    async def enforce(
+        self, customer: int, status: str, state: str, *, was_admitted: bool = False
+    ) -> None:
         """Write the replicated record, again if the customer was ported meanwhile."""
         names: dict[str, Any] = {}
-        is_applicant = state == RESTRICTED and not self._customers.was_admitted(customer)
+        is_applicant = state == RESTRICTED and not (
+            was_admitted or self._customers.was_admitted(customer)
+        )
         stored = "" if is_applicant or state in {APPLIED, APPROVED} else state
         while names != (present := self._customers.names(customer)):
             names, request = present, SetKycStatusRequest(status=status, state=stored, **present)

@@ -78,7 +78,7 @@ class KycServicer(ListServicer):
         self._customers, self.closure = Customers(ctx), Closure(ctx, store, outbox, lifecycle)
         file = ctx.config.provider_secret_file
         self._provider = Signer(read_text(ctx.path(file))) if file else None
-        self._deciding, self._decide = lifecycle.deciding, lifecycle.decide
+        self._deciding = lifecycle.deciding
         self._submissions = Throttle("changes of your details", HOUR_S)
 
     async def hold_flagged(self) -> None:
@@ -105,6 +105,23 @@ class KycServicer(ListServicer):
             await self._decide(
                 customer, Decision(PENDING, "screening", SANCTIONS_ALERT, RESTRICTED)
             )
+
+    async def _decide(self, customer: int, decision: Decision) -> None:
+        """A rejection would let staff pay out an applicant who has an open sanctions alert."""
+        if (
+            decision.status == REJECTED
+            and self._ctx.config.hold_on_hit
+            and self._lifecycle.is_strict
+            and not self._customers.was_admitted(customer)
+            and await self._screening.is_flagged(customer)
+        ):
+            decision = decision._replace(status=SUSPENDED, state="")
+        await self._lifecycle.decide(customer, decision)
+
+    async def adopt_lifecycle(self) -> None:
+        """Bring earlier customers under the lifecycle, once the edition has it."""
+        await self._lifecycle.complete_older_records()
+        await self.hold_flagged()
 
     async def follow_edition(self) -> None:
         """An edition that turns `hold_on_hit` on also holds for the alerts that are open."""
@@ -236,8 +253,6 @@ class KycServicer(ListServicer):
             await self._decide(
                 account_id, Decision(status, call.principal.name, note, state, message)
             )
-            if is_flagged and self._ctx.config.hold_on_hit:
-                await self._hold(account_id)
         return pb.DecideReviewResponse()
 
     async def ApplyProviderResult(
@@ -271,7 +286,6 @@ class KycServicer(ListServicer):
                 elif state == RESTRICTED and status != APPROVED:
                     new = new._replace(state=RESTRICTED)
                 await self._decide(account_id, new._replace(note="") if state == ERASED else new)
-        await self.hold_flagged()
         return pb.ApplyProviderResultResponse(status=self._customers.status(account_id))
 
     async def EraseProfile(
