@@ -31,7 +31,7 @@ CODE := $(SOURCE) tests
 SITE := env NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 # These add network interfaces. Chromium then aborts its requests, so no browser runs beside them.
 HOSTS := tests/conformance/test_clocks.py tests/conformance/test_deployment.py \
-  tests/conformance/test_chart_upgrades.py tests/conformance/test_runbooks.py
+  tests/conformance/test_chart_upgrades.py $(wildcard tests/conformance/test_runbooks*.py)
 ARGS ?=
 PY ?=
 # Many tests wait for timers and disks, so it takes four workers to keep two cores busy.
