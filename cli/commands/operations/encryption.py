@@ -11,6 +11,7 @@ import click
 from cli.framework.output import warn
 from cli.framework.verb import App, Verb, noun, with_app
 from cli.inspection.offline import data_option, file_errors, node_directories
+from cli.inspection.ownership import keeping_owner
 
 encryption = noun("encryption", "Encryption at rest: keygen, enable, rotate, status.")
 
@@ -97,7 +98,8 @@ def _change(app: App, data: Path, master: str, change: Callable[[Path], None]) -
         for busy in filter(is_held, [data, *directories]):
             raise DataDirectoryBusyError(busy, holder(busy))
         for directory in directories:
-            change(directory)
+            with keeping_owner(directory):
+                change(directory)
             if source and not record_key(directory, source):
                 warn(f"if this node has a configuration file, set encryption.key to {source}")
     _show(app, data)

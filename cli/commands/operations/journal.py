@@ -15,6 +15,7 @@ from cli.framework.output import warn
 from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
 from cli.inspection.offline import data_option, journal_of, storage_errors, told
+from cli.inspection.ownership import keeping_owner
 from exchange.files.safe_text import key_values
 
 if TYPE_CHECKING:
@@ -137,7 +138,7 @@ def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> N
     from storage.archive import prune as remove
     from storage.data_directory import DataDirectory
 
-    with told(data), DataDirectory.open(data, create=False) as opened:
+    with told(data), keeping_owner(data), DataDirectory.open(data, create=False) as opened:
         first, last = opened.journal.first_index, opened.journal.last_index
         if days is None:
             kept = first_needed(opened)
@@ -179,7 +180,7 @@ def upgrade(app: App, data: Path, yes: bool) -> None:
     from storage.data_directory import DataDirectory
 
     impact = f"the log of {data} is archived; no downgrade is possible afterwards"
-    with told(data), DataDirectory.open(data, create=False) as opened:
+    with told(data), keeping_owner(data), DataDirectory.open(data, create=False) as opened:
         if not has_own_rules(opened):
             confirm(impact, data.resolve().name, yes=yes)
         done = go_on(opened)
@@ -213,7 +214,7 @@ def rebuild_index(app: App, data: Path, yes: bool) -> None:
     from storage.index_reset import reset_index
 
     impact = f"sets the index of {data} aside; the next start replays the log"
-    with told(data):
+    with told(data), keeping_owner(data):
         confirm(impact, data.resolve().name, yes=yes)
         aside = reset_index(data)
     app.output.record({"data": str(data), "set_aside": str(aside)}, {"set aside": aside})

@@ -16,6 +16,7 @@ from cli.framework.output import warn
 from cli.framework.times import MOMENT, show_time
 from cli.framework.verb import App, Verb, noun, with_app
 from cli.inspection.offline import file_errors
+from cli.inspection.ownership import keeping_owner
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, running
 
 if TYPE_CHECKING:
@@ -203,17 +204,21 @@ def restore(app: App, /, place: str, **given: Any) -> None:
                 raise BackupError(f"nothing was restored: {error}") from error
 
 
-def _has_data(given: dict[str, Any]) -> bool:
+def _target(given: dict[str, Any]) -> Path:
     from cli.recovery.service_config import configured_stores
     from exchange.config.node_config import load_config
+
+    if given["config"]:
+        return Path(load_config(given["config"]).data_dir)
+    if given["services"]:
+        return configured_stores(given["services"]).data_dir
+    return Path(given["data"])
+
+
+def _has_data(given: dict[str, Any]) -> bool:
     from exchange.node.backup.layout import BackupError
 
-    target = given["data"]
-    if given["config"]:
-        target = Path(load_config(given["config"]).data_dir)
-    elif given["services"]:
-        target = configured_stores(given["services"]).data_dir
-    if (target / "INCOMPLETE").exists():
+    if ((target := _target(given)) / "INCOMPLETE").exists():
         raise BackupError(f"a restore into {target} was interrupted; empty it")
     return any(path.name != "lost+found" for path in target.glob("*"))
 
@@ -229,9 +234,11 @@ def _carry_out(app: App, job: Restore, shard: str, given: dict[str, Any]) -> Non
         flag = "--single " if single and "" in names else ""
         job.notes.append(f"start it with: exchange up {flag}--data {data}")
     elif given["config"]:
-        _show(app, {shard: job.node(given["config"], shard or names[0])})
+        with keeping_owner(_target(given)):
+            _show(app, {shard: job.node(given["config"], shard or names[0])})
     else:
-        restored = job.services(given["services"], shard or names[0], given["only"])
+        with keeping_owner(_target(given)):
+            restored = job.services(given["services"], shard or names[0], given["only"])
         app.output.items("services", [{"service": name} for name in restored])
     for text in job.backup.manifest.left_out:
         warn(f"not in the backup: {text}")

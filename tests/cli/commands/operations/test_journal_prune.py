@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+import os
 import sys
 import time
 from pathlib import Path
 
 import pytest
 
+from cli.inspection.ownership import keeping_owner
 from exchange.errors import OperatorFault
 from exchange.model.command import CreateMember
 from exchange.model.versions.engine_version import ENGINE_VERSION
@@ -39,6 +41,41 @@ def data(tmp_path: Path) -> Path:
             engine="reference",
         )
     return path
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("is_linked", [False, True])
+def test_what_root_prunes_and_encrypts_stays_with_the_nodes_user(data, tmp_path, is_linked):
+    """The node could otherwise neither open its stores nor add to its archive."""
+    (other_disk := tmp_path / "other").mkdir()
+    if is_linked:
+        (data / "archive").symlink_to(other_disk)
+    for path in (data, other_disk, *data.rglob("*")):
+        os.lchown(path, 10001, 10002)
+    (roots := tmp_path / "roots").mkdir()
+    (data / "elsewhere").symlink_to(roots)
+    (data / "notes").touch()
+
+    key = str(roots / "key")
+    assert run("journal", "prune", "--data", str(data), "--yes").exit_code == 0
+    assert run("encryption", "keygen", key).exit_code == 0
+    assert run("encryption", "enable", key, "--data", str(data)).exit_code == 0
+
+    assert list((data / "archive").glob("*.gz"))
+    owners = {x.name: (x.lstat().st_uid, x.lstat().st_gid) for x in tmp_path.rglob("*")}
+    others = {name for name, owner in owners.items() if owner != (10001, 10002)}
+    assert others == {"roots", "key", "elsewhere", "notes"}
+
+
+@pytest.mark.root
+@pytest.mark.parametrize(("mode", "owner"), [(0o700, 10001), (0o1777, 0)])
+def test_a_new_directory_takes_its_parents_owner_unless_that_is_shared(tmp_path, mode, owner):
+    (folder := tmp_path / "services").mkdir()
+    os.chown(folder, 10001, 10002)
+    folder.chmod(mode)
+    with keeping_owner(folder / "data"):
+        (folder / "data/fix").mkdir(parents=True)
+    assert [one.stat().st_uid for one in folder.rglob("*")] == [owner, owner]
 
 
 def test_prune_archives_what_no_snapshot_needs_and_dump_prints_it_all(data: Path) -> None:
