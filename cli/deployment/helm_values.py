@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from cli.deployment.service_files import FOLDER, KEEP_DAYS, PERSONAL_KEY, write_keys
-from cli.local.cluster_files import DEMO_KINDS
+from cli.deployment.service_files import FOLDER, GATEWAY, KEEP_DAYS, PERSONAL_KEY, write_keys
+from cli.local.cluster_files import DEMO_KINDS, PKI_DIR
+from cli.security import pki
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
 
@@ -49,8 +51,7 @@ class Release(NamedTuple):
 
 def write_values(venue: Path, release: Release, edition: str | None, public: Sequence[str]) -> None:
     """Make the services' keys and values.yaml, which is JSON and private."""
-    # The wildcard covers later groups and shards.
-    write_keys(venue, [*release.aliases(GROUPS), f"*.{release.namespace}.svc", *public])
+    write_keys(venue, [*release.aliases(GROUPS), *public])
     values = {
         **({"edition": edition} if edition else {}),
         "fullNames": True,
@@ -66,9 +67,15 @@ def write_values(venue: Path, release: Release, edition: str | None, public: Seq
     _write(venue, values, (*NODES, FOLDER))
 
 
-def write_shard_values(shard: Path, name: str, nodes: Sequence[str]) -> None:
-    """Write the values that add a shard to a release."""
-    _write(shard, {"shards": {name: {}}}, nodes)
+def write_shard_values(shard: Path, release: Release, name: str, nodes: Sequence[str]) -> None:
+    """Write the values that add a shard to a release, with a certificate for its services."""
+    gateway = f"{name}-{GATEWAY}"
+    addresses = release.aliases([f"{name}-{group}" for group in GROUPS])
+    pki.issue(shard / PKI_DIR, pki.SERVICE, gateway, addresses=addresses)
+    (shard / gateway).mkdir(mode=pki.DIRECTORY_MODE)
+    for suffix in ("pem", "key"):
+        shutil.copy(shard / PKI_DIR / f"{gateway}.{suffix}", shard / gateway)
+    _write(shard, {"shards": {name: {"ownCertificate": True}}}, (*nodes, gateway))
 
 
 def _write(directory: Path, values: Mapping[str, object], folders: Sequence[str]) -> None:

@@ -15,7 +15,7 @@ from exchange.config.address import join_address
 from exchange.config.cluster_config import ClusterNode
 from storage.encryption.master_key import master_key
 
-FOLDER, PERSONAL_KEY = "services", "personal.key"
+FOLDER, GATEWAY, PERSONAL_KEY = "services", "gateway", "personal.key"
 KEEP_DAYS = 30
 WEB_PORT, FIX_PORT, METRICS_PORT, FIRST_API_PORT = 8443, 9878, 9200, 7401
 WITH_API = (
@@ -33,7 +33,7 @@ def write_keys(venue: Path, addresses: Sequence[str]) -> None:
     """Make the folder, with a certificate for listeners at these addresses."""
     authority, folder = venue / PKI_DIR, venue / FOLDER
     pki.issue(authority, pki.OPERATOR, "services")
-    pki.issue(authority, pki.NODE, "gateway", addresses=addresses)
+    pki.issue(authority, pki.SERVICE, GATEWAY, addresses=addresses)
     folder.mkdir(mode=pki.DIRECTORY_MODE)
     for name in ("ca.pem", "crl.pem", "services.pem", "services.key", "gateway.pem", "gateway.key"):
         shutil.copy(authority / name, folder)

@@ -85,13 +85,13 @@ def write_cluster(
             load_config(folder / "node.toml")
         try:
             complete(new)
-        except ValueError as error:  # a name that no certificate can hold
+        except (ValueError, pki.PkiError) as error:  # a name that no certificate can hold
             raise OperatorFault(str(error)) from error
         directory.mkdir(exist_ok=True)
         for part in list(new.iterdir()):
             if venue and part.name == PKI_DIR:
                 for issued in part.iterdir():
-                    if issued.stem in names:
+                    if not (venue / PKI_DIR / issued.name).exists():
                         shutil.copy(issued, venue / PKI_DIR)
             else:
                 shutil.move(part, directory)

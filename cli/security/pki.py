@@ -1,4 +1,4 @@
-"""A cluster's certificate authority and the certificates of its nodes, operators and members.
+"""A cluster's certificate authority and the certificates of its nodes, services and clients.
 
 The subject alternative name `URI:ROLE:NAME` is the identity. Keys are P-256, readable only by their
 owner, and never overwritten. The files are DIR/NAME.pem and DIR/NAME.key.
@@ -32,6 +32,8 @@ from exchange.config.node_config import SECRETS_KEY_FILE
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"
+SERVICE = "service"
+"""For the services' listeners. It has no rights, and no node accepts it as a peer."""
 EARLIER = "earlier"
 """DIR/earlier/NAME/ has the certificates that renewals replaced, which may still be valid."""
 
@@ -118,23 +120,28 @@ def issue(
 
     Args:
         directory: that `init` made.
-        role: node, operator or member.
+        role: node, service, operator or member.
         name: as the cluster, or the exchange, knows it.
-        addresses: IP addresses or DNS names of a node.
+        addresses: IP addresses or DNS names of a node or service.
         days: validity; never beyond the authority's.
 
     Raises:
-        PkiError: there is no authority, or the name has files already.
+        PkiError: there is no authority, the name has files already, or a service has a wildcard.
         ValueError: an address is not an IP address or DNS name.
     """
     if name == CRL:
         raise PkiError(f"{name!r} is reserved for the revocation list; choose another name")
+    if role == SERVICE and (wildcard := next((one for one in addresses if "*" in one), "")):
+        raise PkiError(
+            f"{wildcard!r} could match a node, so clients would accept the services as one; list "
+            "each name, or give web and FIX a certificate of their own in [public_tls]"
+        )
     authority, key = _authority(directory)
     own = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"{role}:{name}")])
     names: list[x509.GeneralName] = [x509.UniformResourceIdentifier(f"{role}:{name}")]
     purposes = [ExtendedKeyUsageOID.CLIENT_AUTH]
-    if role == NODE:
+    if role in {NODE, SERVICE}:
         names += [_host_name(address) for address in addresses]
         purposes.append(ExtendedKeyUsageOID.SERVER_AUTH)
     certificate = (

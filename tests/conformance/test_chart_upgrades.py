@@ -57,7 +57,7 @@ def test_a_release_upgrades_with_and_without_its_values(enter, release):
     upgrade = commands_of("venue/deployment.md", "### Upgrading")
     if release == "0.2.0":
         assert "does not list lockstep-orders" in shell(upgrade, check=False).stderr
-        shell(commands_of("venue/deployment.md", "issue it again"))
+        shell(commands_of("venue/deployment.md", "The chart stops before any change"))
     shell(upgrade)
 
     kinds = "StatefulSet", "Deployment", "ConfigMap", "Service"
@@ -66,6 +66,15 @@ def test_a_release_upgrades_with_and_without_its_values(enter, release):
     assert [objects(upgraded, x) for x in kinds] == [objects(fresh, x) for x in kinds]
     shell(upgrade.replace("--reuse-values", ""))
     poll(lambda: "lockstep-orders-0" in shell("kubectl get pods").stdout)
+
+    shard = commands_of("venue/deployment.md", "### Shards").partition("exctl shard add")[0]
+    init, add = shard.replace("trading", namespace).splitlines()
+    shell(init)
+    if release == "0.3.0":
+        assert "does not list lockstep-mirror" in shell(add, check=False).stderr
+        shell(commands_of("venue/deployment.md", "The chart stops before any change"))
+    shell(add)
+    poll(lambda: "lockstep-s2-audit-0" in shell("kubectl get pods").stdout)
 
 
 def test_a_new_venue_replaces_an_unready_pod_and_grows_a_volume(enter):
@@ -96,6 +105,7 @@ def test_a_new_venue_replaces_an_unready_pod_and_grows_a_volume(enter):
     poll(lambda: "corrected" in str(get("pod/lockstep-fix-0")))
     shell(commands_of("venue/deployment.md", "### Shards").partition("exctl shard add")[0])
     assert "s2-n1.key" in get("secret/lockstep-s2-n1")["data"]
+    assert "lockstep-s2-gateway" in str(poll(lambda: get("pod/lockstep-s2-audit-0")))
     shell(f"{UPGRADE} --set-file 'secrets.n1.n1\\.pem=venue/n2/n2.pem'")
     assert (
         get("secret/lockstep-n1")["data"]["n1.pem"] == get("secret/lockstep-n2")["data"]["n2.pem"]

@@ -17,6 +17,8 @@ import yaml
 
 from cli.deployment.helm_values import GROUPS
 from cli.deployment.service_files import WITH_API
+from cli.inspection.config_files import problems_of
+from cli.security import pki
 from exchange.config import load_config
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import make_plan
@@ -137,23 +139,50 @@ def test_the_chart_can_run_every_service_but_multicast(tmp_path):
     assert settings.consolidator.symbols() == ["ABC"]
     assert "consolidator" not in render()
     assert {*groups, "mirror"} == {*GROUPS}
-    assert f"lockstep-{{{','.join(groups)}}}" in (ROOT / "docs/venue/deployment.md").read_text()
+    assert f"lockstep-{{{','.join(GROUPS)}}}" in (ROOT / "docs/venue/deployment.md").read_text()
 
 
-def lay_out_pods(folder, keys):
+def lay_out_pods(folder, keys, *flags):
     """Each workload's container, with its volumes as folders."""
-    text, containers = render("-n", "trading", "-f", keys / "values.yaml"), {}
+    text, containers = render("-n", "trading", "-f", keys / "values.yaml", *flags), {}
+    secrets, maps = objects(text, "Secret"), objects(text, "ConfigMap")
     for name, workload in objects(text, "StatefulSet", "Deployment").items():
         pod, home = workload["spec"]["template"]["spec"], f"{folder / name}/"
-        secret = next(v["secret"]["secretName"] for v in pod["volumes"] if "secret" in v)
-        for volume in ("config", "data", "keys"):
-            Path(home, volume).mkdir(parents=True)
-        for file, content in objects(text, "Secret")[secret]["data"].items():
-            Path(home, "keys", file).write_bytes(base64.b64decode(content))
-        config = objects(text, "ConfigMap")[name]["data"]["config.toml"]
+        named = {v["name"]: v["secret"]["secretName"] for v in pod["volumes"] if "secret" in v}
+        for mount in pod["containers"][0]["volumeMounts"]:
+            (volume := Path(home, Path(mount["mountPath"]).name)).mkdir(parents=True)
+            files = secrets[named[mount["name"]]]["data"] if mount["name"] in named else {}
+            for file, content in files.items():
+                (volume / file).write_bytes(base64.b64decode(content))
+        config = maps[name]["data"]["config.toml"]
         Path(home, "config/config.toml").write_text(config.replace("/lockstep/", home))
         containers[name] = json.loads(json.dumps(pod["containers"][0]).replace("/lockstep/", home))
     return containers
+
+
+def test_each_pod_of_a_later_shard_has_a_certificate_for_its_name(tmp_path, keys):
+    init = commands_of("venue/deployment.md", "### Shards").splitlines()[0]
+    subprocess.check_call(["bash", "-ec", init], cwd=tmp_path)
+    pods = lay_out_pods(tmp_path, keys, "-f", tmp_path / "s2/values.yaml")
+
+    assert {"lockstep-mirror", "lockstep-s2-marketdata", "lockstep-s2-audit"} <= pods.keys()
+    for name in pods:
+        assert problems_of([tmp_path / name / "config/config.toml"]) == []
+
+
+@pytest.mark.parametrize(
+    ("address", "problem"),
+    [
+        ("*.trading.svc", "lists *.trading.svc, so clients would accept it as a node"),
+        ("lockstep-algos.trading.svc.cluster.local", "does not list lockstep-algos.trading.svc"),
+    ],
+)
+def test_the_chart_refuses_a_services_certificate_with_wrong_names(keys, capfd, address, problem):
+    path = pki.issue(keys / "pki", pki.NODE, "other", addresses=[address]).path
+    replaced = f"--set-file=secrets.services.gateway\\.pem={path}"
+    with pytest.raises(subprocess.CalledProcessError):
+        render("-n", "trading", "-f", keys / "values.yaml", replaced)
+    assert problem in capfd.readouterr().err
 
 
 def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, keys):
@@ -186,7 +215,7 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
             return json.loads(curl(url, "-H", bearer, "--json", json.dumps(body)))
 
         processes = {name: start(name) for name in pods}
-        exctl("pki issue venue/pki node prometheus")
+        exctl("pki issue venue/pki service prometheus")
         exctl("pki issue venue/pki member buy")
         flags = ("--config.file=venue/prometheus.yaml", "--web.listen-address=127.0.0.1:9090")
         net.start("desk", program("prometheus"), *flags, "--storage.tsdb.path=tsdb")

@@ -106,17 +106,19 @@ def init_command(
     nodes = place_nodes(names, port, f"{root.name}-" if venue else "")
     context = context or root.name
     refuse_taken(context)
+    services = services and services.strip(" []").lower()
+    aliases = release.aliases(parts) if release else []
+    _check_public_names(public, nodes, aliases, services)
 
     def complete(new: Path) -> None:
         if release and venue:
-            write_shard_values(new, root.name, parts)
+            write_shard_values(new, release, root.name, parts)
         elif release:
             write_values(new, release, edition, public)
         elif services:
-            write_services(new, nodes, host := services.strip(" []").lower(), public)
-            write_installers(new, nodes, host)
+            write_services(new, nodes, services, public)
+            write_installers(new, nodes, services)
 
-    aliases = release.aliases(parts) if release else ()
     write_cluster(
         root,
         nodes,
@@ -152,6 +154,20 @@ def _check_options(given: dict[str, Any]) -> None:
         raise click.UsageError("a shard gets the edition of its venue; leave --edition out")
     if given["venue"] and not SHARD_NAME.fullmatch(name := given["directory"].resolve().name):
         raise click.UsageError(f"{name!r} names the shard and its nodes; use 1 to 24 of a-z 0-9 -")
+
+
+def _check_public_names(
+    public: tuple[str, ...], nodes: list[ClusterNode], aliases: list[str], services: str | None
+) -> None:
+    from exchange.config.address import parse_address
+
+    of_nodes = {parse_address("host", node.api)[0] for node in nodes}.union(aliases) - {services}
+    for name in public:
+        if name.lower() in of_nodes:
+            raise click.UsageError(
+                f"--public-name {name!r} is a node's name, so clients would accept the services "
+                "as that node; give web and FIX a name of their own"
+            )
 
 
 def _add_context(context: str, nodes: list[ClusterNode], keys: Path) -> bool:

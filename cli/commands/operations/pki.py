@@ -36,7 +36,7 @@ address_option = click.option(
     default=("127.0.0.1",),
     show_default=True,
     metavar="HOST",
-    help="IP address or DNS name of the nodes; may be repeated.",
+    help="IP address or DNS name of the nodes or services; may be repeated.",
 )
 
 
@@ -71,7 +71,7 @@ def init(
 
 @pki.command("issue", cls=Verb)
 @directory_argument
-@click.argument("role", type=click.Choice(["node", "operator", "member"]))
+@click.argument("role", type=click.Choice(["node", "service", "operator", "member"]))
 @click.argument("name")
 @address_option
 @days_option
@@ -81,9 +81,13 @@ def issue(
 ) -> None:
     """Issue a certificate signed by the CA in DIRECTORY.
 
+    A service certificate is for the services' listeners and for reading metrics. It has no other
+    rights, and takes no wildcard address.
+
     \b
-    Example:
+    Examples:
       exctl pki issue ./pki node n3 --address 10.0.0.3
+      exctl pki issue ./pki service gateway --address services.example.com
     """
     from cli.security.pki import issue as make
 

@@ -75,7 +75,8 @@ networkPolicy:
 
 # Further shards by name. The nodes above are the home shard, s1. Each shard gets those nodes and the
 # services that run once per shard, named RELEASE-SHARD-NAME. An entry may override `nodes`,
-# `nodeConfig` and `servicesConfig`, as in {s2: {nodes: {n1: {memory: 8Gi}}}}.
+# `nodeConfig` and `servicesConfig`, as in {s2: {nodes: {n1: {memory: 8Gi}}}}. With `ownCertificate`,
+# its services listen with SHARD-gateway.pem and .key from the Secret RELEASE-SHARD-gateway.
 shards: {}
 perShardServices: [marketdata, history, audit, reporting, kafka]
 # Runs the mirror and shards services if there are shards.

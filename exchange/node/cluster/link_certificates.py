@@ -122,10 +122,11 @@ def expiry_alarm(ends_s: float, now_s: float) -> str:
 
 def _read(tls: ClusterTls, name: str, wires_of: WiresOf | None) -> LinkIdentity:
     identity = LinkIdentity(Path(tls.cert), Path(tls.key), Path(tls.ca), wires_of)
-    named = names_of(certificate_seen(identity.server, identity.client))
-    if named and name not in named:
+    seen = certificate_seen(identity.server, identity.client)
+    if seen and name not in (named := names_of(seen)):
+        owner = ", ".join(sorted(named)) or "no node"
         raise OperatorFault(
-            f"cluster.tls.cert {tls.cert} is the identity of {', '.join(sorted(named))}, and this "
-            f"is {name}: no other node would let it in. Give it its own certificate and key"
+            f"cluster.tls.cert {tls.cert} is the identity of {owner}, and this is {name}: no other "
+            "node would let it in. Give it its own certificate and key"
         )
     return identity

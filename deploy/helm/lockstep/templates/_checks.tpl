@@ -20,15 +20,19 @@
 {{- end }}
 {{- end }}
 
-{{/* A certificate holds its DNS names as plain text. */}}
+{{/* A certificate holds each DNS name as plain text, after a byte with its length. */}}
 {{- define "lockstep.checkGatewayName" }}
-{{- $secret := print .root.Release.Name "-services" }}
-{{- $pem := dig "services" "gateway.pem" "" (.root.Values.secrets | default dict) }}
-{{- $pem = $pem | default (lookup "v1" "Secret" .root.Release.Namespace $secret | dig "data" "gateway.pem" "" | b64dec) }}
+{{- $secret := print .root.Release.Name "-" .secret }}
+{{- $pem := dig .secret .file "" (.root.Values.secrets | default dict) }}
+{{- $pem = $pem | default (lookup "v1" "Secret" .root.Release.Namespace $secret | dig "data" .file "" | b64dec) }}
 {{- with regexFind "(?s)CERTIFICATE-----.*?-----END" $pem }}
   {{- $names := . | trimPrefix "CERTIFICATE-----" | trimSuffix "-----END" | nospace | b64dec }}
-  {{- if not (or (contains $.host $names) (and $.root.Values.fullNames (contains (print "*" (include "lockstep.domain" $.root)) $names))) }}
-    {{- fail (printf "gateway.pem in Secret %s does not list %s; issue it again as under Upgrading in docs/venue/deployment.md" $secret $.host) }}
+  {{- $fix := "issue it again as under Upgrading in docs/venue/deployment.md" }}
+  {{- $wildcard := print "*" (include "lockstep.domain" $.root) }}
+  {{- if and $.root.Values.fullNames (contains $wildcard $names) }}
+    {{- fail (printf "%s in Secret %s lists %s, so clients would accept it as a node; %s" $.file $secret $wildcard $fix) }}
+  {{- else if not (contains (printf "%c%s" (len $.host) $.host) $names) }}
+    {{- fail (printf "%s in Secret %s does not list %s; %s" $.file $secret $.host $fix) }}
   {{- end }}
 {{- end }}
 {{- end }}

@@ -33,6 +33,9 @@
             - {name: keys, mountPath: /lockstep/keys}
             - {name: data, mountPath: /lockstep/data}
             - {name: tmp, mountPath: /tmp}
+            {{- if .gatewaySecret }}
+            - {name: gateway, mountPath: /lockstep/gateway}
+            {{- end }}
             {{- if .publicTls }}
             - {name: public, mountPath: /lockstep/public}
             {{- end }}
@@ -191,6 +194,9 @@ spec:
         - {name: config, configMap: {name: {{ $name }}}}
         - {name: keys, secret: {secretName: {{ .root.Release.Name }}-{{ .secret }}, defaultMode: 0440}}
         - {name: tmp, emptyDir: {}}
+        {{- with .gatewaySecret }}
+        - {name: gateway, secret: {secretName: {{ $.root.Release.Name }}-{{ . }}, defaultMode: 0440}}
+        {{- end }}
         {{- with .publicTls }}
         - {name: public, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}

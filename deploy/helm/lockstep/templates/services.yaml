@@ -16,6 +16,10 @@
   {{- end }}
   {{- $host := printf "%s-%s" $.Release.Name $name }}
   {{- $ports := dict }}
+  {{- $gateway := dict "secret" "services" "folder" "keys" "name" "gateway" }}
+  {{- $gatewaySecret := and $own.ownCertificate (print $shard "-gateway") }}
+  {{- with $gatewaySecret }}{{ $gateway = dict "secret" . "folder" "gateway" "name" . }}{{ end }}
+  {{- $listener := printf "/lockstep/%s/%s" $gateway.folder $gateway.name }}
   {{- $config := dict
     "endpoints" $own.endpoints
     "data_dir" "/lockstep/data/services"
@@ -25,10 +29,10 @@
     "companions" false
     "split" ($group.split | default false)
     "cluster" (dict "ca_file" "/lockstep/keys/ca.pem" "certificate_file" "/lockstep/keys/services.pem" "key_file" "/lockstep/keys/services.key")
-    "tls" (dict "certificate_file" "/lockstep/keys/gateway.pem" "key_file" "/lockstep/keys/gateway.key"
+    "tls" (dict "certificate_file" (print $listener ".pem") "key_file" (print $listener ".key")
       "client_ca_file" "/lockstep/keys/ca.pem" "client_crl_file" "/lockstep/keys/crl.pem") }}
   {{- if not $own.servicesConfig.tls }}
-    {{- include "lockstep.checkGatewayName" (dict "root" $ "host" $config.advertise_host) }}
+    {{- include "lockstep.checkGatewayName" (dict "root" $ "host" $config.advertise_host "secret" $gateway.secret "file" (print $gateway.name ".pem")) }}
   {{- end }}
   {{- $publicTls := and (or (has "web" $run) (has "fix" $run)) $.Values.publicTlsSecret }}
   {{- if $publicTls }}
@@ -52,7 +56,7 @@
       {{- $_ = merge $table (dict "store" (print $own.s3 "/history") "s3_endpoint" $.Values.s3.endpoint) }}
     {{- end }}
   {{- end }}
-  {{- include "lockstep.process" (dict "root" $ "name" $name "shard" $shard "tier" "service" "restore" $restore "spec" $group "secret" "services" "ports" $ports "publicTls" $publicTls
+  {{- include "lockstep.process" (dict "root" $ "name" $name "shard" $shard "tier" "service" "restore" $restore "spec" $group "secret" "services" "ports" $ports "publicTls" $publicTls "gatewaySecret" $gatewaySecret
     "command" (concat (list "exchange" "service" "run") $run)
     "config" (mergeOverwrite $config (deepCopy $own.servicesConfig))) }}
 {{- if not $group.storage }}

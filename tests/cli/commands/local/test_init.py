@@ -20,8 +20,11 @@ from cli.exchange import main
 from cli.local.config_edits import edited
 from cli.local.ports import can_bind, free_ports
 from cli.security import pki
+from exchange.rpc.access.certificate_expiry import shake_hands
+from replication.links.identity import LinkIdentity
 from storage.child import child_environment
 from tests.cli.conftest import run
+from tests.replication.link_desk import Node, settings_of
 from tests.tidy_source import ROOT
 
 HOSTS = "a.example.com,b.example.com,c.example.com"
@@ -93,6 +96,8 @@ def test_an_edit_by_root_keeps_the_owner():
         "a,b,c:x",
         "a,b,c --services ../x",
         "a,b,c --services c --public-name a_b",
+        "a,b,c --services c --public-name A",
+        "a.x.org,b.x.org,c.x.org --services s.x.org --public-name *.x.org",
         "a,b,c --kubernetes n",
     ],
 )
@@ -125,6 +130,48 @@ def test_a_shard_shares_the_keys_of_its_venue_or_nothing_is_written():
     for file in Path("prod").glob("*/secrets.key"):
         file.unlink()
     assert "has no secrets.key" in exchange(f"init s3 --hosts {MORE_HOSTS} --shard-of prod", 2)
+
+
+def test_clients_accept_no_services_certificate_under_the_name_of_a_node():
+    def accepts(identity, host):
+        server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        server.load_cert_chain(f"prod/pki/{identity}.pem", f"prod/pki/{identity}.key")
+        try:
+            shake_hands(server, ssl.create_default_context(cafile="prod/pki/ca.pem"), host)
+        except ssl.SSLCertVerificationError:
+            return False
+        return True
+
+    assert "is a node's name" in exchange("init prod --kubernetes t --public-name lockstep-dr.t", 2)
+    exchange("init prod --kubernetes t")
+    exchange("init s2 --kubernetes t --shard-of prod")
+    for node in "lockstep-n1.t.svc", "lockstep-s2-n1.t.svc":
+        assert not accepts("gateway", node)
+        assert not accepts("s2-gateway", node)
+    assert accepts("gateway", "lockstep-mirror.t.svc")
+    assert accepts("s2-gateway", "lockstep-s2-audit.t.svc")
+
+
+@pytest.mark.parametrize("place", ["--kubernetes t", f"--hosts {HOSTS} --services c.example.com"])
+def test_the_services_certificate_is_no_peer_even_under_its_own_name(place):
+    exchange(f"init prod {place}")
+    pki.renew(Path("prod/pki"), Path("new"))
+    for folder in "prod/pki", "new":
+        own, other = (
+            LinkIdentity(*(Path(folder, x) for x in (f"{name}.pem", f"{name}.key", "ca.pem")))
+            for name in ("n1", "gateway")
+        )
+        with ExitStack() as stack:
+            node = Node(settings_of("n1", {"gateway": 0}, own))
+            stack.callback(node.endpoint.stop)
+            services = Node(settings_of("gateway", {"n1": node.endpoint.port}, other))
+            stack.callback(services.endpoint.stop)
+            node.start()
+            services.start()
+            services.wait_problem("n1", "the certificate names nobody")
+    for suffix in "pem", "key":
+        shutil.copy(f"prod/pki/gateway.{suffix}", f"prod/n1/n1.{suffix}")
+    assert "identity of no node" in exchange("config check prod/n1/node.toml", 2)
 
 
 def test_certificates_pass_strict_verification_by_dns_name():
