@@ -5,6 +5,8 @@ x-process: &process
   image: lockstep:0.4.0
   user: ${LOCKSTEP_USER:?set it to UID:GID of the owner of var/venue}
   command: [exchange, serve, --config, /venue/node.toml]
+  # From `exchange init --s3`.
+  env_file: [{path: ../var/venue/s3.env, required: false}]
   restart: unless-stopped
   stop_grace_period: 60s
   init: true
@@ -16,7 +18,7 @@ x-process: &process
 services:
   n1: {<<: *process, volumes: ["../var/venue/n1:/venue"]}
   n2: {<<: *process, volumes: ["../var/venue/n2:/venue"]}
-  arbiter: {<<: *process, volumes: ["../var/venue/arbiter:/venue"]}
+  arbiter: {<<: *process, env_file: [], volumes: ["../var/venue/arbiter:/venue"]}
   dr: {<<: *process, volumes: ["../var/venue/dr:/venue"]}
   services:
     <<: *process

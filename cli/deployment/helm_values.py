@@ -9,13 +9,15 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from cli.deployment.log_limits import LOG_PERCENT
+from cli.deployment.object_store import ObjectStore
 from cli.deployment.service_files import FOLDER, GATEWAY, KEEP_DAYS, PERSONAL_KEY, write_keys
 from cli.local.cluster_files import DEMO_KINDS, PKI_DIR
 from cli.security import pki
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
 
-VALUES_FILE = "values.yaml"
+VALUES_FILE, S3_SECRET = "values.yaml", "s3"
 NODES = tuple(name for name, _ in DEMO_KINDS)
 GROUPS = (
     *("web", "marketdata", "fix", "orders", "backoffice", "clearing", "audit", "compliance"),
@@ -49,14 +51,20 @@ class Release(NamedTuple):
         return [f"{self.name}-{part}{domain}" for part in parts for domain in domains]
 
 
-def write_values(venue: Path, release: Release, edition: str | None, public: Sequence[str]) -> None:
+def write_values(
+    venue: Path,
+    release: Release,
+    edition: str | None,
+    public: Sequence[str],
+    s3: ObjectStore | None,
+) -> None:
     """Make the services' keys and values.yaml, which is JSON and private."""
     write_keys(venue, [*release.aliases(GROUPS), *public])
-    values = {
+    values: dict[str, object] = {
         **({"edition": edition} if edition else {}),
         "fullNames": True,
         "replaceUnreadyPods": True,
-        "logPercent": 35,
+        "logPercent": LOG_PERCENT,
         "backup": {"keepDays": KEEP_DAYS},
         "services": {"marketdata": {"cache": "50Gi"}},
         "servicesConfig": {
@@ -64,7 +72,12 @@ def write_values(venue: Path, release: Release, edition: str | None, public: Seq
             "web": {"hosts": [*public, *release.aliases(["web"])]},
         },
     }
-    _write(venue, values, (*NODES, FOLDER))
+    secrets = _secrets(venue, (*NODES, FOLDER))
+    if s3:
+        values["s3"] = {"url": s3.url, "endpoint": s3.endpoint}
+    if s3 and s3.variables:
+        values["envSecret"], secrets[S3_SECRET] = f"{release.name}-{S3_SECRET}", s3.variables
+    _write(venue, values, secrets)
 
 
 def write_shard_values(shard: Path, release: Release, name: str, nodes: Sequence[str]) -> None:
@@ -75,11 +88,11 @@ def write_shard_values(shard: Path, release: Release, name: str, nodes: Sequence
     (shard / gateway).mkdir(mode=pki.DIRECTORY_MODE)
     for suffix in ("pem", "key"):
         shutil.copy(shard / PKI_DIR / f"{gateway}.{suffix}", shard / gateway)
-    _write(shard, {"shards": {name: {"ownCertificate": True}}}, (*nodes, gateway))
+    _write(shard, {"shards": {name: {"ownCertificate": True}}}, _secrets(shard, (*nodes, gateway)))
 
 
-def _write(directory: Path, values: Mapping[str, object], folders: Sequence[str]) -> None:
-    secrets = {
+def _secrets(directory: Path, folders: Sequence[str]) -> dict[str, Mapping[str, str]]:
+    return {
         name: {
             one.name: one.read_text("utf-8")
             for one in sorted((directory / name).iterdir())
@@ -87,6 +100,9 @@ def _write(directory: Path, values: Mapping[str, object], folders: Sequence[str]
         }
         for name in folders
     }
+
+
+def _write(directory: Path, values: Mapping[str, object], secrets: Mapping[str, object]) -> None:
     replace_text(
         directory / VALUES_FILE, json.dumps({**values, "secrets": secrets}, indent=2) + "\n"
     )

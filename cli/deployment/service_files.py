@@ -8,6 +8,7 @@ from pathlib import Path
 
 import tomli_w
 
+from cli.deployment.object_store import ObjectStore
 from cli.local.cluster_files import PKI_DIR
 from cli.local.host_files import listen_address
 from cli.security import pki
@@ -41,7 +42,11 @@ def write_keys(venue: Path, addresses: Sequence[str]) -> None:
 
 
 def write_services(
-    venue: Path, nodes: Sequence[ClusterNode], host: str, public: Sequence[str]
+    venue: Path,
+    nodes: Sequence[ClusterNode],
+    host: str,
+    public: Sequence[str],
+    s3: ObjectStore | None,
 ) -> None:
     """The folder for all services on one host, which members may also know by `public` names."""
     write_keys(venue, list(dict.fromkeys([host, *public, "localhost", "127.0.0.1"])))
@@ -69,5 +74,6 @@ def write_services(
         "grpc_listen": {name: listen(port) for port, name in enumerate(WITH_API, FIRST_API_PORT)},
         "web": {"listen": listen(WEB_PORT), "hosts": list(public)},
         "fix": {"listen": listen(FIX_PORT), "fsync": True},
+        **(s3.service_tables() if s3 else {}),
     }
     (venue / FOLDER / "services.toml").write_text(tomli_w.dumps(settings), "utf-8")

@@ -7,7 +7,7 @@ import shutil
 import tempfile
 import uuid
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 import msgspec
@@ -46,12 +46,14 @@ def write_cluster(
     metrics_port: int | None = None,
     edition: str | None = None,
     aliases: Sequence[str] = (),
+    retention: Mapping[str, Mapping[str, object]] | None = None,
     complete: Callable[[Path], None] = lambda _: None,
 ) -> None:
     """Fill a new or empty directory, completely or not at all. Raises OperatorFault.
 
     A shard of `venue` shares its secrets key, and its certificates are added to that one's `pki`.
-    The certificates also list `aliases`. `complete` adds to the files before they are moved in.
+    The certificates also list `aliases`. `retention` has that table by node name. `complete` adds
+    to the files before they are moved in.
     """
     if directory.exists() and any(directory.iterdir()):
         raise OperatorFault(f"{directory} is not empty, and keys are never overwritten")
@@ -79,9 +81,10 @@ def write_cluster(
                 shutil.copy(new / PKI_DIR / file, folder)
             if node.kind != "arbiter":
                 replace_text(folder / SECRETS_KEY_FILE, secrets_key)
-            (folder / "node.toml").write_text(
-                _node_toml(node, nodes, cluster_id, metrics_port, edition), "utf-8"
-            )
+            settings = _node_settings(node, nodes, cluster_id, metrics_port, edition)
+            if table := (retention or {}).get(node.name):
+                settings["retention"] = table
+            (folder / "node.toml").write_text(tomli_w.dumps(settings), "utf-8")
             load_config(folder / "node.toml")
         try:
             complete(new)
@@ -113,43 +116,41 @@ def _issue_in_copy(authority: Path, copy: Path, names: list[str], addresses: lis
         pki.issue(copy, pki.NODE, name, addresses=addresses)
 
 
-def _node_toml(
+def _node_settings(
     node: ClusterNode,
     nodes: Sequence[ClusterNode],
     cluster_id: str,
     metrics_port: int | None,
     edition: str | None,
-) -> str:
+) -> dict[str, object]:
     cert, key = f"{node.name}.pem", f"{node.name}.key"
     metrics = {}
     if metrics_port:  # nodes that share a host count up
         hosts = [parse_address("host", one.api)[0] for one in nodes[: nodes.index(node) + 1]]
         port = metrics_port + hosts.count(hosts[-1]) - 1
         metrics["metrics_listen"] = listen_address(join_address(hosts[-1], port))
-    return tomli_w.dumps(
-        {
-            "node_name": node.name,
-            "cluster_id": cluster_id,
-            "data_dir": "data",
-            "listen": listen_address(node.api),
-            **_link(node),
-            **metrics,
-            **({"edition": edition} if edition else {}),
-            "tls": {
-                "certificate_file": cert,
-                "key_file": key,
-                "client_ca_file": "ca.pem",
-                "client_crl_file": "crl.pem",
-            },
-            "cluster": {
-                "kind": node.kind,
-                "generation": 1,
-                "peer_listen": listen_address(node.peer),
-                "tls": {"cert": cert, "key": key, "ca": "ca.pem", "crl": "crl.pem"},
-                "nodes": msgspec.to_builtins(nodes),
-            },
-        }
-    )
+    return {
+        "node_name": node.name,
+        "cluster_id": cluster_id,
+        "data_dir": "data",
+        "listen": listen_address(node.api),
+        **_link(node),
+        **metrics,
+        **({"edition": edition} if edition else {}),
+        "tls": {
+            "certificate_file": cert,
+            "key_file": key,
+            "client_ca_file": "ca.pem",
+            "client_crl_file": "crl.pem",
+        },
+        "cluster": {
+            "kind": node.kind,
+            "generation": 1,
+            "peer_listen": listen_address(node.peer),
+            "tls": {"cert": cert, "key": key, "ca": "ca.pem", "crl": "crl.pem"},
+            "nodes": msgspec.to_builtins(nodes),
+        },
+    }
 
 
 def _link(node: ClusterNode) -> dict[str, str]:

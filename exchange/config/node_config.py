@@ -137,7 +137,7 @@ class SnapshotConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RetentionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """How much of the log a node keeps; 0 = all of it. Either limit removes the oldest entries.
+    """How much of the log a node keeps; 0 = all of it. Each limit removes the oldest entries.
 
     An entry is pruned, with its events, only after it has been written to DATA/archive and the
     oldest retained snapshot (`snapshots.keep`) covers it.
@@ -145,6 +145,7 @@ class RetentionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Attributes:
         days: prune a UTC day's entries this many days later, by the time of the newest entry.
         bytes: maximum size of the log and events in the database, without snapshots and archive.
+        disk_percent: the same as a share of the file system that holds `data_dir`.
         consumer_events: events beyond these limits that are kept for a registered consumer that
             has not stored them. An alarm is raised when it lags by half as many.
         archive_bytes: the oldest files of the local archive are deleted beyond this; 0 = never.
@@ -159,6 +160,7 @@ class RetentionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     archive_url: str = ""
     archive_endpoint: str = ""
     archive_region: str = ""
+    disk_percent: Annotated[int, msgspec.Meta(ge=0, le=100)] = 0
 
 
 class EncryptionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -18,14 +18,16 @@ import yaml
 from cli.deployment.helm_values import GROUPS
 from cli.deployment.service_files import WITH_API
 from cli.inspection.config_files import problems_of
+from cli.local.ports import free_port
 from cli.security import pki
 from exchange.config import load_config
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import make_plan
 from tests.cli.commands.local.test_init import commands_of
 from tests.conformance.hosts import hosts
-from tests.conformance.judges import program
+from tests.conformance.judges import missing, program
 from tests.conformance.kubernetes import kubernetes
+from tests.conformance.seaweed import S3
 from tests.tidy_source import ROOT
 from tests.waiting import until
 
@@ -284,6 +286,60 @@ def test_compose_accepts_its_file_and_the_services_theirs(monkeypatch):
 
     assert len(subprocess.check_output(command).split()) == 5
     assert plan.settings.web.listen == "0.0.0.0:8443"
+
+
+@pytest.mark.usefixtures("keys")
+def test_compose_passes_the_s3_credentials_to_all_but_the_arbiter(tmp_path, monkeypatch):
+    monkeypatch.setenv("LOCKSTEP_USER", "1000:1000")
+    (tmp_path / "aws.env").write_text("AWS_ACCESS_KEY_ID=id\n")
+    init = commands_of("venue/deployment.md", "## Compose").splitlines()[0]
+    init += " --context compose --s3 s3://b/v --s3-credentials aws.env"
+    subprocess.check_call(["bash", "-ec", init], cwd=tmp_path)
+    (tmp_path / "deploy").mkdir()
+    file = shutil.copy(DEPLOY / "compose.yaml", tmp_path / "deploy")
+    found = yaml.safe_load(
+        subprocess.check_output([program("docker-compose"), "-f", file, "config"])
+    )
+
+    without = [k for k, v in found["services"].items() if "AWS_ACCESS_KEY_ID" not in str(v)]
+    assert without == ["arbiter"]
+    assert load_config(tmp_path / "var/venue/dr/node.toml").retention.disk_percent == 11
+
+
+@pytest.mark.usefixtures("keys")
+def test_the_chart_takes_the_s3_values_of_init(tmp_path):
+    (tmp_path / "aws.env").write_text("AWS_ACCESS_KEY_ID=id\n")
+    init = "exchange init other --kubernetes trading --s3 s3://b/v --s3-credentials aws.env"
+    subprocess.check_call(init.split(), cwd=tmp_path)
+    text = render("-n", "trading", "-f", tmp_path / "other/values.yaml")
+    maps, pod = objects(text, "ConfigMap"), objects(text, "StatefulSet")["lockstep-n1"]
+    (source,) = pod["spec"]["template"]["spec"]["containers"][0]["envFrom"]
+
+    assert "s3://b/v/archive" in maps["lockstep-n1"]["data"]["config.toml"]
+    assert "s3://b/v/history" in maps["lockstep-backoffice"]["data"]["config.toml"]
+    assert list(objects(text, "Secret")[source["secretRef"]["name"]]["data"]) == [
+        "AWS_ACCESS_KEY_ID"
+    ]
+
+
+@pytest.mark.usefixtures("keys")
+def test_an_installer_gives_its_units_a_private_file_for_s3(tmp_path):
+    program("systemd-sysusers")
+    if os.geteuid():
+        missing("the installer needs root")
+    (root := tmp_path / "root").joinpath("opt").mkdir(parents=True)
+    (root / "opt/lockstep").symlink_to(sys.prefix)
+    lines = "exchange init prod --hosts a,b,c --services a --s3 s3://b/v; sh prod/install/a.sh"
+    unused = S3(f"http://127.0.0.1:{free_port()}").environment
+    subprocess.check_call(
+        ["bash", "-ec", lines], cwd=tmp_path, env={**os.environ, **unused, "DESTDIR": root}
+    )
+
+    found = (root / "etc/lockstep/s3.env").stat()
+    assert (found.st_uid, found.st_mode & 0o777) == (0, 0o600)
+    for unit in "lockstep-node@n1", "lockstep-services":
+        drop_in = root / f"etc/systemd/system/{unit}.service.d/s3.conf"
+        assert drop_in.read_text() == "[Service]\nEnvironmentFile=/etc/lockstep/s3.env\n"
 
 
 @pytest.mark.parametrize("name", ["lockstep-node@.service", "lockstep-services.service"])

@@ -57,6 +57,18 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
     type=Whole(1, 65_400),
     help="Serve /metrics and /healthz on this port. Default: none.",
 )
+@click.option(
+    "--s3",
+    "s3_url",
+    metavar="s3://BUCKET/PREFIX",
+    help="Keep the log archive and the history there. Default: on the hosts' disks.",
+)
+@click.option("--s3-endpoint", default="", metavar="URL", help="An S3 server other than AWS.")
+@click.option(
+    "--s3-credentials",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="Lines such as AWS_ACCESS_KEY_ID=..., for the data nodes and the services.",
+)
 @click.option("--edition", type=EDITION, help="Defaults of the venue; 0.4 is recommended.")
 @click.option("--context", help="Name of the exctl context. Default: that of DIRECTORY.")
 @click.option(
@@ -74,6 +86,9 @@ def init_command(
     public: tuple[str, ...],
     port: int,
     metrics_port: int | None,
+    s3_url: str | None,
+    s3_endpoint: str,
+    s3_credentials: Path | None,
     context: str | None,
     venue: Path | None,
     edition: str | None,
@@ -87,11 +102,13 @@ def init_command(
     Examples:
       exchange init prod --edition 0.4 --hosts a.example.com,b.example.com,c.example.com
       exchange init prod --edition 0.4 --hosts a,b,c --services c
-      exchange init prod --kubernetes trading
+      exchange init prod --kubernetes trading --s3 s3://venue/prod --s3-credentials aws.env
       exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """
     from cli.deployment.helm_values import NODES, Release, write_shard_values, write_values
     from cli.deployment.installers import write_installers
+    from cli.deployment.log_limits import edition_of, retention_tables
+    from cli.deployment.object_store import ENVIRONMENT_FILE, ObjectStore
     from cli.deployment.service_files import write_services
     from cli.framework.contexts import refuse_taken
     from cli.local.host_files import place_nodes, write_cluster
@@ -109,14 +126,20 @@ def init_command(
     services = services and services.strip(" []").lower()
     aliases = release.aliases(parts) if release else []
     _check_public_names(public, nodes, aliases, services)
+    s3 = ObjectStore.parse(s3_url, s3_endpoint, s3_credentials) if s3_url is not None else None
+    s3 = s3.of_shard(root.name) if s3 and venue else s3
+    # The chart writes its own node.toml.
+    limits = {} if release else retention_tables(nodes, edition_of(venue) if venue else edition, s3)
 
     def complete(new: Path) -> None:
+        if s3 and not release:
+            s3.write_environment(new)
         if release and venue:
             write_shard_values(new, release, root.name, parts)
         elif release:
-            write_values(new, release, edition, public)
+            write_values(new, release, edition, public, s3)
         elif services:
-            write_services(new, nodes, services, public)
+            write_services(new, nodes, services, public, s3)
             write_installers(new, nodes, services)
 
     write_cluster(
@@ -126,10 +149,15 @@ def init_command(
         metrics_port=metrics_port,
         edition=edition,
         aliases=aliases,
+        retention=limits,
         complete=complete,
     )
     is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))
+    if s3 and not (release or services):
+        click.echo(f"start the data nodes with the variables of {directory / ENVIRONMENT_FILE}")
+    if s3 and not s3.variables:
+        click.echo(f"unless a role gives access to S3, {_credentials_step(directory, release)}")
     state = "it is now current" if is_first else f"select it with `exctl context use {context}`"
     click.echo(f"added the context {context}; {state}")
     if venue:
@@ -150,6 +178,10 @@ def _check_options(given: dict[str, Any]) -> None:
         raise click.UsageError("--services and --public-name are for the venue, not for a shard")
     if given["public"] and not (given["services"] or given["kubernetes"]):
         raise click.UsageError("--public-name goes with --services or --kubernetes")
+    if given["s3_url"] is None and (given["s3_endpoint"] or given["s3_credentials"]):
+        raise click.UsageError("--s3-endpoint and --s3-credentials go with --s3")
+    if given["s3_url"] and given["venue"] and given["kubernetes"]:
+        raise click.UsageError("the chart gives a shard a prefix under s3.url; leave --s3 out")
     if given["venue"] and given["edition"]:
         raise click.UsageError("a shard gets the edition of its venue; leave --edition out")
     if given["venue"] and not SHARD_NAME.fullmatch(name := given["directory"].resolve().name):
@@ -184,6 +216,20 @@ def _add_context(context: str, nodes: list[ClusterNode], keys: Path) -> bool:
     is_first = not read_contexts().contexts
     save(context, operator, use=is_first)
     return is_first
+
+
+def _credentials_step(directory: Path, release: Release | None) -> str:
+    from cli.deployment.installers import INSTALL_DIR, S3_ENVIRONMENT
+    from cli.deployment.object_store import ENVIRONMENT_FILE
+
+    if release:
+        return "add --set envSecret=NAME, a Secret with the AWS variables"
+    if (directory / INSTALL_DIR).exists():
+        return (
+            f"fill in {S3_ENVIRONMENT} on the hosts and restart the units; for Compose, "
+            f"{directory / ENVIRONMENT_FILE}"
+        )
+    return f"fill in {directory / ENVIRONMENT_FILE}"
 
 
 def _show_next_steps(

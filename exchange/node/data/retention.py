@@ -6,6 +6,7 @@ epoch.
 
 from __future__ import annotations
 
+import shutil
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -52,12 +53,19 @@ def first_kept(data: DataDirectory, limits: RetentionConfig) -> int:
     if limits.days and first < end:
         oldest_ns = (time_of(end - 1) // DAY_NS - limits.days) * DAY_NS
         wanted += bisect_left(range(first, end), oldest_ns, key=time_of)
-    size = data.log_bytes()
-    if 0 < limits.bytes < size:
-        excess = size - limits.bytes + limits.bytes // SPARE
+    size, most = data.log_bytes(), _bytes_allowed(data, limits)
+    if 0 < most < size:
+        excess = size - most + most // SPARE
         wanted = max(wanted, first + -(-(end - first) * excess // size))
     # Last, because it reads a whole snapshot.
     return min(wanted, first_needed(data)) if wanted > first else first
+
+
+def _bytes_allowed(data: DataDirectory, limits: RetentionConfig) -> int:
+    """The lower of the two limits; 0 = none. The disk is measured each time, since it can grow."""
+    percent = limits.disk_percent
+    share = percent and shutil.disk_usage(data.path).total * percent // 100
+    return min(filter(None, (limits.bytes, share)), default=0)
 
 
 def held_for_consumers(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shlex
@@ -9,6 +10,7 @@ import shutil
 import ssl
 import subprocess
 import sys
+import tomllib
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -20,6 +22,7 @@ from cli.exchange import main
 from cli.local.config_edits import edited
 from cli.local.ports import can_bind, free_ports
 from cli.security import pki
+from exchange.config import RetentionConfig, load_config
 from exchange.rpc.access.certificate_expiry import shake_hands
 from replication.links.identity import LinkIdentity
 from storage.child import child_environment
@@ -99,6 +102,10 @@ def test_an_edit_by_root_keeps_the_owner():
         "a,b,c --services c --public-name A",
         "a.x.org,b.x.org,c.x.org --services s.x.org --public-name *.x.org",
         "a,b,c --kubernetes n",
+        "a,b,c --s3 bucket/x",
+        "a,b,c --s3 ''",
+        "a,b,c --s3 s3://b --s3-endpoint host:9000",
+        "a,b,c --s3-endpoint https://host",
     ],
 )
 def test_wrong_hosts_leave_nothing_behind(hosts):
@@ -130,6 +137,74 @@ def test_a_shard_shares_the_keys_of_its_venue_or_nothing_is_written():
     for file in Path("prod").glob("*/secrets.key"):
         file.unlink()
     assert "has no secrets.key" in exchange(f"init s3 --hosts {MORE_HOSTS} --shard-of prod", 2)
+
+
+def retention_in(folder):
+    paths = sorted(Path(folder).glob("*/node.toml"))
+    return {path.parent.name: load_config(path).retention for path in paths}
+
+
+@pytest.mark.parametrize(
+    ("options", "percents"),
+    [
+        ("--hosts a,b,c --edition 0.4", {"n1": 35, "n2": 35}),
+        ("--hosts a,b,c,a --edition 0.4", {"n1": 17, "n2": 35, "dr": 17}),
+        ("--hosts n1,n2,arbiter,dr --edition 0.4", {"n1": 11, "n2": 11, "dr": 11}),
+        ("--hosts a,b,c --edition 0.3", {}),
+        ("--hosts a,b,c", {}),
+    ],
+)
+def test_the_newest_edition_limits_each_log_to_its_share_of_a_disk(options, percents):
+    exchange(f"init prod {options}")
+    exchange("init s2 --hosts d,e,f --shard-of prod")
+    for name, found in retention_in("prod").items():
+        assert found == RetentionConfig(disk_percent=percents.get(name, 0))
+    assert retention_in("s2")["s2-n1"].disk_percent == (35 if percents else 0)
+
+
+def test_s3_reaches_the_nodes_the_history_and_the_values():
+    Path("aws.env").write_text(
+        '# ours\nexport AWS_ACCESS_KEY_ID="id"\nAWS_SECRET_ACCESS_KEY=a/+=\n'
+    )
+    endpoint = "https://s3.example.com"
+    s3 = f"--s3 s3://b/v/ --s3-endpoint {endpoint} --s3-credentials aws.env"
+    exchange(f"init prod --hosts a,b,c --services s {s3}")
+    exchange(f"init s2 --hosts d,e,f --shard-of prod {s3}")
+    exchange(f"init pods --kubernetes t/r {s3}")
+
+    archived = RetentionConfig(archive_url="s3://b/v/archive", archive_endpoint=endpoint)
+    assert retention_in("prod") == {"n1": archived, "n2": archived, "arbiter": RetentionConfig()}
+    assert retention_in("s2")["s2-n1"].archive_url == "s3://b/v/s2/archive"
+    history = tomllib.loads(Path("prod/services/services.toml").read_text())["history"]
+    assert history == {"store": "s3://b/v/history", "s3_endpoint": endpoint}
+    assert Path("prod/s3.env").read_text() == "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=a/+=\n"
+    assert Path("prod/s3.env").stat().st_mode & 0o777 == 0o600
+    scripts = Path("prod/install").iterdir()
+    assert {one.stem for one in scripts if "a/+=" in one.read_text()} == {"a", "b", "s"}
+    values = json.loads(Path("pods/values.yaml").read_text())
+    assert (values["s3"], values["envSecret"]) == (
+        {"url": "s3://b/v", "endpoint": endpoint},
+        "r-s3",
+    )
+    assert values["secrets"]["s3"] == {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "a/+="}
+    assert "leave --s3 out" in exchange(f"init s3 --kubernetes t/r --shard-of pods {s3}", 2)
+    assert "fill in bare/s3.env" in exchange("init bare --hosts a,b,c --s3 s3://b")
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        ("s3://id:hunter2@b", "take no credentials"),
+        ("s3://b --s3-endpoint https://id:hunter2@host", "take no credentials"),
+        ("s3://b --s3-credentials aws.env", "line 2 of aws.env must be"),
+        (f"s3://b --s3-credentials {os.devnull}", "sets nothing"),
+    ],
+)
+def test_misplaced_s3_credentials_are_refused_and_not_shown(options, problem):
+    Path("aws.env").write_text("\naws_secret_access_key = hunter2\n")
+    output = exchange(f"init prod --hosts a,b,c --s3 {options}", 2)
+    assert problem in output
+    assert "hunter2" not in output
 
 
 def test_clients_accept_no_services_certificate_under_the_name_of_a_node():

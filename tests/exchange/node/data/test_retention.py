@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -77,6 +79,21 @@ def test_a_log_that_is_too_large_loses_its_oldest_entries(data: DataDirectory) -
     assert data.log_bytes() < size * 8 // 10
     assert first_kept(data, RetentionConfig(bytes=size * 8 // 10)) == first
     assert first_kept(data, RetentionConfig(bytes=1)) == 151
+
+
+def test_a_share_of_the_disk_is_a_limit_of_bytes_that_grows_with_it(
+    data: DataDirectory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    data.journal.settle()
+    size = data.log_bytes()
+    disk = SimpleNamespace(total=size * 2)
+    monkeypatch.setattr(shutil, "disk_usage", {data.path: disk}.get)
+    first = first_kept(data, RetentionConfig(bytes=size * 8 // 10))
+    assert first_kept(data, RetentionConfig(disk_percent=40)) == first > 1
+    assert first_kept(data, RetentionConfig(disk_percent=40, bytes=size)) == first
+    disk.total *= 2
+    assert first_kept(data, RetentionConfig(disk_percent=40)) == 1
+    assert first_kept(data, RetentionConfig(disk_percent=40, bytes=size * 8 // 10)) == first
 
 
 def test_without_limits_everything_stays(data: DataDirectory) -> None:
