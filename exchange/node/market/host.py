@@ -33,10 +33,12 @@ from exchange.gateway.cluster_ports import ClusterControl
 from exchange.gateway.ouch.connection import commands_per_turn
 from exchange.gateway.server import GatewayServer
 from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
+from exchange.model.layout import CodecError
 from exchange.model.store.namespaces import BACKUPS, POLICIES
 from exchange.model.venue.editions import edition_notice
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8
+from exchange.model.wire.codec import decode_entry_head
 from exchange.node.archive_replay import ArchiveReplays
 from exchange.node.data.forking import Forking, halt_below
 from exchange.node.data.open_data import note_own_rules
@@ -63,9 +65,9 @@ from exchange.sequencer.ports import PRIMARY, Clock, ReplicatedLog
 from exchange.sequencer.recovery import RecoveryReport
 from exchange.sequencer.sequencer import Bounds
 from storage.data_directory import DataDirectory
-from storage.errors import DiskFaultError
+from storage.errors import DiskFaultError, StorageError
 from storage.event_layout import EventBatchRecord
-from storage.marker import ENCRYPTED_VERSION
+from storage.marker import ENCRYPTED_VERSION, MARKER_FILE
 
 if TYPE_CHECKING:
     from exchange.rpc.order_traces import OrderTraces
@@ -136,6 +138,7 @@ class MarketHost:
         self._capacity: CapacityWatch | None = None
         self._traces: OrderTraces | None = None
         self._pruner: Pruner | None = None
+        self._since_s = 0.0
         self._gaps: GapMarker | None = None
         self._credentials: Credentials | None = None
         self._server: GatewayServer | None = None
@@ -175,7 +178,7 @@ class MarketHost:
         engine, report = await asyncio.to_thread(
             recover_engine, self.config.engine, data, history, committed
         )
-        self.recovery = report
+        self.recovery, self._since_s = report, _oldest_time_s(data)
         limits, cluster = self.config.limits, self.config.cluster
         bounds = Bounds(
             entry_commands=limits.entry_commands,
@@ -247,7 +250,7 @@ class MarketHost:
         perpetuals = PerpetualWatch(core)
         self._metrics = await serve_node_metrics(
             self.config,
-            CoreCollector(core, self._server.absent_services, perpetuals.metrics),
+            CoreCollector(core, self._server.absent_services, perpetuals.metrics, self._since_s),
             self.alarms,
             self._is_ready,
             self._credentials,
@@ -494,6 +497,18 @@ def make_room() -> None:
     gc.unfreeze()
     gc.collect()
     gc.freeze()
+
+
+def _oldest_time_s(data: DataDirectory) -> float:
+    """When a directory was created or its oldest entry written. Call it before pruning starts."""
+    journal, created_s = data.journal, (data.path / MARKER_FILE).stat().st_mtime
+    if journal.first_index > journal.last_index:
+        return created_s
+    try:
+        return min(created_s, decode_entry_head(journal.read(journal.first_index)).ts_ns / 1e9)
+    except (StorageError, CodecError) as error:  # the node may start from a later snapshot
+        log.warning("cannot read the oldest log entry; run `exctl journal verify`: %s", error)
+        return created_s
 
 
 def _stamping(clock: Clock) -> Clock:

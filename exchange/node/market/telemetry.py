@@ -31,15 +31,20 @@ _DISK_DAYS = "exchange_disk_days_left", "Until the disk is full; Inf = not filli
 
 
 class CoreCollector(Collector):
-    """Reads one core at scrape time. Event loop thread."""
+    """Reads one core at scrape time. Event loop thread.
+
+    `since_s` is the earliest time at which this node knows the venue to have existed.
+    """
 
     def __init__(
         self,
         core: MarketCore,
         absent: Callable[[], list[str]] = list,
         more: Callable[[], Iterable[Metric]] = list,
+        since_s: float = math.inf,
     ) -> None:
         self._core, self._absent, self._more = core, absent, more
+        self._since_s = min(since_s, time.time())
 
     def collect(self) -> Iterator[Metric]:
         """All families."""
@@ -91,8 +96,9 @@ class CoreCollector(Collector):
         yield absent
         shards = self._core.directory.shards
         if status.role == PRIMARY and shards.own == shards.home:
-            age_s = time.time() - status.backup_s if status.backup_s else math.inf
-            yield GaugeMetricFamily("exchange_backup_age_seconds", "Inf = no backup", value=age_s)
+            age_s = time.time() - (status.backup_s or self._since_s)
+            text = "Since the last complete backup, or else since the venue was created"
+            yield GaugeMetricFamily("exchange_backup_age_seconds", text, value=age_s)
         yield from self._more()
         yield _stages(self._core.latencies)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import os
 import time
 
 import aiohttp
@@ -13,7 +14,9 @@ from cli.doctor import reach_checks
 from cli.local.ports import free_ports
 from exchange.files.disk_forecast import DiskForecast
 from exchange.model.store.namespaces import BACKUPS
+from exchange.sequencer.clock import SystemClock
 from exchange.services.runtime import Service
+from storage.marker import MARKER_FILE
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.runtime.test_runtime import idle
 from tests.service_rig import venue
@@ -39,6 +42,26 @@ async def get(address, path):
         return answer.status, await answer.text()
 
 
+async def backup_age_s(address):
+    text = (await get(address, "/metrics"))[1]
+    return float(text.partition("\nexchange_backup_age_seconds ")[2].split()[0])
+
+
+@pytest.mark.parametrize("witness", ["log", "directory"])
+async def test_without_a_backup_the_age_is_that_of_the_venue(tmp_path, monkeypatch, witness):
+    address, age_s = f"127.0.0.1:{free_ports(1)[0]}", 27 * 3600
+    if witness == "log":
+        now_ns = SystemClock.now_ns
+        monkeypatch.setattr(SystemClock, "now_ns", lambda self: now_ns(self) - age_s * 10**9)
+    async with venue(tmp_path, demo=False, edition=None, node={"metrics_listen": address}) as v:
+        monkeypatch.undo()
+        if witness == "directory":
+            await v.admin.create_member("ann")
+            os.utime(tmp_path / "node" / MARKER_FILE, (0, time.time() - age_s))
+        await v.restart_node()
+        assert await backup_age_s(address) == pytest.approx(age_s, abs=600)
+
+
 async def test_metrics_and_the_doctor_show_backups_disks_and_each_service(tmp_path, monkeypatch):
     monkeypatch.setattr(DiskForecast, "note", lambda self, *_: setattr(self, "days_left", 3))
     monkeypatch.setattr(reach_checks, "CONNECT_S", 0.1)
@@ -54,7 +77,7 @@ async def test_metrics_and_the_doctor_show_backups_disks_and_each_service(tmp_pa
         paths = "/healthz", "/healthz/a", "/healthz/b", "/healthz/c"
         assert [(await get(services, path))[0] for path in paths] == [503, 200, 503, 503]
         assert 'disk_days_left{service="a"} 3.0' in (await get(services, "/metrics"))[1]
-        assert "exchange_backup_age_seconds +Inf" in (await get(node, "/metrics"))[1]
+        assert await backup_age_s(node) < 3600
         assert [one.endswith("full in 3 days") for one in await findings("disk")] == [True, True]
         for hours, found in ((30, ["the last complete backup is 30 hours old"]), (1, [])):
             await v.admin.put_record(BACKUPS, "complete", b"%d" % (time.time() - hours * 3600))
