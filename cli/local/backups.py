@@ -13,7 +13,7 @@ from cli.local.cluster_files import NODES_DIR, PKI_DIR, lay_out
 from cli.local.local_exchange import CONFIG_FILE
 from cli.local.paper_venue import MARK_FILE
 from cli.local.ports import FREE_PORTS_FILE
-from cli.local.shard_files import services_root
+from cli.local.shard_files import RESTORED_FILE, served_mark, services_root, venue_of
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.files.documents import load
 from exchange.files.live_copy import NamedContent, read_tree
@@ -37,7 +37,7 @@ from exchange.services.backup.stores import SQLITE_FILE, Stores
 from exchange.services.runtime.access.listeners import PORTS_FILE
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import Settings
-from storage.durable import fsync_directory
+from storage.durable import fsync_directory, write_durably
 from storage.encryption.keyring import master_for
 from storage.lock import LOCK_FILE
 from storage.marker import MARKER_FILE, read_marker
@@ -167,6 +167,8 @@ def restore(
         for name in beside:
             if (staging / name).exists() and (root / name).exists():
                 raise BackupError(f"{root / name} exists, and the backup has its own; move it away")
+        if (venue := venue_of(data)) and not served_mark(data.resolve()).exists():
+            write_durably(venue / RESTORED_FILE, b"")
         # What makes it startable moves last.
         for path in sorted(staging.iterdir(), key=lambda one: one.name in {MARKER_FILE, NODES_DIR}):
             target = root if path.name in beside else data

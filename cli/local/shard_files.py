@@ -21,6 +21,8 @@ from storage.durable import write_durably
 from storage.marker import MARKER_FILE
 
 SHARDS_FILE, SHARDS_DIR = "shards.json", "shards"
+RESTORED_FILE = "RESTORED"
+"""Beside shards.json, while the shard directory in the logs may still name the original's nodes."""
 PORT_STEP, SHARDS_PER_BLOCK, PORT_BLOCK = 10, 10, 1000
 """Shards are 10 ports apart. A node also uses ports 100 to 999 above its own."""
 

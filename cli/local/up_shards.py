@@ -18,8 +18,9 @@ from cli.local.local_auth import invite_first_admin, local_token
 from cli.local.local_edition import not_settled, settle_edition
 from cli.local.local_exchange import forget_endpoint, running, write_endpoint
 from cli.local.own_clients import own_client
-from cli.local.service_process import DATA_DIR, ServiceProcess, services_notice
+from cli.local.service_process import ServiceProcess, services_notice
 from cli.local.shard_files import (
+    RESTORED_FILE,
     SHARDS_DIR,
     LocalShard,
     command_of,
@@ -137,7 +138,6 @@ class LocalVenue:
         """Returns only if the venue cannot start."""
         from exchange.client import ClientError
         from exchange.services.mirror.copier import run_mirror
-        from exchange.services.runtime.drill import is_drill
         from exchange.services.shards.courier import run_courier
 
         while not all(one.endpoints or one.ended is not None for one in self._shards):  # noqa: ASYNC110 - processes tell nobody
@@ -145,8 +145,17 @@ class LocalVenue:
         up = {one.shard.name: one.endpoints for one in self._shards if one.endpoints}
         stopped = [one.shard.name for one in self._shards if one.shard.name not in up]
         home = self._shards[0].shard.name
-        # In a drill, the directory's entry of a stopped shard may still lead to the original.
-        if not up or (stopped and is_drill(self._data / DATA_DIR)):
+        restored = self._data / RESTORED_FILE
+        if stopped and restored.exists():
+            logs = ", ".join(str(one.shard.log) for one in self._shards if not one.endpoints)
+            click.echo(
+                f"exchange: shard {', '.join(stopped)} did not start. A restored venue needs all "
+                "shards at its first start, since it still has the original's addresses. Remove "
+                f"the cause in {logs}; if a port is taken, restore again with --port 0",
+                err=True,
+            )
+            return
+        if not up:
             click.echo(f"exchange: shard {', '.join(stopped)} did not start", err=True)
             return
         try:
@@ -177,8 +186,9 @@ class LocalVenue:
             courier = asyncio.create_task(run_courier(client, self._alarm), name="courier")
             courier.add_done_callback(tell_failure)
             try:
-                if has_moved:  # services read the directory from their own shard
-                    await client.await_copies(up)
+                # Services read the directory from their own shard.
+                if (has_moved or restored.exists()) and not await client.await_copies(up):
+                    restored.unlink(missing_ok=True)
                 await self._announce(known, stopped, demo_seed, edition, bare=bare)
                 await mirror
             finally:

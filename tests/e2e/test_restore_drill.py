@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 import select
 import socket
-from types import SimpleNamespace
 
 import pytest
 from msgspec import inspect
 
-from cli.local import up_shards
-from cli.local.shard_files import lay_out_shards
 from exchange.errors import OperatorFault
 from exchange.services.runtime import drill
 from exchange.services.runtime.definition import load_service, service_names
@@ -96,20 +92,3 @@ async def test_a_drills_services_refuse_the_originals_nodes(tmp_path):
         await in_thread("venue", "restore", tmp_path / "night", "--data", tmp_path / "d", "--drill")
         with pytest.raises(OperatorFault, match="not this drill's"):
             await original.start_services("orders", config={"data_dir": "d/services"})
-
-
-async def test_a_drill_does_not_start_without_one_of_its_shards(tmp_path, monkeypatch, capsys):
-    def watched(shard, _):
-        is_up = shard.name == "s1"
-        return SimpleNamespace(shard=shard, endpoints="up" * is_up, ended=None if is_up else 2)
-
-    lay_out_shards(tmp_path, 2, 0, single=True)
-    (tmp_path / "services").mkdir()
-    (tmp_path / "services" / drill.DRILL_FILE).touch()
-    monkeypatch.setattr(up_shards, "WatchedShard", watched)
-    monkeypatch.setattr(up_shards, "own_client", lambda *_, **__: pytest.fail("it went on"))
-    local = up_shards.LocalVenue(tmp_path, with_services=False)
-
-    await asyncio.wait_for(local._serve(None, None, bare=True), 5)  # noqa: SLF001
-
-    assert "shard s2 did not start" in capsys.readouterr().err

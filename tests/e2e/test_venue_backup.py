@@ -27,6 +27,7 @@ from exchange.node.backup.create import create_backup
 from exchange.node.backup.cut import Timeline, consistent_cut
 from exchange.node.backup.layout import BackupError
 from exchange.node.market.active_rules import ActiveRules
+from storage.marker import MARKER_FILE
 from tests.cli.conftest import Exctl, Up, exchange, run
 from tests.e2e.test_backup import holding, offline, settings
 from tests.exchange.services.fix.rig import Trader
@@ -353,6 +354,36 @@ def test_a_local_venue_restored_to_an_earlier_time_keeps_what_the_log_does_not_h
         until(lambda: not run(*services).exit_code, "healthy services", seconds=120, every=0.2)
         exctl(*patient, "resume", "--market", "--direct", "--reason", "checked", "--yes")
         assert "halted" not in exctl(*patient, "phase", "show").stdout.lower()
+    finally:
+        for path in (data, new):
+            exchange("down", "--data", str(path))
+
+
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize(
+    ("broken", "how"), [("s1", "--port=0"), ("s2", "--port=0"), ("s2", "--drill")]
+)
+def test_a_restored_venue_never_takes_the_originals_shard_for_its_own(tmp_path, broken, how):
+    data, new, backup = tmp_path / "data", tmp_path / "new", tmp_path / "backup"
+    start = "up", "--detach", "--no-services", "--port", "0", "--data", str(new)
+    marker = new / "shards" / broken / MARKER_FILE
+    try:
+        original = up(data, "--shards", "2", "--single", "--no-services").endpoint.split(",")
+        offline("venue", "backup", backup, "--data", data)
+        offline("venue", "restore", backup, "--data", new, how)
+        intact = marker.read_bytes()
+        marker.write_bytes(b"damaged")
+        refused = exchange(*start, timeout=200)
+        assert refused.returncode == 1, refused.stdout
+        assert f"shard {broken} did not start" in refused.stdout + refused.stderr
+
+        marker.write_bytes(intact)
+        own = up(new, "--no-services").endpoint
+        assert not {*own.split(",")} & {*original}
+        assert exchange("down", "--data", str(new)).returncode == 0
+        marker.write_bytes(b"damaged")
+        exchange(*start, timeout=200)  # from now on, the others trade without it
+        assert Up(new).endpoint == own
     finally:
         for path in (data, new):
             exchange("down", "--data", str(path))
