@@ -127,7 +127,7 @@ LEASES = _add("runtime.lease", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """Positions, which let retention free space. An unreadable one keeps every event."""
 COMMITS = _add("runtime.commits", "node", SKIPPED)
-"""Under `SERVICE#DIRECTORY`: how many commits that writer's database must have."""
+"""Under `SERVICE#PLACE`: how many commits the last writer at that host and path has made."""
 REBUILDS = _add("runtime.rebuild", "exctl", OPAQUE)
 KAFKA_SINK = _add("kafka.sink", "kafka", CLOSED, DISK_FULL_PUT)
 """The destination of the sink's position. If unreadable, a new copy may start at event 1."""

@@ -2,6 +2,9 @@
 
 A thread applies many commits in one transaction. A query about a session first applies what is
 pending, so callers see no difference. The database alone is always a consistent, earlier state.
+
+The commit count covers the database. Beside it is the revision of the redo log's newest commit,
+so that an older or missing redo log is noticed too.
 """
 
 from __future__ import annotations
@@ -18,6 +21,7 @@ from exchange.errors import OperatorFault
 from exchange.services.fix.changes import Change
 from exchange.services.fix.redo_log import RedoLog, read_records
 from exchange.services.fix.store import SessionStore, StoredJournal, TakenOverError
+from exchange.services.runtime.state.commit_count import CommitCount
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
 APPLY_AFTER_S = 1.0
@@ -39,12 +43,22 @@ def refuse_unapplied(directory: Path) -> None:
 
 
 class BufferedStore(SessionStore):
-    """`on_problem` and `on_timeout` may be called on the thread."""
+    """`on_problem` and `on_timeout` may be called on the thread.
+
+    Raises StoreWentBack if database and redo log together lack a commit.
+    """
 
     def __init__(
-        self, engine: sa.Engine, directory: Path, *, fsync: bool, timeout_s: float = 2.0
+        self,
+        engine: sa.Engine,
+        directory: Path,
+        *,
+        fsync: bool,
+        timeout_s: float = 2.0,
+        commits: CommitCount | None = None,
     ) -> None:
-        super().__init__(engine, fsync=fsync, timeout_s=timeout_s)
+        super().__init__(engine, fsync=fsync, timeout_s=timeout_s, commits=commits)
+        self._newest = commits.buffered if commits else [0]
         self._pending: list[Change] = []
         self._revisions: dict[str, int] = {}
         self._applied_revisions: dict[str, int] = {}
@@ -57,12 +71,15 @@ class BufferedStore(SessionStore):
     def _recover(self, directory: Path) -> None:
         """Apply the changes that continue a session. A backup may also have some after a gap."""
         logged = {(x.comp_id, x.base): x for raw in read_records(directory) for x in _decode(raw)}
-        changes = []
+        changes, newest = [], 0
         for row in self.sessions():
             revision = row.revision
             while change := logged.get((row.comp_id, revision)):
                 changes.append(change)
                 revision = change.revision
+            newest = max(newest, revision)
+        if self.commits and newest < self._newest[0]:
+            raise self.commits.lost()
         if changes:
             self._apply(changes)
 
@@ -70,6 +87,7 @@ class BufferedStore(SessionStore):
         """Leave everything in the database. If that fails, the redo log stays."""
         try:
             self.settle()
+            self._newest[0] = 0
             self._redo.clear()
         finally:
             self._redo.close()
@@ -89,6 +107,7 @@ class BufferedStore(SessionStore):
     def delete(self, comp_id: str) -> None:
         """Remove a session with its log."""
         self.settle()
+        self._newest[0] = 0
         super().delete(comp_id)
         self._revisions.pop(comp_id, None)
         self._applied_revisions.pop(comp_id, None)
@@ -146,6 +165,7 @@ class BufferedStore(SessionStore):
             raise StoreUnavailable(problem) from error
         for change in changes:
             revisions[change.comp_id] = change.revision
+        self._newest[0] = changes[-1].revision
         self._pending += changes
         self._logged += len(changes)
         self._new_bytes += len(record)

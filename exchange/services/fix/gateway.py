@@ -85,7 +85,8 @@ class Gateway:
             self._ctx.audit("refusal", user.principal, action="FIX Logon", detail=problem)
             raise self._refused(logon, problem)
         if row is None:
-            self.store.create(name, member, logon[8], user.event_seqs[0])
+            resumes = logon.get(141) != "Y" and whole_number(logon.get(34, "")) != 1
+            self.store.create(name, member, logon[8], user.event_seqs[0], resumes=resumes)
         elif row.begin_string != logon[8] and row.next_out > 1 and logon.get(141) != "Y":
             raise LogonRefusedError(
                 f"{name} is a {row.begin_string} session; to change that send ResetSeqNumFlag=Y"
@@ -100,7 +101,7 @@ class Gateway:
         elif logon.get(141) != "Y" and journal.notes(OUTDATED):
             # Going on would ask for lost orders again, and number reports as ones already read.
             raise LogonRefusedError(
-                f"the sequence numbers of {name} were restored from a backup; "
+                f"the sequence numbers of {name} were lost or restored from a backup; "
                 "log on with ResetSeqNumFlag=Y"
             )
         elif logon.get(141) != "Y" and self._ctx.config.of(name).guard_resets:

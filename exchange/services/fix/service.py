@@ -21,17 +21,18 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.services.fix.gateway import Gateway
     from exchange.services.fix.restores import RestoreWatch
     from exchange.services.fix.servicer import FixServicer
-    from exchange.services.fix.store import MIGRATIONS, OUTDATED, SessionStore
+    from exchange.services.fix.store import MIGRATIONS, SessionStore
 
     url, fsync, timeout_s = ctx.config.database, ctx.config.fsync, ctx.config.database_timeout_s
     database = await ctx.open_store(MIGRATIONS, url=url, timeout_s=timeout_s)
-    engine = database.engine
+    engine, commits = database.engine, database.commits
     if url:  # other gateways may share it
         refuse_unapplied(ctx.data_dir)
-        store = SessionStore(engine, fsync=fsync, timeout_s=timeout_s)
+        store = SessionStore(engine, fsync=fsync, timeout_s=timeout_s, commits=commits)
     else:
-        store = BufferedStore(engine, ctx.data_dir, fsync=fsync, timeout_s=timeout_s)
-    store.commits = database.commits
+        store = BufferedStore(
+            engine, ctx.data_dir, fsync=fsync, timeout_s=timeout_s, commits=commits
+        )
     soon = asyncio.get_running_loop().call_soon_threadsafe
     store.on_problem = lambda text: soon(ctx.alarm, "store", text)
     store.on_timeout = lambda error: soon(ctx.fail, error)
@@ -43,7 +44,7 @@ async def run(ctx: Context[Config]) -> None:
 
     with closing(store):
         if (marker := ctx.data_dir / RESTORED_FILE).exists() or BEHIND in database.marks:
-            store.note_for_all(OUTDATED, 0)
+            store.mark_outdated()
             await ctx.notice(
                 "the store is from a backup, or went back; sessions must reset their numbers"
             )

@@ -29,7 +29,7 @@ from msgspec import msgpack
 
 from exchange.model.notation.decimals import INT64_MAX
 from exchange.services.fix.changes import Change, Entry, Rows, newest_first, rows_of
-from exchange.services.runtime.state.commit_count import CommitCount
+from exchange.services.runtime.state.commit_count import CommitCount, is_missing_table
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
 ROWS_PER_READ = 16
@@ -41,14 +41,15 @@ WAL_PAGES_MAX = 10_000
 """If commits never pause, a commit finishes the thread's work here, so that the log starts over."""
 
 _LIMIT_IDLING = f"set_config('idle_in_transaction_session_timeout', '{ABANDONED_MS}', true)"
-_COUNT = (
-    "UPDATE service_state SET seq = ? WHERE service = ? AND seq >= ? "  # noqa: S608 - constants
-    f"RETURNING {_LIMIT_IDLING}"
-)
+_COUNT = "UPDATE service_state SET seq = ? WHERE service = ? AND seq >= ?"
+_COUNT_ON_SERVER = f"{_COUNT} RETURNING {_LIMIT_IDLING}"
 _encode = msgpack.Encoder().encode
 
 OUTDATED = "outdated"
-"""The topic of a note that a session's sequence numbers are those of a backup."""
+"""The topic of a note that a session's sequence numbers are those of a backup.
+
+Under the name "", it says that the store may also have lost whole sessions.
+"""
 TOO_LOW = "too_low"
 """The topic of a note with the sequence number of the last Logon that was refused as too low."""
 
@@ -99,13 +100,20 @@ class SessionStore:
         on_problem: gets the reason of a database failure, and "" at the next commit.
         on_timeout: called once if a call fails slowly, or the database went back. The store is
             then unusable.
-        commits: counts the transactions on PostgreSQL.
+        commits: counts the transactions.
     """
 
-    def __init__(self, engine: sa.Engine, *, fsync: bool, timeout_s: float = 2.0) -> None:
+    def __init__(
+        self,
+        engine: sa.Engine,
+        *,
+        fsync: bool,
+        timeout_s: float = 2.0,
+        commits: CommitCount | None = None,
+    ) -> None:
         self.on_problem: Callable[[str], object] = lambda _: None
         self.on_timeout: Callable[[StoreUnavailable], object] = lambda _: None
-        self.commits: CommitCount | None = None
+        self.commits = commits
         self._timeout_s = timeout_s
         self._has_problem = False
         self._timed_out = ""
@@ -151,11 +159,10 @@ class SessionStore:
                     self.execute(f"PRAGMA wal_autocheckpoint={WAL_PAGES_MAX}")
             if self._is_sqlite:
                 self.execute("BEGIN")
-            else:
-                self._begin_on_server()
+            self._count()
             yield
             self._connection.commit()
-            if self.commits and not self._is_sqlite:
+            if self.commits:
                 self.commits.committed()
         except BaseException as error:
             self._disconnect()
@@ -167,17 +174,19 @@ class SessionStore:
             self._has_problem = False
             self.on_problem("")
 
-    def _begin_on_server(self) -> None:
-        """Count the transaction, and have its locks freed if this gateway goes silent."""
-        if self.commits is None:
+    def _count(self) -> None:
+        """Count the transaction, and have a server free its locks if this gateway goes silent."""
+        if commits := self.commits:
+            sql = _COUNT if self._is_sqlite else _COUNT_ON_SERVER
+            if not self.execute(sql, commits.commits + 1, commits.row, commits.commits):
+                raise self._give_up(commits.lost())
+        elif not self._is_sqlite:
             self.execute(f"SELECT {_LIMIT_IDLING}")
-            return
-        known = self.commits.commits
-        if not self.execute(_COUNT, known + 1, self.commits.row, known):
-            error = self.commits.lost()
-            self._timed_out = str(error)
-            self.on_timeout(error)
-            raise error
+
+    def _give_up(self, error: StoreUnavailable) -> StoreUnavailable:
+        self._timed_out = str(error)
+        self.on_timeout(error)
+        return error
 
     def _begin(self) -> float:
         if self._timed_out:
@@ -193,8 +202,9 @@ class SessionStore:
         if isinstance(cause, self._operational_error):
             self._report(problem := f"the fix database is unavailable: {cause}")
             if time.monotonic() - began >= self._timeout_s:
-                self._timed_out = problem
-                self.on_timeout(StoreUnavailable(problem))
+                self._give_up(StoreUnavailable(problem))
+        elif self.commits and is_missing_table(error):
+            raise self._give_up(self.commits.lost()) from error
 
     def execute(self, sql: str, *values: object) -> int:
         """Run a statement whose parameters are question marks. Returns the rows affected."""
@@ -294,12 +304,23 @@ class SessionStore:
         """How many sessions a member has."""
         return len(self.read("SELECT 1 FROM fix_sessions WHERE member = ?", member))
 
-    def create(self, comp_id: str, member: str, begin_string: str, event_seq: int) -> None:
-        """Add a session whose reports start after `event_seq`."""
+    def create(
+        self, comp_id: str, member: str, begin_string: str, event_seq: int, *, resumes: bool = False
+    ) -> None:
+        """Add a session whose reports start after `event_seq`.
+
+        If its client `resumes` a sequence that the store may have lost, it is OUTDATED.
+        """
         now_ns = time.time_ns()
         values = (comp_id, member, begin_string, now_ns, now_ns // 10**9, event_seq, _encode([]))
         with self.transaction():
             self.execute("INSERT INTO fix_sessions VALUES (?, ?, ?, ?, 0, ?, 1, 1, ?, ?)", *values)
+            if resumes:
+                self.execute(
+                    "INSERT INTO fix_notes SELECT ?, topic, id, value FROM fix_notes "
+                    "WHERE comp_id = ''",
+                    comp_id,
+                )
 
     def delete(self, comp_id: str) -> None:
         """Remove a session with its log."""
@@ -315,6 +336,13 @@ class SessionStore:
             self.execute("DELETE FROM fix_notes WHERE topic = ? AND id = ?", topic, key)
             sql = "INSERT INTO fix_notes SELECT comp_id, ?, ?, ? FROM fix_sessions"
             self.execute(sql, topic, key, msgpack.encode(1))
+
+    def mark_outdated(self) -> None:
+        """Make every session reset its numbers, also those that the store no longer knows."""
+        self.note_for_all(OUTDATED, 0)
+        with self.transaction():
+            sql = "INSERT INTO fix_notes VALUES ('', ?, 0, ?) ON CONFLICT DO NOTHING"
+            self.execute(sql, OUTDATED, msgpack.encode(1))
 
     def open(self, comp_id: str) -> StoredJournal:
         """Take an existing session over: journals that were opened earlier cannot commit."""

@@ -96,6 +96,7 @@ SERVICE = Service(
     default=True,
     spans=True,
     rebuilds=True,
+    keeps_originals=True,
     extra="identity",
     needs=(
         "aiohttp",

@@ -34,7 +34,7 @@ from exchange.services.runtime.access.access_events import (
 from exchange.services.runtime.access.authentication import Authentication, Verifier
 from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.edition_defaults import config_under
-from exchange.services.runtime.ipc.directory_lock import directory_id
+from exchange.services.runtime.ipc.directory_lock import place_id
 from exchange.services.runtime.link.cluster_link import ClusterLink
 from exchange.services.runtime.link.dependency_watch import DependencyWatch
 from exchange.services.runtime.link.lease import Lease
@@ -405,19 +405,25 @@ class Context(Clients, Generic[C]):
 
     async def _count_commits(self, store: Store) -> None:
         from exchange.services.runtime.state import commit_reports
-        from exchange.services.runtime.state.commit_count import CommitCount
+        from exchange.services.runtime.state.commit_count import CommitCount, Writer
 
         path, client = self.data_dir.with_suffix(".commits"), self._link.client
-        writer, is_shared = directory_id(self.instance), store.engine.dialect.name != "sqlite"
-        count = CommitCount(self.name, writer, self.cluster_id, path)
+        service = self._shared.plan.services[self.name]
+        writer = Writer(
+            self._link.lock_id,
+            place_id(path.parent),
+            self.cluster_id,
+            is_leased=self.home.is_fenced,
+            is_derived=service.rebuilds and not service.keeps_originals,
+        )
+        count = CommitCount(self.name, writer, path)
         self.cleanup.callback(count.close)
         self.cleanup.push_async_callback(store.close)  # its last write is counted first
         reported = commit_reports.reported_counts(self.records, self.name)
-        if not is_shared:  # other writers have copies of their own
-            reported = {name: one for name, one in reported.items() if name == writer}
-        if await store.count_commits(count, reported):
-            await self.notice(commit_reports.WENT_BACK)
-        if is_shared:  # before a standby gets the lease
+        if loss := await store.count_commits(count, reported):
+            text = commit_reports.NOTICES[loss]
+            await self.notice(text.format(url=store.engine.url, service=self.name))
+        if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
             self.cleanup.push_async_callback(commit_reports.report, client, count)
         self.spawn(commit_reports.keep_reporting(client, count))
         alarm = partial(self.alarm, "went back")

@@ -39,6 +39,7 @@ class Service:
         rewind: gives a checkpoint's state as of an earlier event; by default it starts empty.
         rereads_config: it keeps running when an edition changes its table; others are restarted.
         review: takes a Context and gives what `exctl doctor` should list about its configuration.
+        keeps_originals: although it `rebuilds`, its store also has data that no event gives back.
     """
 
     run: Callable[[Any], Coroutine[Any, Any, None]]
@@ -55,6 +56,7 @@ class Service:
     if_configured: bool = False
     rereads_config: bool = False
     review: Callable[[Any], Iterable[Finding]] | None = None
+    keeps_originals: bool = False
 
     def missing(self) -> str:
         """How to install what it lacks; "" if nothing."""

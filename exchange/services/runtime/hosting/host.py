@@ -17,7 +17,7 @@ from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.context import Shared
 from exchange.services.runtime.drill import require_own_cluster
 from exchange.services.runtime.hosting.runner import Runner
-from exchange.services.runtime.ipc.directory_lock import DirectoryLock, process_instance
+from exchange.services.runtime.ipc.directory_lock import DirectoryLock, lock_id, process_instance
 from exchange.services.runtime.link.cluster_link import ClusterLink, log
 from exchange.services.runtime.link.dependency_watch import DependencyWatch
 from exchange.services.runtime.link.reference_data import ReferenceData
@@ -45,11 +45,12 @@ class ServiceHost:
         settings, placement = self._plan.settings, self._plan.placement
         if placement:
             role = "" if placement.is_first else placement.role
-            link = ClusterLink(settings, process_instance(placement.instance, role))
+            instance = process_instance(placement.instance, role)
         else:
             lock = await asyncio.to_thread(DirectoryLock, Path(settings.data_dir))
             self._cleanup.callback(lock.close)
-            link = ClusterLink(settings, lock.instance)
+            instance = lock.instance
+        link = ClusterLink(settings, instance, lock_id(Path(settings.data_dir), instance))
         self._cleanup.push_async_callback(link.close)
         reference = ReferenceData(link)
         verifier = Verifier(link, reference, settings.tls)

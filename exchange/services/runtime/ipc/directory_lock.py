@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import os
 import secrets
 import socket
 import time
@@ -15,20 +16,22 @@ from exchange.rpc.access.identities import hash_secret
 LOCK_S = 5.0
 POLL_S = 0.01
 ID_CHARS = 8
+BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+_FILE = "instance"
 
 
 class DirectoryLock:
     """Held until closed, also by forked children. Blocks, and raises OperatorFault.
 
     Attributes:
-        instance: survives a restart, but not a copy of the directory.
+        instance: survives a restart and a reboot, but not a copy or another host name.
     """
 
     def __init__(self, data_dir: Path) -> None:
         with ExitStack() as stack:
             try:
                 data_dir.mkdir(0o700, parents=True, exist_ok=True)
-                path = (data_dir / "instance").resolve()
+                path = (data_dir / _FILE).resolve()
                 file = stack.enter_context(path.open("a+"))
             except OSError as error:
                 raise OperatorFault(f"data_dir {data_dir}: {error.strerror}") from error
@@ -45,9 +48,30 @@ class DirectoryLock:
             if not path.stat().st_size:
                 file.write(secrets.token_hex(16))
             file.seek(0)
-            digest = hash_secret(f"{path}/{file.read()}")
-            self.instance = f"{socket.gethostname()}-{digest[:ID_CHARS]}"
+            digest = _digest(place_id(data_dir), file.read(), os.fstat(file.fileno()).st_ino)
+            self.instance = f"{socket.gethostname()}-{digest}"
             self.close = stack.pop_all().close
+
+
+def place_id(data_dir: Path) -> str:
+    """Names a host's path, whichever directory is there now. Survives the loss of a volume."""
+    return _digest(socket.gethostname(), data_dir.resolve())
+
+
+def lock_id(data_dir: Path, instance: str) -> str:
+    """Names what the lock covers: one file under one running kernel. Raises OperatorFault.
+
+    A cloned machine or volume can have the original's instance name, but has another lock.
+    """
+    try:
+        boot = BOOT_ID.read_text("ascii") if BOOT_ID.exists() else ""
+        return _digest(directory_id(instance), boot, (data_dir / _FILE).stat().st_dev)
+    except OSError as error:
+        raise OperatorFault(f"data_dir {data_dir}: {error}; restart the services") from error
+
+
+def _digest(*parts: object) -> str:
+    return hash_secret("/".join(map(str, parts)))[:ID_CHARS]
 
 
 def process_instance(instance: str, role: str) -> str:

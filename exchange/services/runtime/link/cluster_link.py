@@ -155,6 +155,7 @@ class ClusterLink:
     """All nodes. Raises OperatorFault for unusable endpoints or credentials files.
 
     Attributes:
+        lock_id: distinguishes the holders of leases and commit counts, also among clones.
         client: follows the primary.
         shard_directory: shared by its clients, so that a new one can route while home is down.
         covering: the services that use this cluster, but report their health to the home shard.
@@ -163,8 +164,8 @@ class ClusterLink:
         link_problems: `Dialer.problems` of all its clients.
     """
 
-    def __init__(self, settings: Settings, instance: str) -> None:
-        self.instance = instance
+    def __init__(self, settings: Settings, instance: str, lock_id: str = "") -> None:
+        self.instance, self.lock_id = instance, lock_id
         self.shard_directory = ShardDirectory()
         self.latest = pb.HeartbeatResponse()
         self.ouch_endpoint = ""

@@ -99,7 +99,7 @@ class Lease:
 
     async def _hold(self, *, release: bool = False) -> bool:
         link, sent_at = self._link, time.monotonic()
-        holder = lease_holder(link.instance)
+        holder = f"{lease_holder(link.instance)}.{link.lock_id}"
         request = pb.HoldLeaseRequest(name=self._name, instance=holder, release=release)
         client = link.client.view()
         client.timeout_s = REFUSED_S

@@ -105,7 +105,8 @@ class ShardLogs:
         return [(name, one.number, tuple(one.endpoints)) for name, one in entries if one.number]
 
     def _open(self, name: str, number: int, endpoints: tuple[str, ...]) -> Log:
-        link = ClusterLink(replace(self._settings, endpoints=endpoints), self._link.instance)
+        settings = replace(self._settings, endpoints=endpoints)
+        link = ClusterLink(settings, self._link.instance, self._link.lock_id)
         link.covering = self.covering
         self._opened.append(Log(name, number, link, ReferenceData(link), SharedStream(link)))
         return self._opened[-1]

@@ -1,16 +1,21 @@
 """Count a store's commits inside and outside it, to detect a database that went back in time.
 
-Each data directory has its own counter row, so one writer's commits cannot hide another's loss.
+Each writer has its own counter row, so one writer's commits cannot hide another's loss. A data
+directory that is cloned, moved or rebooted is a new writer, and first checks the row of the former.
 The outside copies are written after the commit. They may lag, and so never cause a false alarm.
 """
 
 from __future__ import annotations
 
+import mmap
 import os
+import re
 import secrets
 import struct
 from collections.abc import Mapping
+from enum import Enum, auto
 from pathlib import Path
+from typing import Any, NamedTuple
 
 import msgspec
 import sqlalchemy as sa
@@ -18,7 +23,9 @@ from xxhash import xxh3_64_intdigest
 
 from exchange.services.runtime.state.store_errors import StoreWentBack
 
-_FILE = struct.Struct("<8sQQ?")  # writer, store, commits, whether a loss is still to be handled
+_FILE = struct.Struct("<8sQQ?")  # writer, cluster, commits, whether a loss is still to be handled
+_BUFFERED_AT, _FILE_BYTES = 32, 40
+_UNDEFINED_TABLE = "42P01"
 _ROWS = sa.text("SELECT service, seq FROM service_state")
 _READ = sa.text("SELECT seq FROM service_state WHERE service = :row")
 _COUNT = sa.text("UPDATE service_state SET seq = :next WHERE service = :row AND seq >= :known")
@@ -27,56 +34,139 @@ _INSERT = sa.text("INSERT INTO service_state VALUES (:row, 0, :seq, 0)")
 
 
 class Count(msgspec.Struct, frozen=True):
-    """One writer's commits. `store` is another for a new database, and for a restored venue."""
+    """One writer's commits. `store` is another for a new database, `cluster` after a restore."""
 
     store: int
     commits: int
+    writer: str = ""
+    cluster: int = 0
+
+
+class Writer(NamedTuple):
+    """Who counts.
+
+    Attributes:
+        name, place: the data directory's `lock_id` and `place_id`.
+        is_leased: all copies of the service must share one database.
+        is_derived: the events give back everything in the store.
+    """
+
+    name: str
+    place: str
+    cluster_id: str
+    is_leased: bool
+    is_derived: bool
+
+
+class Loss(Enum):
+    """Why a store lacks commits that its service has made."""
+
+    WENT_BACK = auto()
+    EMPTIED = auto()
+    REBUILT = auto()
+    NOT_RESTORED = auto()
+
+    @property
+    def is_alarming(self) -> bool:
+        """False for the documented ways to start with an empty store."""
+        return self in {Loss.WENT_BACK, Loss.EMPTIED}
+
+
+def is_missing_table(error: BaseException) -> bool:
+    """Whether a PostgreSQL error says that the database was emptied under a running service."""
+    return getattr(getattr(error, "orig", error), "sqlstate", "") == _UNDEFINED_TABLE
 
 
 class CommitCount:
-    """The counter of one service in one data directory. Raises OSError for its file."""
+    """The counter of one service in one data directory. Raises OSError for its file.
 
-    def __init__(self, service: str, writer: str, cluster_id: str, path: Path) -> None:
-        self.row = f"{service}#{writer}"
+    Attributes:
+        row, key: its names in the database and in the log.
+        buffered: one number in the file, for a service that commits to a log of its own first and
+            compares the two itself. Setting it takes no system call. A loss clears it.
+    """
+
+    def __init__(self, service: str, writer: Writer, path: Path) -> None:
+        self.row, self.key = f"{service}#{writer.name}", f"{service}#{writer.place}"
         self.store = self.commits = 0
-        self._service, self._writer, self._cluster_id = service, writer, cluster_id
+        self._service, self._writer = service, writer
+        self._cluster = xxh3_64_intdigest(writer.cluster_id.encode()) >> 1
         self._is_lost = False
         self._file = os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "r+b", 0)
+        try:
+            self._file.write(bytes(_FILE_BYTES - len(self._file.read(_FILE_BYTES))))
+            self._map = mmap.mmap(self._file.fileno(), _FILE_BYTES)
+        except OSError:
+            self._file.close()
+            raise
+        self.buffered = memoryview(self._map)[_BUFFERED_AT:].cast("Q")
 
-    def load(self, db: sa.Connection, reported: Mapping[str, Count]) -> bool:
-        """Whether the database lacks commits that the file or a writer's report knows of.
+    @property
+    def report(self) -> Count:
+        """What the log keeps under `key`."""
+        return Count(self.store, self.commits, self._writer.name, self._cluster)
+
+    def load(self, db: sa.Connection, reported: Mapping[str, Count]) -> Loss | None:
+        """Find commits that the file or a place's report knows of, and the database lacks.
 
         Each loss is found once. Call `committed` after this transaction.
         """
-        rows: dict[str, int] = {row.service: row.seq for row in db.execute(_ROWS)}
-        prefix = f"{self._service}#"
+        rows: dict[str, int] = {
+            row.service: row.seq
+            for row in db.execute(_ROWS)
+            if re.split("[@!#]", row.service)[0] == self._service
+        }
+        prefix, is_empty = f"{self._service}#", not any(rows.values())
         if prefix not in rows:
             _put(db, prefix, rows.setdefault(prefix, secrets.randbits(62)))
-        self.store = xxh3_64_intdigest(self._cluster_id.encode(), rows[prefix]) >> 1
-        known = {name: one.commits for name, one in reported.items() if one.store == self.store}
-        saved = os.pread(self._file.fileno(), _FILE.size, 0).ljust(_FILE.size, b"\0")
-        former, store, commits, went_back = _FILE.unpack(saved)
-        if store == self.store:  # a moved directory has another writer's file
-            known[former.decode()] = max(known.get(former.decode(), 0), commits)
-        for writer, count in known.items():
-            # Not the writer's own row: if that one still runs, it must notice the loss too.
-            handled = f"{prefix}{writer}.lost"
-            if count > max(rows.get(prefix + writer, 0), rows.get(handled, 0)):
-                _put(db, handled, count)
-                went_back = True
-        self.commits = max(known.get(self._writer, 0), rows.get(self.row, 0))
+        self.store = rows[prefix]
+        former, cluster, commits, was_lost = _FILE.unpack_from(self._map)
+        saved = Count(0, commits, former.decode(errors="replace"), cluster)
+        known = [saved, *self._relevant(db, reported, saved.writer, is_empty=is_empty)]
+
+        def is_lacking(one: Count) -> bool:
+            stored = (rows.get(f"{prefix}{one.writer}{end}", 0) for end in ("", ".lost"))
+            return one.cluster == self._cluster and one.commits > max(stored)
+
+        loss = None
+        if any(map(is_lacking, known)) or (was_lost and cluster == self._cluster):
+            loss = Loss.EMPTIED if is_empty else Loss.WENT_BACK
+            for one in filter(is_lacking, (saved, *reported.values())):
+                # Not the writer's own row: if that one still runs, it must notice the loss too.
+                handled = f"{prefix}{one.writer}.lost"
+                rows[handled] = one.commits
+                _put(db, handled, one.commits)
+        elif is_empty and any(one.commits for one in known):
+            loss = Loss.NOT_RESTORED
+        if loss or cluster != self._cluster:
+            self.buffered[0] = 0
+        own = (one.commits for one in known if one.writer == self._writer.name)
+        self.commits = max([rows.get(self.row, 0), *own])
         _put(db, self.row, self.commits + 1)
-        return bool(went_back)
+        return Loss.REBUILT if loss and is_empty and self._writer.is_derived else loss
+
+    def _relevant(
+        self, db: sa.Connection, reported: Mapping[str, Count], former: str, *, is_empty: bool
+    ) -> list[Count]:
+        """The reports that speak of this store. Other copies may have stores of their own."""
+        own, is_shared = self._writer, db.dialect.name != "sqlite"
+        return [
+            one
+            for place, one in reported.items()
+            # If the file is this writer's, another writer at the same place is a clone.
+            if (place == own.place and (one.writer == own.name or former != own.name))
+            or (is_shared and one.store == self.store)
+            or (is_empty and (is_shared or own.is_leased))
+        ]
 
     def require(self, db: sa.Connection, commits: int) -> None:
         """Raise StoreWentBack unless a transaction sees this many commits."""
-        if (db.scalar(_READ, {"row": self.row}) or 0) < commits:
+        if (self._execute(db, _READ).scalar() or 0) < commits:
             raise self.lost()
 
     def count(self, db: sa.Connection) -> None:
         """Count a transaction, and call `committed` after it. Raises StoreWentBack."""
-        values = {"row": self.row, "known": self.commits, "next": self.commits + 1}
-        if not db.execute(_COUNT, values).rowcount:
+        if not self._execute(db, _COUNT, known=self.commits, next=self.commits + 1).rowcount:
             raise self.lost()
 
     def committed(self) -> None:
@@ -92,10 +182,22 @@ class CommitCount:
 
     def close(self) -> None:
         """Close the file."""
+        self.buffered.release()
+        self._map.close()
         self._file.close()
 
+    def _execute(
+        self, db: sa.Connection, sql: sa.TextClause, **values: int
+    ) -> sa.CursorResult[Any]:
+        try:
+            return db.execute(sql, {"row": self.row, **values})
+        except sa.exc.ProgrammingError as error:
+            if is_missing_table(error):
+                raise self.lost() from error
+            raise
+
     def _save(self) -> None:
-        saved = _FILE.pack(self._writer.encode(), self.store, self.commits, self._is_lost)
+        saved = _FILE.pack(self._writer.name.encode(), self._cluster, self.commits, self._is_lost)
         os.pwrite(self._file.fileno(), saved, 0)
 
 

@@ -12,7 +12,7 @@ from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import COMMITS
 from exchange.services.runtime.link.cluster_link import log
-from exchange.services.runtime.state.commit_count import CommitCount, Count
+from exchange.services.runtime.state.commit_count import CommitCount, Count, Loss
 
 PERIOD_S = 30.0
 STEP_COMMITS = 100
@@ -20,14 +20,26 @@ STEP_COMMITS = 100
 
 REPORT_S = 1.0
 ALARM_S = 900.0
-WENT_BACK = (
-    "its database went back in time, as after a failover to a lagging standby. What follows from "
-    "the log is recovered; repeat other recent changes, and use synchronous replication"
-)
+ALARM = "its database has lost commits. What follows from the log is recovered; see its notice"
+NOTICES = {
+    Loss.WENT_BACK: (
+        "its database went back in time, as after a failover to a lagging standby. What follows "
+        "from the log is recovered; repeat other recent changes, and use synchronous replication"
+    ),
+    Loss.EMPTIED: (
+        "its database {url} is empty, although the service has stored data before. What follows "
+        "from the log is recovered; for the rest, correct {service}.database or restore a backup"
+    ),
+    Loss.REBUILT: "its database {url} was empty, and is rebuilt from the events",
+    Loss.NOT_RESTORED: (
+        "its database {url} was not restored with the log, and starts empty. It gets back only "
+        "what follows from the log"
+    ),
+}
 
 
 def reported_counts(records: Records, service: str) -> dict[str, Count]:
-    """The last report of each of a service's writers."""
+    """A service's last report from each place."""
     keys = [key for key, _ in records.items(COMMITS) if key.startswith(f"{service}#")]
     found = {key: records.decoded_or(COMMITS, key, Count, Count(0, 0)) for key in keys}
     return {key.partition("#")[2]: count for key, count in found.items() if count}
@@ -35,10 +47,10 @@ def reported_counts(records: Records, service: str) -> dict[str, Count]:
 
 async def report(client: AsyncClient, count: CommitCount) -> None:
     """Write the count to the log, if that is possible now."""
-    value = msgspec.json.encode(Count(count.store, count.commits))
+    value = msgspec.json.encode(count.report)
     try:
         async with asyncio.timeout(REPORT_S):
-            await client.put_record(COMMITS, count.row, value)
+            await client.put_record(COMMITS, count.key, value)
     except (ClientError, TimeoutError) as error:
         log.info("commit count %s was not replicated: %r", count.row, error)
 
@@ -56,6 +68,6 @@ async def keep_reporting(client: AsyncClient, count: CommitCount) -> None:
 async def hold_alarm(alarm: Callable[[str], None], lost_at_s: int) -> None:
     """Keep the alarm of a loss raised long enough for monitoring to see it, across restarts."""
     if (left_s := lost_at_s + ALARM_S - time.time()) > 0:
-        alarm(WENT_BACK)
+        alarm(ALARM)
         await asyncio.sleep(left_s)
         alarm("")

@@ -21,7 +21,7 @@ from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.model.versions.stored_format import check_format
 from exchange.redaction import conceal
-from exchange.services.runtime.state.commit_count import CommitCount, Count
+from exchange.services.runtime.state.commit_count import CommitCount, Count, Loss
 from exchange.services.runtime.state.store_errors import (
     BEHIND,
     LOST_AT,
@@ -125,24 +125,26 @@ class Store:
         if self.marks.get("additions", 0) < len(additions):
             await self.move(run)
 
-    async def count_commits(self, commits: CommitCount, reported: Mapping[str, Count]) -> bool:
+    async def count_commits(
+        self, commits: CommitCount, reported: Mapping[str, Count]
+    ) -> Loss | None:
         """Fail each later transaction that misses an earlier commit, as after a lossy failover.
 
         Every transaction checks, since a pooler changes servers under an open connection.
-        Returns whether the store went back since it was last open.
+        Returns what the store has lost since it was last open.
         """
 
-        def load(db: sa.Connection) -> bool:
+        def load(db: sa.Connection) -> Loss | None:
             _lock_state(db)
-            if went_back := commits.load(db, reported):
-                self.save_mark(db, LOST_AT, int(time.time()))
+            if loss := commits.load(db, reported):
+                self.save_mark(db, LOST_AT, int(time.time()) if loss.is_alarming else 0)
                 self.save_mark(db, BEHIND, 1)
-            return went_back
+            return loss
 
-        went_back = await self.write(load)
+        loss = await self.write(load)
         commits.committed()
         self.commits = commits
-        return went_back
+        return loss
 
     async def guard(self) -> None:
         """Fence the former writer of a store that has one at a time. Call it after `migrate`."""

@@ -235,3 +235,16 @@ async def test_the_payments_of_a_released_store_are_posted_once(tmp_path, is_sta
             await d.review(key, "claim")
             mark = await d.admin.get_record("funding.mark", "handover")
             assert json.loads(mark.value) == {"id": "", "previous": -1}
+
+
+async def test_an_emptied_store_raises_the_alarm_and_gets_its_payments_back(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "3"))
+        await d.reaches(paid := await d.withdraw("2"), "completed")
+        await d.v.stop("funding")
+        (d.v.context("funding").data_dir / "store.sqlite").unlink()
+        await d.v.restart("funding")
+        assert "went back" in d.v.context("funding").alarms
+        await d.reaches(paid, "completed")
+        await d.report(incoming("a", "3"))
+        assert (await d.cash(), d.wallet.paid()) == ("1", ["1.9"])

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import shutil
+import socket
+import sqlite3
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
+from dataclasses import replace
 
 import psycopg
 import pytest
@@ -14,14 +17,18 @@ from cli.local.ports import free_port
 from exchange.files import postgres as dumps
 from exchange.files.live_copy import StoreError
 from exchange.model.store.namespaces import COMMITS
+from exchange.node.backup.create import create_backup
+from exchange.node.backup.restore import restore_node
 from exchange.services.backup.poolers import dump_directly
 from exchange.services.runtime import Service
 from exchange.services.runtime.hosting import runner
+from exchange.services.runtime.ipc import directory_lock
+from exchange.services.runtime.ipc.directory_lock import directory_id
 from exchange.services.runtime.state import commit_reports
 from exchange.services.runtime.state.store_errors import StoreUnavailable, StoreWentBack
 from tests.conformance.postgres import pgbouncer, postgres
 from tests.exchange.services.fix.rig import Trader
-from tests.exchange.services.runtime.test_runtime import cross
+from tests.exchange.services.runtime.test_runtime import cross, idle
 from tests.service_rig import venue
 from tests.waiting import eventually
 
@@ -72,13 +79,13 @@ def pair(monkeypatch):
         yield Failover(stack)
 
 
-async def has_noticed(service):
+async def has_noticed(service, words="went back in time"):
     await eventually(
         lambda: service.context.state == "running" and "went back" in service.context.alarms,
         service.status,
     )
     assert not service.status().healthy
-    assert commit_reports.WENT_BACK in service.status().notices
+    assert any(words in notice for notice in service.status().notices)
     service.error = None
 
 
@@ -107,15 +114,188 @@ async def test_an_older_copy_of_a_store_is_noticed_once(tmp_path, monkeypatch, w
         assert (status.healthy, len(status.notices)) == (True, 1)
 
 
-async def test_a_moved_directory_or_a_new_store_is_no_loss(tmp_path):
+@pytest.fixture
+def eager(monkeypatch):
+    monkeypatch.setattr(commit_reports, "PERIOD_S", 0.01)
+    monkeypatch.setattr(commit_reports, "STEP_COMMITS", 1)
+
+
+async def write_and_report(host, times=1):
+    ctx = host.runners["s"].context
+    for _ in range(times):
+        await ctx.stores[0].execute(ADD)
+    report = ctx.stores[0].commits.report
+    await eventually(lambda: report in commit_reports.reported_counts(ctx.records, "s").values())
+
+
+def clone(path):
+    """Put a copy under the same name, as another host sees it. Open files stay the original's."""
+    original = path.rename(path.with_name("original"))
+    shutil.copytree(original, path)
+
+
+def is_quiet(host):
+    status = host.runners["s"].status()
+    return status.healthy and not status.notices
+
+
+@pytest.mark.parametrize("change", ["path", "host", "boot"])
+async def test_a_moved_directory_is_no_loss_but_an_older_one_is(
+    tmp_path, monkeypatch, eager, change
+):
     async with venue(tmp_path, demo=False, s=keeper()) as v:
-        await v.context("s").stores[0].execute(ADD)
+        await write_and_report(v.host)
+        await v.host.stop()
+        place = (tmp_path / "services").rename(
+            tmp_path / ("moved" if change == "path" else "services")
+        )
+        if change == "host":
+            monkeypatch.setattr(socket, "gethostname", lambda: "new-pod")
+        for boot in range(3):
+            if change == "boot":
+                (tmp_path / "boot_id").write_text(str(boot))
+                monkeypatch.setattr(directory_lock, "BOOT_ID", tmp_path / "boot_id")
+            if boot == 1:
+                shutil.copytree(place, tmp_path / "old")
+            elif boot == 2:
+                shutil.rmtree(place)
+                (tmp_path / "old").rename(place)
+            v.host = await v.start_services(config={"data_dir": place.name}, s=keeper())
+            if boot < 2:
+                assert is_quiet(v.host)
+                await write_and_report(v.host)
+                await v.host.stop()
+        await has_noticed(v.host.runners["s"])
+
+
+async def test_a_clone_with_its_own_store_is_not_compared_with_the_original(
+    tmp_path, monkeypatch, eager
+):
+    async with venue(tmp_path, demo=False, s=keeper()) as v:
+        shutil.copytree(tmp_path / "services", tmp_path / "copy")
+        await write_and_report(v.host, 5)
         await v.stop("s")
-        shutil.copytree(tmp_path / "services", tmp_path / "moved")
-        moved = await v.start_services(config={"data_dir": "moved"}, s=keeper())
-        shutil.rmtree(tmp_path / "services/s")
+        (tmp_path / "services").rename(tmp_path / "original")
+        (tmp_path / "copy").rename(tmp_path / "services")
+        monkeypatch.setattr(socket, "gethostname", lambda: "clone")
+        other = await v.start_services(s=keeper())
+        assert is_quiet(other)
+        assert len({directory_id(one.shared.link.instance) for one in (v.host, other)}) == 2
+
+
+@pytest.mark.parametrize("kind", ["files", "machine"])
+async def test_a_clone_does_not_share_the_lease(tmp_path, monkeypatch, kind):
+    async def actor(ctx):
+        await ctx.lease()
+        await idle(ctx)
+
+    async with venue(tmp_path, demo=False, s=Service(actor)) as v:
+        if kind == "files":
+            clone(tmp_path / "services")
+        else:  # same host name, device and inode, under another kernel's locks
+            (tmp_path / "boot_id").write_text("other")
+            monkeypatch.setattr(directory_lock, "BOOT_ID", tmp_path / "boot_id")
+            monkeypatch.setattr(directory_lock.fcntl, "flock", lambda *_: None)
+        other = await v.start_services(s=Service(actor))
+        assert [one.runners["s"].context.state for one in (v.host, other)] == ["running", "standby"]
+
+
+async def test_a_clones_commits_do_not_hide_the_originals_loss(tmp_path):
+    url = f"sqlite:///{tmp_path}/shared.sqlite"
+    async with venue(tmp_path, demo=False, s=keeper(url)) as v:
+        clone(tmp_path / "services")
+        other = await v.start_services(s=keeper(url))
+        live = sqlite3.connect(tmp_path / "shared.sqlite")
+        with closing(live), closing(sqlite3.connect(":memory:")) as old:
+            live.backup(old)
+            await (store := v.context("s").stores[0]).execute(ADD)
+            old.backup(live)
+        for _ in range(3):
+            await other.runners["s"].context.stores[0].execute(ADD)
+        with pytest.raises(StoreWentBack):
+            await store.execute(ADD)
+        await eventually(lambda: v.host.runners["s"].error)
+        v.host.runners["s"].error = None
+
+
+@pytest.mark.parametrize("lost", ["services/s", "services"])
+@pytest.mark.parametrize("kind", ["original", "derived", "mixed"])
+async def test_an_empty_store_is_a_loss_unless_it_is_derived(tmp_path, eager, lost, kind):
+    service = keeper()
+    if kind != "original":
+        service = replace(service, rebuilds=True, keeps_originals=kind == "mixed")
+    async with venue(tmp_path, demo=False, s=service) as v:
+        await write_and_report(v.host)
+        await v.host.stop()
+        shutil.rmtree(tmp_path / lost)
+        v.host = await v.start_services(s=service)
         await v.restart("s")
-        assert [one.runners["s"].status().healthy for one in (moved, v.host)] == [True, True]
+        status = v.host.runners["s"].status()
+        (notice,) = status.notices
+        assert status.healthy == (kind == "derived")
+        assert ("rebuilt" if kind == "derived" else "s.database") in notice
+
+
+@pytest.mark.parametrize("is_leased", [True, False])
+async def test_a_second_copy_may_have_a_new_store_unless_it_takes_the_lease(
+    tmp_path, eager, is_leased
+):
+    async def run(ctx):
+        if is_leased:
+            await ctx.lease()
+        await keeper().run(ctx)
+
+    async with venue(tmp_path, demo=False, s=Service(run)) as v:
+        await write_and_report(v.host)
+        await v.host.stop()
+        v.host = await v.start_services(config={"data_dir": "other"}, s=Service(run))
+        assert ("went back" in v.context("s").alarms) == is_leased
+
+
+@pytest.mark.parametrize("has_store", [True, False])
+async def test_a_restored_venue_raises_no_alarm(tmp_path, eager, has_store):
+    async with venue(tmp_path, demo=False, s=keeper()) as v:
+        await v.stop("s")
+        shutil.copytree(tmp_path / "services/s", tmp_path / "old")
+        await v.restart("s")
+        await write_and_report(v.host)
+    backup = create_backup(tmp_path / "node", tmp_path / "backup")
+    for folder in ("node", "services/s"):
+        shutil.rmtree(tmp_path / folder)
+    restore_node(backup, tmp_path / "node", backup.manifest.last_index, cluster_id="new", key="")
+    if has_store:
+        (tmp_path / "old").rename(tmp_path / "services/s")
+    async with venue(tmp_path, demo=False, s=keeper()) as v:
+        status = v.host.runners["s"].status()
+        assert status.healthy
+        assert ["restored" in one for one in status.notices] == [True] * (not has_store)
+
+
+@pytest.mark.conformance
+@pytest.mark.parametrize("is_running", [True, False])
+async def test_an_emptied_database_is_noticed(tmp_path, monkeypatch, is_running):
+    monkeypatch.setattr(runner, "STANDBY_S", 0.1)
+    with postgres() as url:
+        async with venue(tmp_path, "fix", config={"fix": {"database": url}}, s=keeper(url)) as v:
+            trader = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
+            await trader.logout()
+            store = v.context("s").stores[0]
+            if not is_running:
+                await v.host.stop()
+            sql(url, "DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+            if is_running:
+                with pytest.raises(StoreWentBack):
+                    await store.rows(ALL)
+                with pytest.raises(OSError):  # noqa: PT011
+                    await trader.logon()
+            else:  # another host, which knows only the log
+                config = {"data_dir": "other", "fix": {"database": url}}
+                v.host = await v.start_services("fix", config=config, s=keeper(url))
+            for one in v.host.runners.values():
+                await has_noticed(one, "is empty")
+            trader.address = v.endpoints["fix"]
+            with pytest.raises(OSError, match="ResetSeqNumFlag"):
+                await trader.logon()
 
 
 @pytest.mark.conformance

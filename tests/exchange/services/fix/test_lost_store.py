@@ -1,0 +1,109 @@
+"""A gateway whose SQLite store is older or empty reuses no sequence number."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from cli.local.ports import free_port
+from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
+from exchange.services.fix import buffered_store
+from exchange.services.runtime.hosting import runner
+from tests.exchange.services.fix.rig import Trader, gateway_process
+from tests.exchange.services.runtime.test_lost_commits import has_noticed
+from tests.service_rig import venue
+
+ORDER = "35=D|55=@|54=1|38=1|40=2|44=1|11="
+
+
+async def must_reset(trader):
+    for _ in range(2):
+        with pytest.raises(OSError, match="ResetSeqNumFlag"):
+            await trader.logon()
+    await trader.logon(reset=True)
+    await trader.logout()
+    await trader.logon()
+    await trader.logout()
+
+
+def put_back(old, folder):
+    shutil.rmtree(folder)
+    shutil.copytree(old, folder)
+
+
+@pytest.mark.parametrize(("loss", "has_url"), [("older", False), ("older", True), ("empty", False)])
+async def test_sessions_that_a_store_has_lost_must_reset(tmp_path, loss, has_url):
+    folder = tmp_path / "services/fix"
+    config = {"fix": {"database": f"sqlite:///{folder}/own.sqlite"}} if has_url else {}
+    async with venue(tmp_path, "fix", config=config) as v:
+        key = await v.api_key("alice")
+        early, late, new = (Trader(v.endpoints["fix"], key, name) for name in ("A", "B", "C"))
+        await (await early.logon()).logout()
+        await v.stop("fix")
+        shutil.copytree(folder, tmp_path / "old")
+        await v.restart("fix")
+        assert v.host.runners["fix"].status().healthy
+        for trader in (early, late):
+            await (await trader.logon()).logout()
+        await v.stop("fix")
+        put_back(tmp_path / "old", folder)
+        if loss == "empty":
+            (folder / "store.sqlite").unlink()
+        await v.restart("fix")
+        await has_noticed(v.host.runners["fix"], "is empty" if loss == "empty" else "went back")
+        await v.restart("fix")
+        for trader in (early, late):
+            await must_reset(trader)
+        await (await new.logon()).logout()
+
+
+@pytest.mark.parametrize("is_lossy", [True, False])
+async def test_commits_that_only_the_redo_log_had_are_missed(tmp_path, monkeypatch, is_lossy):
+    monkeypatch.setattr(buffered_store, "APPLY_AFTER_S", 1000)
+    monkeypatch.setattr(runner, "STANDBY_S", 0.01)
+    folder, count = tmp_path / "services/fix", tmp_path / "services/fix.commits"
+    async with venue(tmp_path, "fix") as v:
+        trader = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
+        await trader.ask(ORDER + "a", "150=0")
+        shutil.copytree(folder, tmp_path / "old")
+        await trader.logout()
+        shutil.copytree(folder, tmp_path / "killed")
+        at_kill = count.read_bytes()
+        await v.stop("fix")
+        put_back(tmp_path / ("old" if is_lossy else "killed"), folder)
+        count.write_bytes(at_kill)
+        await v.restart("fix")
+        if is_lossy:
+            await has_noticed(v.host.runners["fix"])
+            await must_reset(trader)
+        else:
+            assert v.host.runners["fix"].status().healthy
+            await (await trader.logon()).logout()
+
+
+async def test_forgetting_the_newest_session_is_no_loss(tmp_path):
+    async with venue(tmp_path, "fix") as v:
+        await (await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()).logout()
+        await v.admin.call(ResetFixSessionRequest(comp_id="ALICE", forget=True))
+        at_kill = (count := tmp_path / "services/fix.commits").read_bytes()
+        await v.stop("fix")
+        count.write_bytes(at_kill)
+        await v.restart("fix")
+        assert v.host.runners["fix"].status().healthy
+
+
+@pytest.mark.slow
+async def test_a_killed_gateway_goes_on_unless_its_store_is_replaced(tmp_path):
+    port, data = free_port(), tmp_path / "gateway"
+    async with venue(tmp_path) as v:
+        trader = Trader(f"127.0.0.1:{port}", await v.api_key("alice"))
+        for number in range(3):
+            async with gateway_process(data, v.endpoint, port):
+                await (await trader.logon()).ask(f"{ORDER}{number}", "150=0")
+            await trader.ended()
+            if number == 1:
+                shutil.copytree(data / "fix", tmp_path / "old")
+        put_back(tmp_path / "old", data / "fix")
+        async with gateway_process(data, v.endpoint, port):
+            await must_reset(trader)
