@@ -135,7 +135,7 @@ class Restore(NamedTuple):
         self._load(loads)
         (busy := stores.data_dir / "INCOMPLETE").mkdir(parents=True)
         self._write(stores, parts)
-        if FIX in restored:
+        if not names or FIX in names:
             self._mark_fix(shard, stores, loads)
         busy.rmdir()
         return restored
@@ -221,7 +221,9 @@ class Restore(NamedTuple):
         """Tell the FIX gateway that its store went back, unless it is a database that was kept."""
         parts = [part for part in self._parts(shard, FILE, DATABASE) if part.service == FIX]
         kept = {part.name for part in parts if part.kind == DATABASE} - {x.name for _, x in loads}
-        if parts and not kept:
+        is_missing = FIX in self.backup.manifest.missing and shard == next(iter(self.cut))
+        starts_empty = is_missing and not postgres.is_postgres(stores.setting(FIX, "database"))
+        if (parts or starts_empty) and not kept:
             _write_private(stores.data_dir / FIX / RESTORED_FILE, [])
             self.notes.append("FIX clients must log on with ResetSeqNumFlag=Y")
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
 import os
 import shutil
 from datetime import UTC, datetime
@@ -13,10 +15,13 @@ from exchange.model.store.namespaces import BACKUPS
 from exchange.node.backup import export
 from exchange.node.backup.location import expire
 from exchange.node.backup.venue_layout import VenueBackup
+from tests.cli.conftest import run
 from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.e2e.test_backup import offline
 from tests.e2e.test_venue_backup import in_thread
+from tests.exchange.services.fix.rig import Trader
+from tests.exchange.services.fix.test_lost_store import must_reset
 from tests.exchange.services.runtime.test_lost_commits import sql
 from tests.service_rig import venue
 
@@ -37,7 +42,9 @@ async def test_an_unreachable_agent_costs_only_its_services_and_expires_nothing(
         next(place.iterdir()).rename(place / OLD)
         shutil.copytree(place / OLD, place / "year-end")
         await in_thread(*backup, "--keep-days", 7, code=6)
-        found = await in_thread("venue", "verify", place / OLD)
+        verified = await asyncio.to_thread(run, "-o", "json", "venue", "verify", str(place / OLD))
+        assert (verified.exit_code, "INCOMPLETE" in verified.stderr) == (6, True)
+        found = json.loads(verified.stdout)
         assert (found["services"], found["missing"]) == (["audit"], ["identity"])
         assert not v.node.core.directory.records.count(BACKUPS)
 
@@ -47,6 +54,19 @@ async def test_an_unreachable_agent_costs_only_its_services_and_expires_nothing(
         assert v.node.core.directory.records.count(BACKUPS)
     left = {one.name for one in place.iterdir()}
     assert (len(left), left & {OLD, "year-end"}) == (3, {"year-end"})
+
+
+async def test_fix_sessions_that_a_backup_lacks_must_reset(tmp_path):
+    night, new = tmp_path / "night", tmp_path / "new"
+    async with venue(tmp_path, "fix") as v:
+        trader = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
+        await trader.logout()
+        await in_thread("--endpoints", v.endpoint, "venue", "backup", night, code=6)
+    offline("venue", "restore", night, "--data", new / "node", "--single", "--port", 0)
+    async with venue(new, "fix", demo=False, config={"data_dir": "node/services"}) as v:
+        assert v.host.runners["fix"].status().healthy
+        trader.address = v.endpoints["fix"]
+        await must_reset(trader)
 
 
 @pytest.mark.conformance

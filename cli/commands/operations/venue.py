@@ -114,7 +114,9 @@ def backup(
 @key_option
 @with_app
 def verify(app: App, place: str, s3_endpoint: str, encryption_key: str) -> None:
-    """Check every byte of a venue's backup and show what it covers. Exits with 5 on damage.
+    """Check every byte of a venue's backup and show what it covers.
+
+    Exits with 5 on damage, and with 6 if the backup is intact but lacks a service's state.
 
     \b
     Example:
@@ -124,7 +126,10 @@ def verify(app: App, place: str, s3_endpoint: str, encryption_key: str) -> None:
     from exchange.node.backup.venue_layout import VenueBackup
 
     with file_errors(), reading(place, s3_endpoint) as source:
-        _describe(app, place, VenueBackup(source, encryption_key))
+        checked = VenueBackup(source, encryption_key)
+    _describe(app, place, checked)
+    if checked.manifest.missing:
+        sys.exit(exit_codes.NOT_CONFIRMED)
 
 
 @venue.command("restore", cls=Verb)
