@@ -108,7 +108,7 @@ def init_command(
     from cli.deployment.helm_values import NODES, Release, write_shard_values, write_values
     from cli.deployment.installers import write_installers
     from cli.deployment.log_limits import edition_of, retention_tables
-    from cli.deployment.object_store import ENVIRONMENT_FILE, ObjectStore
+    from cli.deployment.object_store import ObjectStore
     from cli.deployment.service_files import write_services
     from cli.framework.contexts import refuse_taken
     from cli.local.host_files import place_nodes, write_cluster
@@ -117,12 +117,9 @@ def init_command(
     release = Release.parse(kubernetes) if kubernetes else None
     parts = [f"{directory.resolve().name}-{name}" if venue else name for name in NODES]
     names = release.hosts(parts) if release else [host.strip() for host in hosts.split(",")]
-    if len(names) not in {3, 4}:
-        raise click.UsageError(f"--hosts needs 3 hosts, or 4 with a DR node; got {len(names)}")
     root = directory.resolve()
     nodes = place_nodes(names, port, f"{root.name}-" if venue else "")
-    context = context or root.name
-    refuse_taken(context)
+    refuse_taken(context := context or root.name)
     services = services and services.strip(" []").lower()
     aliases = release.aliases(parts) if release else []
     _check_public_names(public, nodes, aliases, services)
@@ -154,22 +151,21 @@ def init_command(
     )
     is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))
-    if s3 and not (release or services):
-        click.echo(f"start the data nodes with the variables of {directory / ENVIRONMENT_FILE}")
-    if s3 and not s3.variables:
-        click.echo(f"unless a role gives access to S3, {_credentials_step(directory, release)}")
+    if s3:
+        _show_s3_steps(directory, release, has_credentials=bool(s3.variables))
     state = "it is now current" if is_first else f"select it with `exctl context use {context}`"
     click.echo(f"added the context {context}; {state}")
     if venue:
         endpoints = ",".join(node.api for node in nodes if node.kind != "arbiter")
-        click.echo(
-            f"when they run, in the venue's context: exctl shard add {root.name} {endpoints}"
-        )
+        command = f"exctl shard add {root.name} {endpoints}"
+        click.echo(f"when they run, in the venue's context: {command}")
 
 
 def _check_options(given: dict[str, Any]) -> None:
     if bool(given["hosts"]) == bool(given["kubernetes"]):
         raise click.UsageError("give --hosts or --kubernetes")
+    if given["hosts"] and (count := given["hosts"].count(",") + 1) not in {3, 4}:
+        raise click.UsageError(f"--hosts needs 3 hosts, or 4 with a DR node; got {count}")
     if given["kubernetes"] and (
         given["services"] or given["metrics_port"] or given["port"] != DEFAULT_PORT
     ):
@@ -218,18 +214,20 @@ def _add_context(context: str, nodes: list[ClusterNode], keys: Path) -> bool:
     return is_first
 
 
-def _credentials_step(directory: Path, release: Release | None) -> str:
+def _show_s3_steps(directory: Path, release: Release | None, *, has_credentials: bool) -> None:
     from cli.deployment.installers import INSTALL_DIR, S3_ENVIRONMENT
     from cli.deployment.object_store import ENVIRONMENT_FILE
 
+    file = directory / ENVIRONMENT_FILE
     if release:
-        return "add --set envSecret=NAME, a Secret with the AWS variables"
-    if (directory / INSTALL_DIR).exists():
-        return (
-            f"fill in {S3_ENVIRONMENT} on the hosts and restart the units; for Compose, "
-            f"{directory / ENVIRONMENT_FILE}"
-        )
-    return f"fill in {directory / ENVIRONMENT_FILE}"
+        step = "add --set envSecret=NAME, a Secret with the AWS variables"
+    elif (directory / INSTALL_DIR).exists():
+        step = f"fill in {S3_ENVIRONMENT} on the hosts and restart the units; for Compose, {file}"
+    else:
+        step = f"fill in {file}"
+        click.echo(f"start the data nodes with the variables of {file}")
+    if not has_credentials:
+        click.echo(f"unless a role gives access to S3, {step}")
 
 
 def _show_next_steps(
