@@ -168,8 +168,9 @@ def storage(venue: Processes) -> Iterator[Finding]:
         yield Finding(
             "encryption",
             f"the data of {some_of(plain)} is not encrypted",
-            "exctl encryption keygen KEY, then on each stopped node: exctl encryption enable KEY "
-            "--data DIR; or encrypt the disks",
+            "exctl encryption keygen KEY, and copy it to each host for the venue's user. Stop one "
+            "node at a time for: exctl encryption enable KEY --data DIR; backups then need "
+            "LOCKSTEP_ENCRYPTION_KEY set to it. An encrypted disk also serves, but is not detected",
         )
 
 
