@@ -32,6 +32,7 @@ SITE := env NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 # These add network interfaces. Chromium then aborts its requests, so no browser runs beside them.
 HOSTS := tests/conformance/test_clocks.py tests/conformance/test_deployment.py \
   tests/conformance/test_chart_upgrades.py $(wildcard tests/conformance/test_runbooks*.py)
+IMAGE := tests/conformance/test_image.py
 ARGS ?=
 PY ?=
 # Many tests wait for timers and disks, so it takes four workers to keep two cores busy.
@@ -55,7 +56,7 @@ run: $(RUN_STAMP) ## install what running needs, start a cluster of four on loop
 
 ##@ Check
 .PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
-.PHONY: test test-slow releases test-day judges conformance conformance-hosts bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
+.PHONY: test test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests, on JOBS=4 workers; skips are counted by reason
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
 
@@ -88,10 +89,13 @@ judges: $(UV) ## install the outside clients and servers into .judges
 	tests/conformance/install $(BIN)/python
 
 conformance: $(STAMP) judges ## test with them; LOCKSTEP_TEST_DATA names the public test files
-	$(BIN)/python -m pytest -n 2 -m conformance tests/conformance $(addprefix --ignore=,$(HOSTS)) $(ARGS)
+	$(BIN)/python -m pytest -n 2 -m conformance tests/conformance $(addprefix --ignore=,$(HOSTS) $(IMAGE)) $(ARGS)
 
 conformance-hosts: $(STAMP) judges ## the same for deployment, clocks and the services' databases
 	$(BIN)/python -m pytest -n 2 -m conformance $(HOSTS) tests/compatibility tests/exchange/services $(ARGS)
+
+image: $(STAMP) ## run the Dockerfile's steps in debootstrap roots; needs root and micromamba, and compiles
+	$(BIN)/python -m pytest -m conformance $(IMAGE) $(ARGS)
 
 clients: $(STAMP) judges ## one conformance test for each outside client and server
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m "conformance and covers" tests/conformance $(addprefix --ignore=,$(HOSTS)) $(ARGS)

@@ -1,4 +1,11 @@
 # Build from the repository root: docker build -f deploy/Dockerfile -t lockstep:0.4.0 .
+# tests/conformance/test_image.py runs these steps without Docker.
+
+# pg_dump refuses a newer server, and Debian's is older than PostgreSQL 18.
+FROM mambaorg/micromamba:2.3.2 AS postgresql
+USER root
+RUN micromamba create --yes --quiet --prefix /opt/postgresql --override-channels --channel conda-forge postgresql=18
+
 FROM python:3.11-bookworm AS build
 COPY . /src
 RUN python -m venv /opt/lockstep \
@@ -6,13 +13,12 @@ RUN python -m venv /opt/lockstep \
  && /opt/lockstep/bin/python -I -c 'import exchange.engine.native._core, exchange.native._auxiliary, exchange.native._loop'
 
 FROM python:3.11-slim-bookworm
+COPY --from=postgresql /opt/postgresql /opt/postgresql
 # curl runs the health probes, which need a client certificate. Statements need fonts.
-# pg_dump refuses a newer server, so it comes from PostgreSQL's own repository.
 RUN apt-get update \
- && apt-get install -y --no-install-recommends ca-certificates curl fonts-noto-cjk fonts-noto-core gnupg postgresql-common \
- && /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y \
- && apt-get install -y --no-install-recommends postgresql-client \
+ && apt-get install -y --no-install-recommends ca-certificates curl fonts-noto-cjk fonts-noto-core \
  && rm -r /var/lib/apt/lists \
+ && ln -s /opt/postgresql/bin/pg_dump /opt/postgresql/bin/pg_restore /opt/postgresql/bin/psql /usr/local/bin \
  && useradd --uid 10001 lockstep \
  && install -d -o lockstep /lockstep/data
 COPY --from=build /opt/lockstep /opt/lockstep

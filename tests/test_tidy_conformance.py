@@ -10,7 +10,7 @@ from tests.tidy_source import ROOT
 FOLDER = ROOT / "tests/conformance"
 TOOLS = {"curl", "g++", "git", "iproute2", "libssl-dev", "nftables", "openssl", "strace"}
 """These only set tests up."""
-BEYOND_CI = {"pgbouncer"}
+BEYOND_CI = {"debootstrap", "pgbouncer"}
 """Only `make check-all` has the time for these."""
 
 
