@@ -27,6 +27,7 @@ from exchange.services.audit.heads import Head, NotAuthentic
 from exchange.services.audit.schema import SEGMENTS
 from exchange.services.audit.trail import TrailReader, TrailWriter
 from exchange.services.runtime import Context, Position
+from exchange.services.runtime.cold.objects import ColdUnavailable
 from exchange.services.runtime.shard import LONG_PAGE_MS, Diverged
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
@@ -218,6 +219,6 @@ class Recorder:
             try:
                 await self.write_segments()
                 self._ctx.alarm("segment", "")
-            except (OSError, NotAuthentic) as error:
+            except (OSError, NotAuthentic, ColdUnavailable) as error:
                 self._ctx.alarm("segment", f"cannot write a sealed segment: {error}")
             await asyncio.sleep(SEAL_CHECK_S)

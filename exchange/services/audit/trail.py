@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
+from typing import Any
 
 import msgspec
 import sqlalchemy as sa
@@ -15,10 +16,14 @@ from exchange.services.audit.forks import Forks, forks_in
 from exchange.services.audit.heads import Head, NotAuthentic
 from exchange.services.audit.keyring import Keyring
 from exchange.services.audit.schema import BLOCKS, INDEX, NODES, SEGMENTS, TIP
+from exchange.services.runtime.cold.lists import Ranked
 from exchange.services.runtime.state.bulk import insert
 
 TILE_HEIGHT = 8
 """Nodes below this height are not stored but recomputed from their records."""
+
+COLD_BLOCKS = Ranked("blocks", 12)
+"""The `first` and `data` of moved blocks, whose rows in BLOCKS stay with empty `data`."""
 
 CURSORS_MAX = 256
 _BLOCKS_PER_QUERY = 16
@@ -154,7 +159,7 @@ class TrailReader:
 
     def blocks(
         self, leaves: range, *conditions: sa.ColumnElement[bool], backwards: bool = False
-    ) -> Iterator[sa.RowMapping]:
+    ) -> Iterator[Mapping[Any, Any]]:
         """The rows of the blocks that hold some leaves."""
         first = BLOCKS.c.first
         query = BLOCKS.select().where(*conditions).order_by(first.desc() if backwards else first)
@@ -165,10 +170,23 @@ class TrailReader:
             with self._engine.connect() as db:
                 part = query.where(first >= low, first < high).limit(_BLOCKS_PER_QUERY)
                 rows = db.execute(part).mappings().all()
-            yield from rows
+            yield from self._with_data(rows)
             if len(rows) < _BLOCKS_PER_QUERY:
                 return
             low, high = (low, rows[-1]["first"]) if backwards else (rows[-1]["first"] + 1, high)
+
+    def _with_data(self, rows: Sequence[sa.RowMapping]) -> Iterator[Mapping[Any, Any]]:
+        moved = None
+        for row in rows:
+            if row["data"]:
+                yield row
+                continue
+            if moved is None:
+                with self._engine.connect() as db:
+                    moved = COLD_BLOCKS.load(db, [x["first"] for x in rows if not x["data"]])
+            if row["first"] not in moved:
+                raise NotAuthentic(f"block {row['first']} is missing")
+            yield {**row, "data": moved[row["first"]][1]}
 
     def checked_blocks(self, head: Head) -> Iterator[bytes]:
         """The packed blocks under a head. Raises NotAuthentic if a search would miss one."""

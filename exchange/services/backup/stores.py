@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 from exchange.files import postgres
 from exchange.files.live_copy import StoreError, read_tree, unreadable_files
 from exchange.services.backup.poolers import dump_directly
+from exchange.services.runtime.cold.config import SERVICES as COLD_SERVICES
 
 FILE, DUMP, DATABASE, LEFT_OUT = "file", "dump", "database", "left out"
 
@@ -88,6 +89,8 @@ class Stores(NamedTuple):
         """The state of a service that no kind of backup has."""
         if "://" in (place_url := self.setting(service, "store")):
             yield Item(LEFT_OUT, service, f"{place_url}, which stays in its bucket")
+        if service in COLD_SERVICES and (cold_url := self.setting("cold_storage", "url")):
+            yield Item(LEFT_OUT, service, f"old data in {cold_url}, which stays in its bucket")
         if self.setting(service, "pkcs11"):
             yield Item(LEFT_OUT, service, "the signing keys in the PKCS#11 token")
         for path in unreadable_files(self.data_dir / service):

@@ -18,17 +18,21 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.services.clearing.api.accounting_servicer import AccountingServicer
     from exchange.services.clearing.api.servicer import Servicer
     from exchange.services.clearing.bookkeeper import Bookkeeper
+    from exchange.services.clearing.books.cold import move_old
     from exchange.services.clearing.books.rebuild import set_books_aside
     from exchange.services.clearing.books.tables import MIGRATIONS
     from exchange.services.clearing.mark_supply import supply_marks
     from exchange.services.clearing.notices import Couriers
+    from exchange.services.runtime.cold.mover import Mover
 
     for folder in ctx.config.font_dirs:
         if not ctx.path(folder).is_dir():
             raise OperatorFault(f"clearing.font_dirs: {ctx.path(folder)} is not a folder")
     couriers = Couriers(ctx)
     await ctx.lease()
-    store = await ctx.open_store(MIGRATIONS, url=ctx.config.database, rewind=set_books_aside)
+    store = await ctx.open_store(MIGRATIONS, url=ctx.config.database, rewind=None)
+    mover = await Mover.open(ctx, store)
+    await ctx.rewind_store(store, set_books_aside)
     await store.guard()
     keeper = await Bookkeeper.start(ctx, store, couriers.channels)
     await keeper.rebuilt()
@@ -42,6 +46,7 @@ async def run(ctx: Context[Config]) -> None:
     if ctx.config.option_marks_s:
         ctx.spawn(supply_marks(keeper, ctx.config.option_marks_s))
     await agent.show_health()
+    await mover.start(move_old)
     ctx.ready()
     await agent.run()
 

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import sqlalchemy as sa
 
 from exchange.services.orders.schema import KEYS_AT_ONCE, insert, select_in
+from exchange.services.runtime.cold.lists import Ranked
 
 HEAD = Struct("<qH")
 
@@ -74,6 +75,15 @@ class Blocks(NamedTuple):
             if emptied:
                 db.execute(self.table.delete().where(self.table.c.id.in_(emptied)))
 
+    def shrink(self, db: sa.Connection, keys: Collection[int]) -> None:
+        """Delete documents. After `save`, SQLite would not reuse the space that a block gave up."""
+        gone, ids, rows = set(keys), {key >> self.bits for key in keys}, []
+        for row in select_in(db, self.table, "id,data", ids):
+            if docs := [doc for key, doc in documents(row.data) if key not in gone]:
+                rows.append((row.id, *self.summary(docs), b"".join(docs)))
+        db.execute(self.table.delete().where(self.table.c.id.in_(ids)))
+        self.write(db, sorted(rows))
+
     def write(self, db: sa.Connection, rows: Sequence[tuple[Any, ...]]) -> None:
         """Insert or replace whole blocks."""
         changed = ",".join(f"{name}=excluded.{name}" for name in self.table.c.keys()[1:])
@@ -88,3 +98,11 @@ class Blocks(NamedTuple):
         found = db.scalars(query.order_by(ids.desc() if backwards else ids).limit(blocks))
         inside = (one for block in found for one in documents(block) if low <= one[0] <= high)
         return sorted(inside, reverse=backwards)
+
+
+def load_documents(
+    db: sa.Connection, blocks: Blocks, cold: Ranked, keys: Iterable[int]
+) -> dict[int, bytes]:
+    """Those of some documents that exist, here or in cold storage."""
+    found = blocks.load(db, wanted := set(keys))
+    return found | dict(cold.load(db, wanted - found.keys()).values())

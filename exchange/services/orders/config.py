@@ -15,8 +15,9 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Attributes:
         database: a PostgreSQL URL; "" = SQLite in the service's data directory.
         unfilled_days: how long an order that ended without a fill is kept, and how far back the
-            store can rewind after a restore; 0 = for ever.
+            store can rewind after a restore; 0 = for ever. With cold storage, no order is deleted.
         executed_days: how long fills, trades and their finished orders are kept; 0 = for ever.
+            Any other value keeps this store out of cold storage.
         wait_ms: how long a query waits for the store to catch up before it fails.
     """
 

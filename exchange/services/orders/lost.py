@@ -45,8 +45,9 @@ class Tail:
 
     def take_fills(self) -> int:
         """Move the fills to the list of losses. Returns how many there were."""
-        db, count = self._db, 0
-        while rows := trades.first_rows(db, self._shard, self._kept, BLOCKS_AT_ONCE):
+        db, count, after = self._db, 0, self._kept
+        while rows := trades.first_rows(db, self._shard, after, BLOCKS_AT_ONCE):
+            after = rows[-1].place - id_base(self._shard)
             fills = [(row, 2 * row.place + side) for row in rows for side in (0, 1)]
             shown = zip(fills, fill_messages(db, self._messages, fills), strict=True)
             lost = [self._row(pb.LostActivity(fill=x), key, row.ts_ns) for (row, key), x in shown]

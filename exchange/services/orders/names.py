@@ -14,10 +14,13 @@ import sqlalchemy as sa
 
 from exchange.services.orders.schema import NAMES
 from exchange.services.orders.segments import Segmented
+from exchange.services.runtime.cold.lists import Grouped, Span
 
 INDEX = Segmented(NAMES, 1 << 32)
+COLD = Grouped("names", width=2)
+"""The moved entries of each member and stem."""
 BEGINNING = -(1 << 63)
-_ENTRY = Struct("<qqII2s")
+ENTRY = Struct("<qqII2s")
 _ROW_ENTRIES = 32
 _OF_STEM = NAMES.select().where(
     NAMES.c.member_id.in_(sa.bindparam("members")), NAMES.c.stem == sa.bindparam("stem")
@@ -44,16 +47,19 @@ def rows_of(names: Iterable[Name]) -> list[tuple[Any, ...]]:
     for stem, own in stems.items():
         for at in range(0, len(own), _ROW_ENTRIES):
             part = own[at : at + _ROW_ENTRIES]
-            entries = (_ENTRY.pack(*one[2:], one.cl_ord_id[-2:].encode()) for one in part)
+            entries = (ENTRY.pack(*one[2:], one.cl_ord_id[-2:].encode()) for one in part)
             rows.append((*stem, part[0].place, b"".join(entries)))
     return rows
 
 
-def find(db: sa.Connection, member_id: int, cl_ord_id: str) -> list[Name]:
-    """Each time that a member has given an order this id."""
+def find(db: sa.Connection, member_id: int, cl_ord_id: str, *, moved: bool = False) -> list[Name]:
+    """Each time that a member has given an order this id; with `moved`, those in cold storage."""
     suffix = cl_ord_id[-2:].encode().ljust(2, b"\0")
-    rows = _stored(db, INDEX.offsets(db), member_id, cl_ord_id[:-2])
-    entries = (entry for row in rows for entry in _ENTRY.iter_unpack(row.entries))
+    if moved:
+        entries = COLD.scan(db, [(member_id, cl_ord_id[:-2])], Span())
+    else:
+        rows = _stored(db, INDEX.offsets(db), member_id, cl_ord_id[:-2])
+        entries = (entry for row in rows for entry in ENTRY.iter_unpack(row.entries))
     return [Name(member_id, cl_ord_id, *entry[:-1]) for entry in entries if entry[-1] == suffix]
 
 
@@ -67,8 +73,8 @@ def remove(
             stems[member_id, cl_ord_id[:-2]].add(key)
     for (member_id, stem), keys in stems.items():
         for row in _stored(db, offsets, member_id, stem):
-            entries = _ENTRY.iter_unpack(row.entries)
-            kept = b"".join(_ENTRY.pack(*x) for x in entries if x[1] not in keys or x[0] <= after)
+            entries = ENTRY.iter_unpack(row.entries)
+            kept = b"".join(ENTRY.pack(*x) for x in entries if x[1] not in keys or x[0] <= after)
             if kept != row.entries:
                 change = NAMES.update().values(entries=kept) if kept else NAMES.delete()
                 db.execute(change.filter_by(member_id=row.member_id, stem=stem, place=row.place))

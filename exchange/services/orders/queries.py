@@ -19,9 +19,10 @@ from exchange.services.orders.messages import Messages
 from exchange.services.orders.moves import rows_of
 from exchange.services.orders.paging import Entry, Key, Window, in_order, read_page
 from exchange.services.orders.records import Row
-from exchange.services.orders.retention import EXECUTED, UNFILLED, horizon, in_shard
+from exchange.services.orders.retention import EXECUTED, UNFILLED, OldPlaces, horizon, in_shard
 from exchange.services.orders.runs import NEIGHBOUR_BITS, Index, List
-from exchange.services.orders.schema import ALIASES, LINKS, PAGES
+from exchange.services.orders.schema import LINKS, PAGES
+from exchange.services.runtime.cold.lists import cold_of
 from exchange.services.runtime.link.venue_directory import local_id
 
 Fill = tuple[trades.Row, int]
@@ -88,9 +89,7 @@ def get_order(
     message.first_cl_ord_id = rows[0].record.first_cl_ord_id
     message.cl_ord_ids.append(message.first_cl_ord_id)
     for row in rows:
-        newest = sa.select(ALIASES.c.cl_ord_id).filter_by(order_id=row.id)
-        found = db.scalars(newest.order_by(ALIASES.c.place.desc()).limit(ALIASES_MAX)).all()
-        message.cl_ord_ids.extend(reversed(found))
+        message.cl_ord_ids.extend(records.aliases(db, row, ALIASES_MAX))
     return message
 
 
@@ -236,8 +235,20 @@ def _by_order_id(db: sa.Connection, scope: Scope, order_id: int) -> list[Row]:
 
 
 def _by_client_id(db: sa.Connection, scope: Scope, request: pb.GetOrderRecordRequest) -> list[Row]:
-    """The engine's rule (R10.3): the own id scope, then the member's, then the only other one."""
+    """Recent uses of the id come first, so that finding them never waits for cold storage."""
     uses = names.find(db, scope.member_id, request.cl_ord_id)
+    if cold_of(db):
+        old = OldPlaces(db)
+        if rows := _by_use(db, scope, request, [one for one in uses if one.place not in old]):
+            return rows
+        uses += names.find(db, scope.member_id, request.cl_ord_id, moved=True)
+    return _by_use(db, scope, request, uses)
+
+
+def _by_use(
+    db: sa.Connection, scope: Scope, request: pb.GetOrderRecordRequest, uses: list[names.Name]
+) -> list[Row]:
+    """The engine's rule (R10.3): the own id scope, then the member's, then the only other one."""
     uses = [one for one in uses if not scope.accounts or one.account_id in scope.accounts]
 
     def newest(id_scope: int) -> Row | None:
@@ -269,9 +280,8 @@ class _Found(NamedTuple):
 
 def _order_up_to(db: sa.Connection, order_id: int) -> _Found | None:
     """The order with an id, or else the one of that shard with the next lower id."""
-    span = id_base(shard_number(order_id)), order_id
-    last = records.BLOCKS.between(db, *span, 2, backwards=True)
-    row = _order(db, last[0][0]) if last else None
+    key = records.key_up_to(db, id_base(shard_number(order_id)), order_id)
+    row = None if key is None else _order(db, key)
     return row and _Found(row.id, row.listing, (row.ts_ns, row.place))
 
 

@@ -7,6 +7,7 @@ it, four texts with a length byte each, and the OrderTerms if there are any.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
 from struct import Struct
 from typing import Any, NamedTuple
 
@@ -20,10 +21,11 @@ from exchange.model.orders.terms import ORDER_TERMS, OrderTerms
 from exchange.model.reject import RejectReason
 from exchange.model.store.shards import id_base, shard_number
 from exchange.services.orders import names, runs
-from exchange.services.orders.blocks import HEAD, Blocks, document
+from exchange.services.orders.blocks import HEAD, Blocks, document, load_documents
 from exchange.services.orders.names import Name
 from exchange.services.orders.runs import Index, Listed
 from exchange.services.orders.schema import ALIASES, KEYS_AT_ONCE, LINKS, ORDERS, insert, select_in
+from exchange.services.runtime.cold.lists import Ranked, Span
 from exchange.services.runtime.link.venue_directory import venue_id
 
 LIVE = frozenset(status.value for status in OrdStatus if status.is_live)
@@ -119,17 +121,42 @@ def done(doc: bytes) -> tuple[bool, int] | None:
     return None if status in LIVE else (bool(cum_qty), ts_ns)
 
 
+def changed_at(doc: bytes) -> int:
+    """The `seq` of its record."""
+    seq: int = _NUMBERS.unpack_from(doc, HEAD.size)[2]
+    return seq
+
+
 def _summary(docs: Sequence[bytes]) -> tuple[int | None, ...]:
     ends = list(filter(None, map(done, docs)))
     return tuple(min((ns for own, ns in ends if own == kind), default=None) for kind in (0, 1))
 
 
 BLOCKS = Blocks(ORDERS, 5, _summary)
+COLD = Ranked("orders", 9)
+"""The keys and documents of moved orders, which are all finished."""
+COLD_ALIASES = Ranked("aliases", 9, width=2)
+"""Their rows of ALIASES."""
 
 
 def load(db: sa.Connection, keys: Iterable[int]) -> dict[int, Record]:
     """Those of the orders that are stored."""
-    return {key: decode(doc) for key, doc in BLOCKS.load(db, keys).items()}
+    return {key: decode(doc) for key, doc in load_documents(db, BLOCKS, COLD, keys).items()}
+
+
+def key_up_to(db: sa.Connection, low: int, high: int) -> int | None:
+    """The highest key in an inclusive range."""
+    local = BLOCKS.between(db, low, high, 2, backwards=True)
+    return next((row[0] for row in COLD.scan(db, Span(low, high, backwards=True), local)), None)
+
+
+def aliases(db: sa.Connection, row: Row, limit: int) -> list[str]:
+    """The last ids that replaces and cancels gave an order, oldest first."""
+    newest = ALIASES.select().filter_by(order_id=row.id).order_by(ALIASES.c.place.desc())
+    found: Iterable[tuple[Any, ...]] = map(tuple, db.execute(newest.limit(limit)).all())
+    if row.record.order.ord_status not in LIVE:
+        found = COLD_ALIASES.scan(db, Span(row.id, row.id, backwards=True), found)
+    return [name for _, _, name in islice(found, limit)][::-1]
 
 
 def rows(db: sa.Connection, keys: Iterable[int]) -> dict[int, Row]:

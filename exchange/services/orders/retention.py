@@ -16,6 +16,7 @@ from exchange.services.orders.blocks import documents
 from exchange.services.orders.config import Config
 from exchange.services.orders.moves import rows_of
 from exchange.services.orders.schema import HORIZONS, ORDERS, PAGES
+from exchange.services.runtime.cold.lists import cold_of
 from exchange.services.runtime.state.store import Store
 
 UNFILLED, EXECUTED, UNDO = "unfilled", "executed", "undo"
@@ -35,6 +36,18 @@ def horizon(db: sa.Connection, *kinds: str, shard: int | None = None) -> int:
     return db.scalar(query if shard is None else query.where(HORIZONS.c.shard == shard)) or 0
 
 
+class OldPlaces:
+    """The places that no rewind takes back in place. Only their rows go to cold storage."""
+
+    def __init__(self, db: sa.Connection) -> None:
+        rows = db.execute(HORIZONS.select().filter_by(kind=UNDO))
+        self.last: dict[int, int] = {row.shard: id_base(row.shard) + row.ts_ns for row in rows}
+
+    def __contains__(self, place: int) -> bool:
+        last = self.last.get(shard_number(abs(place)))
+        return last is not None and place <= last
+
+
 def raise_horizon(db: sa.Connection, shard: int, kind: str, ts_ns: int) -> None:
     """Record that rows before a time may be missing."""
     if ts_ns > horizon(db, kind, shard=shard):
@@ -47,6 +60,13 @@ async def keep_purging(store: Store, config: Config) -> None:
     while True:
         await asyncio.sleep(PERIOD_S)
         await purge(store, config, time.time_ns())
+
+
+async def forget_undo(store: Store, before_ns: int) -> None:
+    """Give up rewinding in place to before a time."""
+    for shard in store.positions:
+        while await store.write(partial(_pages, shard=shard, before_ns=before_ns)):
+            pass
 
 
 async def purge(store: Store, config: Config, now_ns: int) -> None:
@@ -65,6 +85,8 @@ async def purge(store: Store, config: Config, now_ns: int) -> None:
 
 
 def _orders(db: sa.Connection, *, executed: bool, before_ns: int) -> bool:
+    if cold_of(db):  # its indexes cannot be changed
+        return False
     ended = ORDERS.c.executed_ns if executed else ORDERS.c.unfilled_ns
     blocks = db.scalars(sa.select(ORDERS.c.data).where(ended < before_ns).limit(BLOCKS_AT_ONCE))
     ends = ((key, records.done(doc)) for block in blocks.all() for key, doc in documents(block))
@@ -78,7 +100,7 @@ def _orders(db: sa.Connection, *, executed: bool, before_ns: int) -> bool:
 
 
 def _trades(db: sa.Connection, shard: int, before_ns: int) -> bool:
-    first = trades.first_rows(db, shard, 0, BLOCKS_AT_ONCE)
+    first = [] if cold_of(db) else trades.first_rows(db, shard, 0, BLOCKS_AT_ONCE)
     if rows := [row for row in first if row.ts_ns < before_ns]:
         trades.delete(db, rows)
         raise_horizon(db, shard, EXECUTED, rows[-1].ts_ns + 1)

@@ -9,6 +9,7 @@ from exchange.services.orders.catalog import Catalog
 from exchange.services.orders.retention import UNDO, horizon
 from exchange.services.orders.schema import LOST, TABLES
 from exchange.services.runtime import Position
+from exchange.services.runtime.cold.lists import cold_of
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store_rewind import Rewound, copy_aside
 
@@ -31,7 +32,8 @@ def rewind_orders(db: sa.Connection, rewind: Rewind) -> Rewound:
     listed = "`exctl order lost` lists"
     if can_undo:
         return Rewound(f"{listed} the {orders} orders and {fills} fills affected", positions)
-    for table in TABLES.sorted_tables:
+    cold = cold_of(db)
+    for table in (*TABLES.sorted_tables, *([cold.catalog] if cold else ())):
         if table is not LOST:
             copy_aside(db, table.name, rewind.tag)
             db.execute(table.delete())

@@ -14,10 +14,13 @@ from typing import Any, NamedTuple
 import sqlalchemy as sa
 
 from exchange.services.orders.paging import Entry, Window, in_order
-from exchange.services.orders.schema import RUNS, SEGMENTS
+from exchange.services.orders.schema import HORIZONS, RUNS, SEGMENTS
 from exchange.services.orders.segments import Segmented
+from exchange.services.runtime.cold.lists import Grouped, Span, cold_of
 
 INDEX = Segmented(RUNS, 8)
+COLD = Grouped("runs", width=3)
+"""The moved entries of each list."""
 ENTRY = Struct("<qqq")
 RUN_ENTRIES = 38
 """SQLite keeps a row of this size inside its index page."""
@@ -77,9 +80,11 @@ def owned(first: Index, member_id: int, account_id: int, shard: int, listing: in
 def of_all_shards(db: sa.Connection, kind: int, owner: int) -> Iterator[List]:
     """A member's or account's lists."""
     asked = {"kind": int(kind), "owner": owner, "after": -1}
+    shards = set(db.scalars(sa.select(HORIZONS.c.shard)) if cold_of(db) else ())
     while parts := [part for part in db.scalars(_NEXT_PARTS, asked) if part is not None]:
         asked["after"] = min(parts)
-        yield List(kind, owner, min(parts))
+        shards.add(min(parts))
+    return (List(kind, owner, shard) for shard in sorted(shards))
 
 
 def rows_of(listed: Listed) -> list[tuple[Any, ...]]:
@@ -94,11 +99,16 @@ def rows_of(listed: Listed) -> list[tuple[Any, ...]]:
 
 def read(db: sa.Connection, own: List, window: Window) -> Iterator[Entry]:
     """A list's entries in a window, in its direction."""
-    for row in _covering(db, INDEX.offsets(db), own, window):
-        entries: list[Any] = list(ENTRY.iter_unpack(row.entries))
-        for entry in entries if window.oldest_first else reversed(entries):
-            if window.low <= entry[:2] < window.high:
-                yield entry
+
+    def local() -> Iterator[tuple[int, ...]]:
+        for row in _covering(db, INDEX.offsets(db), own, window):
+            entries = list(ENTRY.iter_unpack(row.entries))
+            yield from entries if window.oldest_first else reversed(entries)
+
+    span = Span(window.low[0], window.high[0], backwards=not window.oldest_first)
+    for entry in COLD.scan(db, [(int(own.kind), *own[1:])], span, local()):
+        if window.low <= entry[:2] < window.high:
+            yield entry
 
 
 def remove(db: sa.Connection, listed: Listed) -> None:

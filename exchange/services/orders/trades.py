@@ -7,6 +7,7 @@ has it. A *fill* is one side of such an event: its id is twice the place, plus o
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from struct import Struct
 from typing import NamedTuple, cast
 
@@ -17,10 +18,11 @@ from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.store.shards import id_base, shard_number
 from exchange.model.wire.codec import encode_event, event_at
 from exchange.services.orders import runs
-from exchange.services.orders.blocks import HEAD, Blocks, document, documents
+from exchange.services.orders.blocks import HEAD, Blocks, document, documents, load_documents
 from exchange.services.orders.paging import Entry
 from exchange.services.orders.runs import NEIGHBOUR_BITS, Index, List
 from exchange.services.orders.schema import REVISIONS, TRADES, insert
+from exchange.services.runtime.cold.lists import Ranked, Span
 from exchange.services.runtime.link.venue_directory import venue_id
 
 Revision = TradeBusted | TradeCorrected
@@ -64,26 +66,35 @@ def _summary(docs: Sequence[bytes]) -> tuple[int | None]:
 
 
 BLOCKS = Blocks(TRADES, 7, _summary)
+COLD = Ranked("trades", 12)
+"""The places and documents of moved events. They move in the order of their shard."""
+COLD_IDS = Ranked("trade ids", 12)
+"""The id and place of each moved trade."""
 
 
 def load(db: sa.Connection, places: Iterable[int]) -> dict[int, Row]:
     """Those of the events that are stored."""
-    return {place: Row.of(place, doc) for place, doc in BLOCKS.load(db, places).items()}
+    found = load_documents(db, BLOCKS, COLD, places)
+    return {place: Row.of(place, doc) for place, doc in found.items()}
 
 
 def first_rows(db: sa.Connection, shard: int, after_seq: int, blocks: int) -> list[Row]:
     """The first few events of a shard after some event; none only if there are none."""
     span = id_base(shard) + after_seq + 1, id_base(shard + 1) - 1
-    return [Row.of(*one) for one in BLOCKS.between(db, *span, blocks + 1)]
+    docs = list(islice(COLD.scan(db, Span(*span)), blocks << BLOCKS.bits))
+    return [Row.of(*one) for one in docs or BLOCKS.between(db, *span, blocks + 1)]
 
 
 def up_to(db: sa.Connection, trade_id: int) -> Row | None:
     """The trade with an id, or else the one of that shard with the next lower id."""
-    first = TRADES.c.first_trade_id
-    query = sa.select(TRADES.c.data).where(first.between(id_base(shard_number(trade_id)), trade_id))
+    first, span = TRADES.c.first_trade_id, (id_base(shard_number(trade_id)), trade_id)
+    query = sa.select(TRADES.c.data).where(first.between(*span))
     block = db.scalar(query.order_by(first.desc()).limit(1)) or b""
     rows = [Row.of(*one) for one in documents(block)][::-1]
-    return next((x for x in rows if not x.is_revision and x.event.trade_id <= trade_id), None)
+    if found := next((x for x in rows if not x.is_revision and x.event.trade_id <= trade_id), None):
+        return found
+    moved = next(COLD_IDS.scan(db, Span(*span, backwards=True)), None)
+    return load(db, [moved[1]])[moved[1]] if moved else None
 
 
 def revisions(db: sa.Connection, rows: Iterable[Row]) -> Mapping[int, Revision]:

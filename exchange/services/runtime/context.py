@@ -98,7 +98,7 @@ class Context(Clients, Generic[C]):
         self.shards = [Shard(name, log, self.spawn, is_one_of_many=len(logs) > 1) for log in logs]
         self.home, self.is_sharded = self.shards[0], len(self.shards) > 1
         self.events, self.stored = self.home.events, self.home.stored
-        self.settings = shared.plan.settings
+        self.settings, self.is_drill = shared.plan.settings, shared.plan.is_drill
         self.config: C = config_under(self.home.directory.edition, shared.plan, name)
         self.reconfigured = asyncio.Event()
         self.data_dir = Path(self.settings.data_dir) / name

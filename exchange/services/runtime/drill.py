@@ -19,7 +19,7 @@ DRILL_FILE: Final = "DRILL"
 NOTICE: Final = "this is a restore drill: nothing is sent to buckets, brokers, mail or custodians"
 
 IGNORED: Final = {
-    "": "advertise_host grpc_listen metrics_listen tracing kafka consolidator",
+    "": "advertise_host grpc_listen metrics_listen tracing kafka consolidator cold_storage",
     "algos": "venues",
     "audit": "key_file segments_dir",
     "backup": "direct_urls",

@@ -14,6 +14,7 @@ from exchange.config.node_config import TlsConfig
 from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
 from exchange.files import documents
+from exchange.services.runtime.cold.config import ColdConfig
 from exchange.services.runtime.definition import Service, load_service, service_names
 from exchange.services.runtime.drill import is_drill, isolate
 from exchange.services.runtime.ipc.copies import Copies
@@ -69,6 +70,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         cluster: credentials for the cluster.
         tls: for the services' listeners, from the nodes' authority. Required beyond loopback.
         public_tls: replaces that certificate for web, FIX and ITCH.
+        cold_storage: moves old audit, order and clearing data to S3.
     """
 
     endpoints: str | tuple[str, ...] = "127.0.0.1:7001"
@@ -87,6 +89,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tracing: TracingConfig = TracingConfig()
     free_ports: bool = False
     public_tls: PublicTls = PublicTls()
+    cold_storage: ColdConfig = ColdConfig()
 
 
 class Placement(NamedTuple):
@@ -150,6 +153,7 @@ def _checked(
     except OperatorFault as error:
         raise OperatorFault(f"{source}: {error}") from error
     check_tracing(settings.tracing)
+    settings.cold_storage.check()
     for name, address in settings.grpc_listen.items():
         if name not in known:
             load_service(name)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, islice
 from typing import Any, NamedTuple
 
 import msgspec
@@ -11,7 +12,7 @@ import sqlalchemy as sa
 
 from exchange.model.money.payments import PaymentPosting
 from exchange.model.versions.stored_format import decode_stored
-from exchange.services.clearing.books import tables
+from exchange.services.clearing.books import cold, tables
 from exchange.services.clearing.books.records import Entry, Obligation, TradeRow, Valuation
 from exchange.services.clearing.books.tables import (
     CLOSED,
@@ -22,9 +23,12 @@ from exchange.services.clearing.books.tables import (
     TRADES,
     VALUATIONS,
 )
+from exchange.services.runtime.cold.lists import GROUPS_MAX, Grouped, Ranked, Row, Span
 
 _BUFFERED_MAX = 500
-_CASH, _NUMBER = map(TradeRow._fields.index, ("value", "number"))
+_READ_MAX = 4096
+_BUYER, _CASH, _NUMBER = map(TradeRow._fields.index, ("buyer", "value", "number"))
+_OWNER = Entry._fields.index("account")
 ORDER_COLUMNS = TradeRow._fields[-4:]
 
 
@@ -114,35 +118,48 @@ class History:
         ):
             if row := self._execute(TRADES.select().where(wanted)).first():
                 return _trade(row)
-        return None
+        _, number = cold.TRADE_NUMBERS.load(self.db, [key]).get(key, (key, key))
+        moved = map(_trade, cold.ALL_TRADES.load(self.db, [number]).values())
+        return next((trade for trade in moved if trade.id == key), None)
 
     def trades(self, selection: Selection) -> Iterator[TradeRow]:
         """Trades by number."""
-        yield from map(_trade, self._select(TRADES, selection, "buyer", "seller"))
+        local = self._select(TRADES, selection, "buyer", "seller")
+        lists = cold.ALL_TRADES, cold.ACCOUNT_TRADES
+        rows = self._with_moved(local, selection, *lists, slice(_BUYER, _BUYER + 2))
+        yield from map(_trade, islice(rows, selection.limit))
 
     def last_price(self, instrument: int, after: int, through: int, *, at: int = 0) -> int:
         """Price of the last unbusted trade in a range of trade numbers, or 0. `at` filters it."""
-        columns = TRADES.c
-        query = sa.select(columns.price).where(
-            columns.id.between(after + 1, through),
-            columns.instrument == instrument,
-            columns.status != "busted",
-            columns.price == at if at else sa.true(),
-        )
-        return self._execute(query.order_by(columns.id.desc()).limit(1)).scalar() or 0
+        return next((price for price, _ in self._standing(instrument, after, through, at)), 0)
 
     def last_trades(
         self, instrument: int, after: int, through: int, limit: int
     ) -> list[tuple[int, int]]:
         """Price and quantity of the unbusted trades in a range of trade numbers, newest first."""
-        columns = TRADES.c
-        query = sa.select(columns.price, columns.qty).where(
-            columns.id.between(after + 1, through),
-            columns.instrument == instrument,
-            columns.status != "busted",
-        )
-        rows = self._execute(query.order_by(columns.id.desc()).limit(limit))
-        return [(row.price, row.qty) for row in rows]
+        return list(islice(self._standing(instrument, after, through), limit))
+
+    def _standing(
+        self, instrument: int, after: int, through: int, at: int = 0
+    ) -> Iterator[tuple[int, int]]:
+        """Revised trades are filtered last, since each may replace a moved one."""
+        c = TRADES.c
+        query = sa.select(c.id, c.price, c.qty, c.status).where(c.instrument == instrument)
+        query = query.where(sa.or_(c.price == at, c.status != "confirmed")) if at else query
+
+        def local() -> Iterator[Row]:
+            last, count = through, 1
+            while True:
+                page = query.where(c.id.between(after + 1, last)).order_by(c.id.desc())
+                rows = self._execute(page.limit(count)).all()
+                yield from map(tuple, rows)
+                if len(rows) < count:
+                    return
+                last, count = rows[-1].id - 1, min(16 * count, _READ_MAX)
+
+        span = Span(after + 1, through, backwards=True)
+        rows = cold.INSTRUMENT_TRADES.scan(self.db, [(instrument,)], span, local())
+        return ((px, qty) for _, px, qty, status in rows if status != "busted" and at in {0, px})
 
     def last_outdated_trade(self, instrument: int, day: str) -> int:
         """The number of the last trade before a day, or before a later split of an instrument."""
@@ -152,23 +169,33 @@ class History:
                 JOURNAL.c.kind == "split", JOURNAL.c.unit == f"#{instrument}"
             ),
         )
-        return max(self._execute(query).scalar() or 0 for query in queries)
+        number: int = max(self._execute(query).scalar() or 0 for query in queries)
+        moved = cold.ALL_TRADES.scan(self.db, Span(number + 1, backwards=True, last_day=day))
+        return next((row.number for row in map(_trade, moved) if row.date < day), number)
 
     def entries(self, selection: Selection, *, movements: bool = False) -> Iterator[Entry]:
         """Journal rows by id; with `movements`, only those that change a balance."""
         only = [JOURNAL.c.amount != "0"] if movements else []
-        for row in self._select(JOURNAL, selection, "account", only=only):
-            yield Entry._make((*row[:-4], int(row.amount), row.value and int(row.value), *row[-2:]))
+        local = self._select(JOURNAL, selection, "account", only=only)
+        lists = cold.ALL_ENTRIES, cold.ACCOUNT_ENTRIES
+        rows = map(_entry, self._with_moved(local, selection, *lists, slice(_OWNER, _OWNER + 1)))
+        yield from islice((row for row in rows if row.amount or not movements), selection.limit)
 
     def has_booked(self, instruments: Sequence[int], units: Iterable[str]) -> bool:
         """Whether there is a trade in one of some instruments, or a cost of one of some units."""
+        units = sorted(set(units))
         ids: Any = sa.bindparam("ids", list(instruments), expanding=True, literal_execute=True)
-        names: Any = sa.bindparam("names", sorted(set(units)), expanding=True, literal_execute=True)
+        names: Any = sa.bindparam("names", units, expanding=True, literal_execute=True)
         queries = (
             TRADES.select().where(TRADES.c.instrument.in_(ids)),
             JOURNAL.select().where(JOURNAL.c.unit.in_(names), JOURNAL.c.value.is_not(None)),
         )
-        return any(self._execute(query.limit(1)).first() for query in queries)
+        moved = chain(
+            (cold.INSTRUMENT_TRADES.scan(self.db, [(one,)], Span()) for one in instruments),
+            (cold.COSTS.scan(self.db, [(one,)], Span()) for one in units),
+        )
+        is_local = any(self._execute(query.limit(1)).first() for query in queries)
+        return is_local or any(chain.from_iterable(moved))
 
     def obligations(self, selection: Selection, **equal: int) -> list[Obligation]:
         """Closed obligations by id. Filters of 0 are ignored."""
@@ -216,6 +243,27 @@ class History:
         self.flush()
         return self.db.execute(statement)
 
+    def _with_moved(
+        self,
+        local: Iterable[Any],
+        wanted: Selection,
+        every: Ranked,
+        by_account: Grouped,
+        owners: slice,
+    ) -> Iterator[Row]:
+        """Merge a selection's local rows with those in cold storage. It may exceed the limit."""
+        span = Span(backwards=wanted.newest_first, first_day=wanted.start, last_day=wanted.end)
+        if wanted.after and wanted.newest_first:
+            span = span._replace(high=_id(wanted.after) - 1)
+        elif wanted.after:
+            span = span._replace(low=_id(wanted.after + 1))
+        if wanted.accounts is None:
+            return every.scan(self.db, span, local)
+        if len(accounts := set(wanted.accounts)) <= GROUPS_MAX:
+            return by_account.scan(self.db, [(one,) for one in accounts], span, local)
+        rows = every.scan(self.db, span, local)
+        return (row for row in rows if not accounts.isdisjoint(row[owners]))
+
     def _select(
         self, table: sa.TableClause, wanted: Selection, *owners: str, only: Sequence[Any] = ()
     ) -> sa.CursorResult[Any]:
@@ -238,10 +286,15 @@ class History:
         return self._execute(both.order_by(order).limit(wanted.limit))
 
 
-def _trade(row: sa.Row[Any]) -> TradeRow:
+def _entry(row: Sequence[Any]) -> Entry:
+    amount, value = row[-4:-2]
+    return Entry._make((*row[:-4], int(amount), value and int(value), *row[-2:]))
+
+
+def _trade(row: Sequence[Any]) -> TradeRow:
     cash = map(int, row[_CASH:_NUMBER])
     return TradeRow._make(
-        (row.trade_id or row[0], *row[1:_CASH], *cash, row[0], *row[_NUMBER + 1 :])
+        (row[_NUMBER] or row[0], *row[1:_CASH], *cash, row[0], *row[_NUMBER + 1 :])
     )
 
 

@@ -92,9 +92,11 @@ class LocalFiles:
 class S3Files:
     """A prefix in a bucket, with the usual AWS credentials. Failures raise OSError."""
 
-    def __init__(self, url: str, endpoint: str) -> None:
+    def __init__(self, url: str, endpoint: str, timeout_s: float = 0) -> None:
+        """With `timeout_s`, a call is tried twice and waits that long for each answer."""
         try:
             import boto3
+            from botocore.config import Config
         except ImportError as error:
             raise OperatorFault(f"{url} needs: {install_hint('s3')}") from error
         self._url = url
@@ -103,8 +105,13 @@ class S3Files:
             raise OperatorFault(
                 "an s3:// URL takes no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
             )
+        patience = Config(
+            connect_timeout=timeout_s, read_timeout=timeout_s, retries={"total_max_attempts": 2}
+        )
         with self._errors():
-            self._client = boto3.Session().client("s3", endpoint_url=endpoint or None)
+            self._client = boto3.Session().client(
+                "s3", endpoint_url=endpoint or None, config=patience if timeout_s else None
+            )
 
     def names(self, table: str) -> list[str]:
         """As `Files`."""
@@ -119,6 +126,19 @@ class S3Files:
         with self._errors():
             found = self._client.get_object(Bucket=self._bucket, Key=self._prefix + name)
             return bytes(found["Body"].read())
+
+    def read_part(self, name: str, start: int, size: int) -> bytes:
+        """Some bytes of an object."""
+        key, span = self._prefix + name, f"bytes={start}-{start + size - 1}"
+        with self._errors():
+            found = self._client.get_object(Bucket=self._bucket, Key=key, Range=span)
+            return bytes(found["Body"].read())
+
+    def upload(self, name: str, path: Path, on_progress: Callable[[int], None]) -> None:
+        """As `write`, from a file of any size. An error of `on_progress` ends it."""
+        with self._errors(), path.open("rb") as file:
+            key = self._prefix + name
+            self._client.upload_fileobj(file, self._bucket, key, Callback=on_progress)
 
     def write(self, name: str, data: bytes) -> None:
         """Create or replace an object."""

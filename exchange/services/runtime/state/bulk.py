@@ -49,6 +49,17 @@ def insert(
         db.exec_driver_sql(f"INSERT INTO {target} VALUES ({cells}) {tail}", list(rows))  # noqa: S608 - our names
 
 
+def delete(
+    db: sa.Connection, table: str, key: Sequence[str], keys: Sequence[Sequence[Any]]
+) -> None:
+    """Delete the rows that have one of `keys` in the columns `key`."""
+    head = f"DELETE FROM {table} WHERE ({','.join(key)})"  # noqa: S608 - our names
+    if db.dialect.name == "sqlite":
+        insert_rows(db.exec_driver_sql, f"{head} IN (SELECT * FROM (", keys, "))")  # noqa: S608
+    elif keys:
+        db.exec_driver_sql(f"{head} = ({','.join(['%s'] * len(key))})", list(map(tuple, keys)))
+
+
 def insert_rows(execute: Execute, head: str, rows: Sequence[Sequence[Any]], tail: str = "") -> None:
     """Run `head VALUES ... tail` for all rows."""
     if rows:

@@ -1,0 +1,115 @@
+"""Move a store's old rows in the background, and raise an alarm while the bucket fails."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
+from typing import Any
+
+import sqlalchemy as sa
+
+from exchange.errors import OperatorFault
+from exchange.model.units import DAY_NS, NS_PER_S
+from exchange.services.runtime.cold.catalog import Chunk, catalog_of, create_catalog
+from exchange.services.runtime.cold.lists import Cold, NewChunk
+from exchange.services.runtime.cold.objects import ColdUnavailable, Objects, digest_of
+from exchange.services.runtime.context import Context
+from exchange.services.runtime.state.bulk import expect_many_rows, insert
+from exchange.services.runtime.state.store import Store
+from exchange.services.runtime.state.store_errors import StoreUnavailable
+
+RETRY_S = 10.0
+MOVES_PER_AGE = 7
+"""With the default age of a week, data moves once a day."""
+
+_PROBE = b"Lockstep writes this object to test the bucket.\n"
+
+Sweep = Callable[["Mover", int], Awaitable[None]]
+"""Moves a service's rows from before a time."""
+
+
+class Mover:
+    """The cold storage of one store."""
+
+    def __init__(self, ctx: Context[Any], store: Store, *, moves: bool) -> None:
+        self._ctx, self.store, self._config = ctx, store, ctx.settings.cold_storage
+        self._moves = moves and bool(self._config.url)
+        absent = (
+            "a restore drill does not reach the bucket"
+            if ctx.is_drill
+            else "set cold_storage.url in services.toml to its former value"
+        )
+        self.objects = Objects(ctx.name, self._config, absent)
+        self._catalog = catalog_of(ctx.name)
+
+    @classmethod
+    async def open(cls, ctx: Context[Any], store: Store, *, moves: bool = True) -> Mover:
+        """Let the store's transactions read moved rows. Call it before the store is rewound."""
+        await store.extend([partial(create_catalog, ctx.name)])
+        self = await asyncio.to_thread(cls, ctx, store, moves=moves)  # an S3 client is slow to make
+        ctx.cleanup.callback(self.objects.close)
+        if self._moves or await self.oldest():
+            store.engine.update_execution_options(cold=Cold(self._catalog, self.objects))
+        return self
+
+    async def start(self, sweep: Sweep) -> None:
+        """Watch the bucket until the service stops. With a URL, also move rows."""
+        if not self._ctx.is_drill:
+            self.objects.suspect = await self.oldest()  # fails if the URL has changed
+            if self.objects.suspect or self._moves:
+                self._ctx.spawn(self._keep_checking())
+        if self._moves:
+            self._ctx.spawn(self._keep_moving(sweep))
+
+    async def oldest(self) -> Chunk | None:
+        """The first chunk that was written."""
+        c = self._catalog.c
+        query = sa.select(*(c[name] for name in Chunk._fields)).order_by(c.id).limit(1)
+        return next(map(Chunk._make, await self.store.rows(query)), None)
+
+    async def move(
+        self, chunks: Iterable[NewChunk], delete: Callable[[sa.Connection], None]
+    ) -> None:
+        """Upload chunks, then list them and delete their local rows in one transaction.
+
+        The store is written meanwhile, so `delete` must keep each row that has changed.
+        """
+        packed = await asyncio.to_thread(list, chunks)
+        name = await asyncio.to_thread(self.objects.write, b"".join(one.data for one in packed))
+
+        def commit(db: sa.Connection) -> None:
+            expect_many_rows(db)
+            last = db.scalar(sa.select(sa.func.max(self._catalog.c.id))) or 0
+            rows, start = [], 0
+            for number, one in enumerate(packed, last + 1):
+                place = name, start, len(one.data), digest_of(one.data)
+                rows.append((number, *one[:3], *place, *one[4:]))
+                start += len(one.data)
+            insert(db, self._catalog, rows)
+            delete(db)
+
+        await self.store.write(commit)
+
+    async def _keep_checking(self) -> None:
+        while True:
+            try:
+                await asyncio.to_thread(self.objects.check)
+                self._ctx.alarm("cold read", "")
+            except ColdUnavailable as error:
+                self._ctx.alarm("cold read", error.message)
+            await asyncio.sleep(RETRY_S)
+
+    async def _keep_moving(self, sweep: Sweep) -> None:
+        age_ns = int(self._config.after_days * DAY_NS)
+        while True:
+            pause_s = max(min(age_ns // MOVES_PER_AGE, DAY_NS) / NS_PER_S, RETRY_S)
+            try:
+                await asyncio.to_thread(self.objects.write, _PROBE)
+                await sweep(self, time.time_ns() - age_ns)
+                self._ctx.alarm("cold write", "")
+            except (OSError, OperatorFault, StoreUnavailable) as error:
+                self._ctx.alarm("cold write", f"old data stays on the local disk: {error}")
+                pause_s = RETRY_S
+            await asyncio.sleep(pause_s)

@@ -1,0 +1,141 @@
+"""A service's objects on S3. They are named by their content, and never changed or deleted.
+
+So shards, backups and restored venues can share one prefix. Calls block, on any thread.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import threading
+import time
+import zlib
+from collections import OrderedDict
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from exchange.services.runtime.cold.catalog import Chunk
+from exchange.services.runtime.cold.config import ColdConfig
+from exchange.services.runtime.history.files import S3Files
+from exchange.services.runtime.state.store_errors import StoreUnavailable
+
+TIMEOUT_S = 5.0
+SLOW_S = 2.0
+"""After a read that took this long to fail, the next ones fail at once, to keep threads free."""
+
+CACHE_BYTES = 32 << 20
+PART_BYTES = 8 << 20
+READERS = 8
+
+
+class ColdUnavailable(StoreUnavailable):
+    """Moved rows cannot be read now."""
+
+
+def digest_of(data: bytes) -> bytes:
+    """The name of an object, or the checksum of a chunk."""
+    return hashlib.sha256(data).digest()[:16]
+
+
+class Objects:
+    """Writes raise OSError, and reads ColdUnavailable. `absent` says why there is no URL."""
+
+    def __init__(self, service: str, config: ColdConfig, absent: str) -> None:
+        self._service, self._url, self._absent = service, config.url.rstrip("/"), absent
+        self._files = S3Files(config.url, config.s3_endpoint, TIMEOUT_S) if config.url else None
+        self._readers = ThreadPoolExecutor(READERS, f"{service}-cold")
+        self._cache: OrderedDict[bytes, bytes] = OrderedDict()
+        self._cached_bytes = 0
+        self._lock, self._closed = threading.Lock(), threading.Event()
+        self._outage = ""
+        self.suspect: Chunk | None = None
+
+    def write(self, data: bytes) -> bytes:
+        """Store an object and read it back. Returns its name."""
+        name = self._name(digest := digest_of(data))
+        self._bucket.write(name, data)
+        self._compare(name, 0, data)
+        return digest
+
+    def write_file(self, folder: str, path: Path) -> None:
+        """The same for a file of any size, whose name gets a checksum."""
+        with path.open("rb") as file:
+            digest = hashlib.sha256()
+            while part := file.read(PART_BYTES):
+                self._require_open()
+                digest.update(part)
+            name = f"{folder}/{path.stem}-{digest.hexdigest()[:16]}{path.suffix}"
+            self._bucket.upload(name, path, self._require_open)
+            start = file.seek(0)
+            while part := file.read(PART_BYTES):
+                self._require_open()
+                self._compare(name, start, part)
+                start += len(part)
+
+    def read(self, chunk: Chunk) -> bytes:
+        """A chunk's content."""
+        with self._lock:
+            if (content := self._cache.get(chunk.digest)) is not None:
+                self._cache.move_to_end(chunk.digest)
+                return content
+        if self._outage:
+            raise ColdUnavailable(self._outage)
+        content = self._fetch(chunk)
+        with self._lock:
+            if chunk.digest not in self._cache:
+                self._cache[chunk.digest] = content
+                self._cached_bytes += len(content)
+            while self._cached_bytes > CACHE_BYTES:
+                self._cached_bytes -= len(self._cache.popitem(last=False)[1])
+        return content
+
+    def read_all(self, chunks: Sequence[Chunk]) -> Iterator[bytes]:
+        """As `read`, several at a time."""
+        for at in range(0, len(chunks), 2 * READERS):
+            yield from self._readers.map(self.read, chunks[at : at + 2 * READERS])
+
+    def check(self) -> None:
+        """Read `suspect`, which is the last chunk that could not be read, and end an outage."""
+        if chunk := self.suspect:
+            self._fetch(chunk)
+            with self._lock:
+                if self.suspect is chunk:
+                    self._outage, self.suspect = "", None
+
+    def close(self) -> None:
+        """Abandon what is running."""
+        self._closed.set()
+        self._readers.shutdown(wait=False, cancel_futures=True)
+
+    @property
+    def _bucket(self) -> S3Files:
+        if self._files is None:
+            raise OSError(self._absent)
+        return self._files
+
+    def _name(self, digest: bytes) -> str:
+        return f"stores/{self._service}/{digest.hex()}"
+
+    def _require_open(self, *_: object) -> None:
+        if self._closed.is_set():
+            raise OSError("the service has stopped")
+
+    def _compare(self, name: str, start: int, data: bytes) -> None:
+        if self._bucket.read_part(name, start, len(data)) != data:
+            raise OSError(f"{self._url}/{name} differs from what was written")
+
+    def _fetch(self, chunk: Chunk) -> bytes:
+        name, started = self._name(chunk.object), time.monotonic()
+        try:
+            data = self._bucket.read_part(name, chunk.start, chunk.size)
+        except OSError as error:
+            problem = f"cannot read {name}: {error}" if self._files else str(error)
+        else:
+            if digest_of(data) == chunk.digest:
+                return zlib.decompress(data)
+            problem = f"{self._url}/{name} is damaged; restore that object"
+        text = f"old {self._service} data is in cold storage: {problem}"
+        with self._lock:
+            self.suspect = chunk
+            self._outage = text if time.monotonic() - started > SLOW_S else ""
+        raise ColdUnavailable(text)
