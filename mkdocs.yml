@@ -80,6 +80,7 @@ nav:
       - venue/capacity.md
       - venue/sizing.md
       - venue/backup.md
+      - venue/cold-storage.md
       - venue/cluster-changes.md
       - venue/shards.md
       - venue/regions.md

@@ -77,10 +77,12 @@ class Blocks(NamedTuple):
 
     def shrink(self, db: sa.Connection, keys: Collection[int]) -> None:
         """Delete documents. After `save`, SQLite would not reuse the space that a block gave up."""
-        gone, ids, rows = set(keys), {key >> self.bits for key in keys}, []
-        for row in select_in(db, self.table, "id,data", ids):
-            if docs := [doc for key, doc in documents(row.data) if key not in gone]:
-                rows.append((row.id, *self.summary(docs), b"".join(docs)))
+        gone, ids = set(keys), {key >> self.bits for key in keys}
+        rows = [
+            (row.id, *self.summary(docs), b"".join(docs))
+            for row in select_in(db, self.table, "id,data", ids)
+            if (docs := [doc for key, doc in documents(row.data) if key not in gone])
+        ]
         db.execute(self.table.delete().where(self.table.c.id.in_(ids)))
         self.write(db, sorted(rows))
 

@@ -24,8 +24,6 @@ RETRY_S = 10.0
 MOVES_PER_AGE = 7
 """With the default age of a week, data moves once a day."""
 
-_PROBE = b"Lockstep writes this object to test the bucket.\n"
-
 Sweep = Callable[["Mover", int], Awaitable[None]]
 """Moves a service's rows from before a time."""
 
@@ -106,7 +104,7 @@ class Mover:
         while True:
             pause_s = max(min(age_ns // MOVES_PER_AGE, DAY_NS) / NS_PER_S, RETRY_S)
             try:
-                await asyncio.to_thread(self.objects.write, _PROBE)
+                await asyncio.to_thread(self.objects.probe)
                 await sweep(self, time.time_ns() - age_ns)
                 self._ctx.alarm("cold write", "")
             except (OSError, OperatorFault, StoreUnavailable) as error:

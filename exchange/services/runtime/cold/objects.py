@@ -19,7 +19,7 @@ from exchange.services.runtime.cold.config import ColdConfig
 from exchange.services.runtime.history.files import S3Files
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
-TIMEOUT_S = 5.0
+READ_S, WRITE_S = 5.0, 60.0
 SLOW_S = 2.0
 """After a read that took this long to fail, the next ones fail at once, to keep threads free."""
 
@@ -42,7 +42,10 @@ class Objects:
 
     def __init__(self, service: str, config: ColdConfig, absent: str) -> None:
         self._service, self._url, self._absent = service, config.url.rstrip("/"), absent
-        self._files = S3Files(config.url, config.s3_endpoint, TIMEOUT_S) if config.url else None
+        self._clients = {
+            timeout_s: S3Files(config.url, config.s3_endpoint, timeout_s)
+            for timeout_s in ((READ_S, WRITE_S) if config.url else ())
+        }
         self._readers = ThreadPoolExecutor(READERS, f"{service}-cold")
         self._cache: OrderedDict[bytes, bytes] = OrderedDict()
         self._cached_bytes = 0
@@ -53,19 +56,25 @@ class Objects:
     def write(self, data: bytes) -> bytes:
         """Store an object and read it back. Returns its name."""
         name = self._name(digest := digest_of(data))
-        self._bucket.write(name, data)
+        self._bucket(WRITE_S).write(name, data)
         self._compare(name, 0, data)
         return digest
 
+    def probe(self) -> None:
+        """Fail quickly unless the bucket can be written and read."""
+        name, bucket = f"stores/{self._service}/probe", self._bucket(READ_S)
+        bucket.write(name, b"Lockstep writes this object to test the bucket.\n")
+        bucket.read_part(name, 0, 1)
+
     def write_file(self, folder: str, path: Path) -> None:
-        """The same for a file of any size, whose name gets a checksum."""
+        """As `write`, for a file of any size, whose name gets a checksum."""
         with path.open("rb") as file:
             digest = hashlib.sha256()
             while part := file.read(PART_BYTES):
                 self._require_open()
                 digest.update(part)
             name = f"{folder}/{path.stem}-{digest.hexdigest()[:16]}{path.suffix}"
-            self._bucket.upload(name, path, self._require_open)
+            self._bucket(WRITE_S).upload(name, path, self._require_open)
             start = file.seek(0)
             while part := file.read(PART_BYTES):
                 self._require_open()
@@ -107,11 +116,10 @@ class Objects:
         self._closed.set()
         self._readers.shutdown(wait=False, cancel_futures=True)
 
-    @property
-    def _bucket(self) -> S3Files:
-        if self._files is None:
+    def _bucket(self, timeout_s: float) -> S3Files:
+        if not self._clients:
             raise OSError(self._absent)
-        return self._files
+        return self._clients[timeout_s]
 
     def _name(self, digest: bytes) -> str:
         return f"stores/{self._service}/{digest.hex()}"
@@ -121,15 +129,15 @@ class Objects:
             raise OSError("the service has stopped")
 
     def _compare(self, name: str, start: int, data: bytes) -> None:
-        if self._bucket.read_part(name, start, len(data)) != data:
+        if self._bucket(WRITE_S).read_part(name, start, len(data)) != data:
             raise OSError(f"{self._url}/{name} differs from what was written")
 
     def _fetch(self, chunk: Chunk) -> bytes:
         name, started = self._name(chunk.object), time.monotonic()
         try:
-            data = self._bucket.read_part(name, chunk.start, chunk.size)
+            data = self._bucket(READ_S).read_part(name, chunk.start, chunk.size)
         except OSError as error:
-            problem = f"cannot read {name}: {error}" if self._files else str(error)
+            problem = f"cannot read {name}: {error}" if self._clients else str(error)
         else:
             if digest_of(data) == chunk.digest:
                 return zlib.decompress(data)
