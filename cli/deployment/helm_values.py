@@ -70,6 +70,7 @@ def write_values(
         "servicesConfig": {
             "personal_data_key_file": f"/lockstep/keys/{PERSONAL_KEY}",
             "web": {"hosts": [*public, *release.aliases(["web"])]},
+            **(s3.cold_storage() if s3 else {}),
         },
     }
     secrets = _secrets(venue, (*NODES, FOLDER))

@@ -1,4 +1,4 @@
-"""Where a new venue keeps its log archive and history on S3, and the credentials for that."""
+"""Where a new venue keeps its log archive, history and old data on S3, and the credentials for that."""
 
 from __future__ import annotations
 
@@ -52,7 +52,12 @@ class ObjectStore(NamedTuple):
 
     def service_tables(self) -> dict[str, dict[str, str]]:
         """Tables of services.toml."""
-        return {"history": _given(store=f"{self.url}/history", s3_endpoint=self.endpoint)}
+        history = _given(store=f"{self.url}/history", s3_endpoint=self.endpoint)
+        return {"history": history, **self.cold_storage()}
+
+    def cold_storage(self) -> dict[str, dict[str, str]]:
+        """One of those tables, which the chart does not derive from `s3.url`."""
+        return {"cold_storage": _given(url=f"{self.url}/cold", s3_endpoint=self.endpoint)}
 
     def write_environment(self, venue: Path) -> None:
         """Write the private file that the systemd units and Compose read."""

@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from exchange.services.runtime.cold.config import ColdConfig
+from exchange.config.cold_config import ColdConfig
 from exchange.services.runtime.cold.objects import Objects
 from tests.cold_rig import config_of
 from tests.conformance.postgres import postgres

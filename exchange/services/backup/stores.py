@@ -10,10 +10,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from exchange.config.cold_config import SERVICES as COLD_SERVICES
 from exchange.files import postgres
 from exchange.files.live_copy import StoreError, read_tree, unreadable_files
 from exchange.services.backup.poolers import dump_directly
-from exchange.services.runtime.cold.config import SERVICES as COLD_SERVICES
 
 FILE, DUMP, DATABASE, LEFT_OUT = "file", "dump", "database", "left out"
 

@@ -10,11 +10,11 @@ from typing import Annotated, Any, NamedTuple
 import msgspec
 
 from exchange.config.address import parse_address
+from exchange.config.cold_config import ColdConfig
 from exchange.config.node_config import TlsConfig
 from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
 from exchange.files import documents
-from exchange.services.runtime.cold.config import ColdConfig
 from exchange.services.runtime.definition import Service, load_service, service_names
 from exchange.services.runtime.drill import is_drill, isolate
 from exchange.services.runtime.ipc.copies import Copies

@@ -70,7 +70,7 @@ async def test_under_a_tenth_of_each_store_stays(tmp_path):
                 left = (await bytes_in_use(v, name) - empty[name]) / 2
                 moved = sum(len(body) for key, body in s3.objects.items() if f"/{name}/" in key) / 2
                 sizes = (f"{size / (3 * ROUNDS):.1f}" for size in (full[name], left, moved))
-                print(name, "bytes per order before, after and on S3:", *sizes)
+                print(name, "bytes per order before, after and on S3:", *sizes)  # noqa: T201
                 assert left < full[name] / 10
 
             alice = v.client("alice")

@@ -14,8 +14,8 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from exchange.config.cold_config import ColdConfig
 from exchange.services.runtime.cold.catalog import Chunk
-from exchange.services.runtime.cold.config import ColdConfig
 from exchange.services.runtime.history.files import S3Files
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 

@@ -175,8 +175,9 @@ def test_s3_reaches_the_nodes_the_history_and_the_values():
     archived = RetentionConfig(archive_url="s3://b/v/archive", archive_endpoint=endpoint)
     assert retention_in("prod") == {"n1": archived, "n2": archived, "arbiter": RetentionConfig()}
     assert retention_in("s2")["s2-n1"].archive_url == "s3://b/v/s2/archive"
-    history = tomllib.loads(Path("prod/services/services.toml").read_text())["history"]
-    assert history == {"store": "s3://b/v/history", "s3_endpoint": endpoint}
+    tables = tomllib.loads(Path("prod/services/services.toml").read_text())
+    assert tables["history"] == {"store": "s3://b/v/history", "s3_endpoint": endpoint}
+    assert tables["cold_storage"] == {"url": "s3://b/v/cold", "s3_endpoint": endpoint}
     assert Path("prod/s3.env").read_text() == "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=a/+=\n"
     assert Path("prod/s3.env").stat().st_mode & 0o777 == 0o600
     scripts = Path("prod/install").iterdir()
@@ -186,6 +187,7 @@ def test_s3_reaches_the_nodes_the_history_and_the_values():
         {"url": "s3://b/v", "endpoint": endpoint},
         "r-s3",
     )
+    assert values["servicesConfig"]["cold_storage"] == tables["cold_storage"]
     assert values["secrets"]["s3"] == {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "a/+="}
     assert "leave --s3 out" in exchange(f"init s3 --kubernetes t/r --shard-of pods {s3}", 2)
     assert "fill in bare/s3.env" in exchange("init bare --hosts a,b,c --s3 s3://b")

@@ -8,7 +8,6 @@ import time
 import pytest
 
 from exchange.api.v1 import order_history_service_pb2 as pb
-from exchange.client import ClientError
 from exchange.errors import OperatorFault
 from exchange.services.orders import cold, retention, segments
 from exchange.services.orders.config import Config
@@ -116,7 +115,7 @@ async def test_a_failing_bucket_loses_nothing_and_stops_only_old_queries(tmp_pat
     monkeypatch.setattr(objects, "SLOW_S", 0.2)
     s3.is_down = True
     async with venue(tmp_path, "orders", config=s3.config) as v:
-        alice, alarms = v.client("alice", timeout=1), v.context("orders").alarms
+        alice, alarms = v.client("alice"), v.context("orders").alarms
         await eventually(lambda: "AccessDenied" in alarms.get("cold write", ""))
         await trade(v, 3, cl_ord_id="old")
         with pytest.raises(OSError, match="AccessDenied"):
@@ -136,12 +135,12 @@ async def test_a_failing_bucket_loses_nothing_and_stops_only_old_queries(tmp_pat
         assert (await alice.order_record("new")).order.cum_qty == 4
         assert [x.report.last_qty for x in await alice.fills(start_time=since)] == [4]
         assert s3.reads == reads
-        with pytest.raises(ClientError, match=r"old orders data is in cold storage.*AccessDenied"):
-            await alice.fills()
-        await eventually(lambda: "cold read" in alarms)
+        retrying = asyncio.create_task(alice.fills())
+        await eventually(lambda: "AccessDenied" in alarms.get("cold read", ""))
+        assert not retrying.done()
         s3.is_down = False
+        assert len(await retrying) == 2
         await eventually(lambda: not alarms)
-        assert len(await alice.fills()) == 2
 
         s3.objects = {name: body[::-1] for name, body in s3.objects.items()}
         await v.restart("orders")
