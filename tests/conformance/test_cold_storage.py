@@ -13,7 +13,11 @@ from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.exchange.services.audit.test_cold_trail import move_the_trail
 from tests.exchange.services.clearing.test_cold_books import moving_fortnight
-from tests.exchange.services.orders.test_cold_orders import move_and_compare, small_steps  # noqa: F401
+from tests.exchange.services.orders.test_cold_orders import (
+    move_and_compare,
+    move_between_shards,
+    small_steps,  # noqa: F401
+)
 from tests.service_rig import venue
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(600)]
@@ -37,6 +41,11 @@ async def test_orders(tmp_path, s3):
         config = config_of(s3) | {"orders": {"database": url}}
         async with venue(tmp_path, "orders", config=config) as v:
             await move_and_compare(v)
+
+
+async def test_orders_on_two_shards(tmp_path, s3):
+    with postgres() as url:
+        await move_between_shards(tmp_path, config_of(s3) | {"orders": {"database": url}})
 
 
 async def test_clearing(tmp_path, s3):

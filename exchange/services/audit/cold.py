@@ -16,7 +16,7 @@ from exchange.services.audit.heads import Head
 from exchange.services.audit.schema import BLOCKS, SEGMENTS, TIP
 from exchange.services.audit.trail import COLD_BLOCKS, Tip
 from exchange.services.runtime import Context
-from exchange.services.runtime.cold.mover import Mover
+from exchange.services.runtime.cold.mover import Mover, detached
 from exchange.services.runtime.state.bulk import insert
 from exchange.services.runtime.state.store import Store
 
@@ -42,7 +42,7 @@ async def move_old(ctx: Context[Any], folder: Path | None, mover: Mover, before_
         for row in await store.rows(own):
             head = decode_stored("a row of audit_segments", row.head, Head)
             if head.segment == path.name and await store.read(partial(_has_moved, head)):
-                await asyncio.to_thread(_move_file, mover, head, path)
+                await detached(_move_file, mover, head, path)
 
 
 def _due(first: int, before_ns: int, db: sa.Connection) -> list[sa.Row[Any]]:

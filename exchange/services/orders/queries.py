@@ -123,8 +123,8 @@ def list_orders(
         found = records.rows(db, (key for _, _, key in entries))
         return (row if is_wanted(row := found[key]) else None for _, _, key in entries)
 
-    ranges = [runs.read(db, one, window) for one in scope.lists(db, Index.ORDERS_OF_MEMBER)]
-    rows, following = read_page([*ranges, *scope.linked(db, window)], window, load)
+    listed = runs.read_all(db, scope.lists(db, Index.ORDERS_OF_MEMBER), window)
+    rows, following = read_page([listed, *scope.linked(db, window)], window, load)
     for row in rows:
         response.records.append(messages.order(row))
         if row.record.arrived_in:
@@ -150,7 +150,7 @@ def list_fills(
     window = _bounded(request, response, window, start, since)
 
     def of_order(key: int) -> Iterator[Entry]:
-        entries = runs.read(db, List(Index.FILLS_OF_ORDERS, key >> NEIGHBOUR_BITS), window)
+        entries = runs.read_all(db, [List(Index.FILLS_OF_ORDERS, key >> NEIGHBOUR_BITS)], window)
         return (entry for entry in entries if entry[2] == key)
 
     def load(entries: Sequence[Entry]) -> Iterator[Fill | None]:
@@ -160,7 +160,7 @@ def list_fills(
             yield (row, fill_id) if orders or scope.covers(row.listing) else None
 
     lists = () if request.order_id else scope.lists(db, Index.FILLS_OF_MEMBER)
-    ranges = [*(runs.read(db, one, window) for one in lists), *(of_order(x.id) for x in orders)]
+    ranges = [runs.read_all(db, lists, window), *(of_order(x.id) for x in orders)]
     fills, following = read_page(ranges, window, load)
     response.fills.extend(fill_messages(db, messages, _net(db, fills) if request.net else fills))
     return response, following
@@ -205,8 +205,8 @@ def list_trades(
         found = trades.load(db, (place for _, place, _ in entries))
         return (found[place] for _, place, _ in entries)
 
-    ranges = [runs.read(db, List(Index.TRADES, one), window) for one in scope.listings]
-    rows, following = read_page(ranges, window, load)
+    listed = runs.read_all(db, [List(Index.TRADES, one) for one in scope.listings], window)
+    rows, following = read_page([listed], window, load)
     revisions = trades.revisions(db, rows)
     for row in rows:
         revision = revisions.get(row.event.trade_id)

@@ -5,8 +5,9 @@ A list belongs to one shard, whose times never fall, so its runs do not overlap.
 
 from __future__ import annotations
 
+import heapq
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
 from struct import Struct
 from typing import Any, NamedTuple
@@ -98,15 +99,19 @@ def rows_of(listed: Listed) -> list[tuple[Any, ...]]:
 
 
 def read(db: sa.Connection, own: List, window: Window) -> Iterator[Entry]:
-    """A list's entries in a window, in its direction."""
+    """A list's local entries in a window, in its direction."""
+    for row in _covering(db, INDEX.offsets(db), own, window):
+        entries: list[Any] = list(ENTRY.iter_unpack(row.entries))
+        for entry in entries if window.oldest_first else reversed(entries):
+            if window.low <= entry[:2] < window.high:
+                yield entry
 
-    def local() -> Iterator[tuple[int, ...]]:
-        for row in _covering(db, INDEX.offsets(db), own, window):
-            entries = list(ENTRY.iter_unpack(row.entries))
-            yield from entries if window.oldest_first else reversed(entries)
 
+def read_all(db: sa.Connection, lists: Sequence[List], window: Window) -> Iterator[Entry]:
+    """The same for several lists and their moved entries, which are fetched only when reached."""
     span = Span(window.low[0], window.high[0], backwards=not window.oldest_first)
-    for entry in COLD.scan(db, [(int(own.kind), *own[1:])], span, local()):
+    local = heapq.merge(*(read(db, one, window) for one in lists), reverse=span.backwards)
+    for entry in COLD.scan(db, ((int(one.kind), *one[1:]) for one in lists), span, local):
         if window.low <= entry[:2] < window.high:
             yield entry
 

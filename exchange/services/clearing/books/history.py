@@ -23,12 +23,11 @@ from exchange.services.clearing.books.tables import (
     TRADES,
     VALUATIONS,
 )
-from exchange.services.runtime.cold.lists import GROUPS_MAX, Grouped, Ranked, Row, Span
+from exchange.services.runtime.cold.lists import Grouped, Ranked, Row, Span
 
 _BUFFERED_MAX = 500
 _READ_MAX = 4096
-_BUYER, _CASH, _NUMBER = map(TradeRow._fields.index, ("buyer", "value", "number"))
-_OWNER = Entry._fields.index("account")
+_CASH, _NUMBER = map(TradeRow._fields.index, ("value", "number"))
 ORDER_COLUMNS = TradeRow._fields[-4:]
 
 
@@ -125,8 +124,7 @@ class History:
     def trades(self, selection: Selection) -> Iterator[TradeRow]:
         """Trades by number."""
         local = self._select(TRADES, selection, "buyer", "seller")
-        lists = cold.ALL_TRADES, cold.ACCOUNT_TRADES
-        rows = self._with_moved(local, selection, *lists, slice(_BUYER, _BUYER + 2))
+        rows = self._with_moved(local, selection, cold.ALL_TRADES, cold.ACCOUNT_TRADES)
         yield from map(_trade, islice(rows, selection.limit))
 
     def last_price(self, instrument: int, after: int, through: int, *, at: int = 0) -> int:
@@ -135,9 +133,12 @@ class History:
 
     def last_trades(
         self, instrument: int, after: int, through: int, limit: int
-    ) -> list[tuple[int, int]]:
-        """Price and quantity of the unbusted trades in a range of trade numbers, newest first."""
-        return list(islice(self._standing(instrument, after, through), limit))
+    ) -> Iterator[tuple[int, int]]:
+        """Price and quantity of the unbusted trades in a range of trade numbers, newest first.
+
+        Take only those that are needed: older ones may be in cold storage.
+        """
+        return islice(self._standing(instrument, after, through), limit)
 
     def _standing(
         self, instrument: int, after: int, through: int, at: int = 0
@@ -177,8 +178,9 @@ class History:
         """Journal rows by id; with `movements`, only those that change a balance."""
         only = [JOURNAL.c.amount != "0"] if movements else []
         local = self._select(JOURNAL, selection, "account", only=only)
-        lists = cold.ALL_ENTRIES, cold.ACCOUNT_ENTRIES
-        rows = map(_entry, self._with_moved(local, selection, *lists, slice(_OWNER, _OWNER + 1)))
+        rows = map(
+            _entry, self._with_moved(local, selection, cold.ALL_ENTRIES, cold.ACCOUNT_ENTRIES)
+        )
         yield from islice((row for row in rows if row.amount or not movements), selection.limit)
 
     def has_booked(self, instruments: Sequence[int], units: Iterable[str]) -> bool:
@@ -244,12 +246,7 @@ class History:
         return self.db.execute(statement)
 
     def _with_moved(
-        self,
-        local: Iterable[Any],
-        wanted: Selection,
-        every: Ranked,
-        by_account: Grouped,
-        owners: slice,
+        self, local: Iterable[Any], wanted: Selection, every: Ranked, by_account: Grouped
     ) -> Iterator[Row]:
         """Merge a selection's local rows with those in cold storage. It may exceed the limit."""
         span = Span(backwards=wanted.newest_first, first_day=wanted.start, last_day=wanted.end)
@@ -259,10 +256,7 @@ class History:
             span = span._replace(low=_id(wanted.after + 1))
         if wanted.accounts is None:
             return every.scan(self.db, span, local)
-        if len(accounts := set(wanted.accounts)) <= GROUPS_MAX:
-            return by_account.scan(self.db, [(one,) for one in accounts], span, local)
-        rows = every.scan(self.db, span, local)
-        return (row for row in rows if not accounts.isdisjoint(row[owners]))
+        return by_account.scan(self.db, ((one,) for one in wanted.accounts), span, local)
 
     def _select(
         self, table: sa.TableClause, wanted: Selection, *owners: str, only: Sequence[Any] = ()

@@ -152,12 +152,12 @@ def _unreached(
     reach = LAG_STEPS * max(width_at(listing, low) // GUARD_STEPS, instrument.tick_at(low))
     for guard in reversed(path):
         low, high = min(low, guard.price), max(high, guard.price)
-        trades = books.history.last_trades(key, guard.after_trade, through, left)
-        for price, size in trades:
+        for price, size in books.history.last_trades(key, guard.after_trade, through, left):
+            left -= 1
             volumes[far := not low - reach <= price <= high + reach] += size
             if volumes[far] * THIN_VOLUME >= qty and volumes[far] > instrument.lot_size:
                 return price if far else 0
-        through, left = guard.after_trade, left - len(trades)
+        through = guard.after_trade
     return 0
 
 

@@ -34,8 +34,11 @@ class Chunk(NamedTuple):
 
 def catalog_of(service: str) -> sa.TableClause:
     """A service's catalog."""
-    searched = "list", "first_day", "last_day", "fingerprints"
-    return sa.table(f"{service}_cold", *map(sa.column, (*Chunk._fields, *searched)))
+    return sa.table(
+        f"{service}_cold",
+        *(sa.column(name, sa.BigInteger) for name in Chunk._fields[:4]),
+        *map(sa.column, (*Chunk._fields[4:], "list", "first_day", "last_day", "fingerprints")),
+    )
 
 
 def create_catalog(service: str, op: Operations) -> None:
@@ -47,5 +50,6 @@ def create_catalog(service: str, op: Operations) -> None:
         *(sa.Column(name, sa.BigInteger) for name in ("bucket", "low", "high", "start", "size")),
         *(sa.Column(name, sa.Text) for name in ("list", "first_day", "last_day")),
         *(sa.Column(name, sa.LargeBinary) for name in ("object", "digest", "fingerprints")),
-        sa.Index(f"{service}_cold_ranges", "list", "bucket", "high", "low"),
+        sa.Index(f"{service}_cold_high", "list", "bucket", "high", "low"),
+        sa.Index(f"{service}_cold_low", "list", "bucket", "low", "high"),
     )

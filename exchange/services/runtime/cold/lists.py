@@ -14,7 +14,8 @@ import zlib
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import chain, groupby
+from itertools import chain, groupby, product
+from struct import Struct
 from typing import Any, NamedTuple
 
 import msgspec
@@ -29,9 +30,9 @@ Group = tuple[int | str, ...]
 
 RANK_MAX = (1 << 63) - 1
 CHUNK_ROWS = 2048
-GROUPS_MAX = 16
-"""Of one scan."""
 
+_MARK = Struct("4s")
+_MARKS_IN_SQL = 16
 _BUCKET_ROWS = 128
 _BUCKET_COUNTS = 1, 16, 256
 _CHUNKS_AT_ONCE, _BUCKETS_AT_ONCE = 256, 1024
@@ -98,25 +99,25 @@ class _List:
             query = query.where(c.last_day >= span.first_day)
         return query.where(c.first_day <= span.last_day) if span.last_day else query
 
-    def _chunks(
-        self, db: sa.Connection, query: sa.Select[Any], span: Span, *leading: str
-    ) -> Iterator[Chunk]:
-        """By the end that a scan meets first."""
-        names = *leading, "high" if span.backwards else "low", "id"
+    def _in_order(
+        self, db: sa.Connection, query: sa.Select[Any], span: Span
+    ) -> Iterator[sa.Row[Any]]:
+        """Chunks by bucket and by the end that a scan meets first, which is an index's order."""
+        names = "bucket", *(("high", "low") if span.backwards else ("low", "high")), "id"
         columns = [query.selected_columns[name] for name in names]
-        order = [one.desc() if span.backwards else one for one in columns]
-        page = query = query.order_by(*order).limit(_CHUNKS_AT_ONCE)
+        page = query = query.order_by(*(one.desc() if span.backwards else one for one in columns))
+        count = 1
         while True:
-            chunks = list(map(Chunk._make, db.execute(page)))
-            yield from chunks
-            if len(chunks) < _CHUNKS_AT_ONCE:
+            yield from (rows := db.execute(page.limit(count)).all())
+            if len(rows) < count:
                 return
-            key, last = sa.tuple_(*columns), tuple(getattr(chunks[-1], name) for name in names)
+            key, last = sa.tuple_(*columns), tuple(getattr(rows[-1], name) for name in names)
             page = query.where(key < last if span.backwards else key > last)
+            count = min(8 * count, _CHUNKS_AT_ONCE)
 
     def _rows(self, content: bytes, groups: Collection[bytes], span: Span) -> Iterator[Row]:
         found, day = _GROUPS.decode(content), self._day
-        rows = [row for one in groups if one in found for row in _ROWS.decode(found[one])]
+        rows = [row for one in found if one in groups for row in _ROWS.decode(found[one])]
         rows.sort(key=lambda row: row[: self._width], reverse=span.backwards)
         for row in rows:
             if span.low <= row[0] <= span.high and (
@@ -175,7 +176,7 @@ class Ranked(_List):
         if (cold := cold_of(db)) is None:
             return iter(local)
         near = cold.catalog.c.bucket.between(span.low >> self._bits, span.high >> self._bits)
-        chunks = self._chunks(db, self._select(cold, span).where(near), span, "bucket")
+        chunks = map(Chunk._make, self._in_order(db, self._select(cold, span).where(near), span))
         return self._merged(cold, chunks, [b""], span, local)
 
     def load(self, db: sa.Connection, ranks: Collection[int]) -> dict[int, Row]:
@@ -224,17 +225,34 @@ class Grouped(_List):
     def scan(
         self, db: sa.Connection, groups: Iterable[Group], span: Span, local: Iterable[Row] = ()
     ) -> Iterator[Row]:
-        """As `Ranked.scan`, for up to GROUPS_MAX groups."""
-        names = set(map(msgspec.msgpack.encode, groups))
-        if not names or (cold := cold_of(db)) is None:
+        """As `Ranked.scan`, for the rows of some groups."""
+        if (cold := cold_of(db)) is None:
             return iter(local)
+        names, marks = set(map(msgspec.msgpack.encode, groups)), defaultdict(set)
+        for name, count in product(names, _BUCKET_COUNTS):
+            marks[_bucket(name, count)].add(_fingerprint(name))
+        buckets = (self._having(db, cold, span, *one) for one in marks.items())
+        chunks = heapq.merge(*buckets, key=lambda one: -one.high if span.backwards else one.low)
+        return self._merged(cold, iter(chunks), names, span, local)
+
+    def _having(
+        self, db: sa.Connection, cold: Cold, span: Span, bucket: int, marks: set[bytes]
+    ) -> Iterator[Chunk]:
+        """A bucket's chunks that have one of some fingerprints."""
         c = cold.catalog.c
-        find = sa.func.instr if db.dialect.name == "sqlite" else sa.func.pg_catalog.position
-        query = self._select(cold, span).where(
-            c.bucket.in_({_bucket(name, count) for name in names for count in _BUCKET_COUNTS}),
-            sa.or_(*(find(c.fingerprints, _fingerprint(name)) > 0 for name in names)),
-        )
-        return self._merged(cold, self._chunks(db, query, span), names, span, local)
+        if not span.backwards:  # that index would be read from its start, even for today's rows
+            last = db.scalar(
+                sa.select(sa.func.max(c.high)).filter_by(list=self._name, bucket=bucket)
+            )
+            if last is None or last < span.low:
+                return
+        query = self._select(cold, span).where(c.bucket == bucket)
+        if len(marks) <= _MARKS_IN_SQL:
+            find = sa.func.instr if db.dialect.name == "sqlite" else sa.func.pg_catalog.position
+            query = query.where(sa.or_(*(find(c.fingerprints, one) > 0 for one in marks)))
+        for row in self._in_order(db, query.add_columns(c.fingerprints), span):
+            if not marks.isdisjoint(one for (one,) in _MARK.iter_unpack(row.fingerprints)):
+                yield Chunk._make(row[:-1])
 
 
 def _bucket(group: bytes, count: int) -> int:
@@ -242,4 +260,4 @@ def _bucket(group: bytes, count: int) -> int:
 
 
 def _fingerprint(group: bytes) -> bytes:
-    return xxh3_64_digest(group)[:4]
+    return xxh3_64_digest(group)[: _MARK.size]

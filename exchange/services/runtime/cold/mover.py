@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable
+from concurrent.futures import Future
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 import sqlalchemy as sa
 
@@ -20,12 +22,29 @@ from exchange.services.runtime.state.bulk import expect_many_rows, insert
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
+T = TypeVar("T")
+
 RETRY_S = 10.0
 MOVES_PER_AGE = 7
 """With the default age of a week, data moves once a day."""
 
 Sweep = Callable[["Mover", int], Awaitable[None]]
 """Moves a service's rows from before a time."""
+
+
+async def detached(work: Callable[..., T], *args: Any) -> T:
+    """As `asyncio.to_thread`, but the process does not wait for a silent bucket when it ends."""
+    result = Future[T]()
+
+    def run() -> None:
+        if result.set_running_or_notify_cancel():
+            try:
+                result.set_result(work(*args))
+            except Exception as error:  # outermost: the caller raises it
+                result.set_exception(error)
+
+    threading.Thread(target=run, name="cold", daemon=True).start()
+    return await asyncio.wrap_future(result)
 
 
 class Mover:
@@ -54,10 +73,10 @@ class Mover:
 
     async def start(self, sweep: Sweep) -> None:
         """Watch the bucket until the service stops. With a URL, also move rows."""
-        if not self._ctx.is_drill:
-            self.objects.suspect = await self.oldest()  # fails if the URL has changed
-            if self.objects.suspect or self._moves:
-                self._ctx.spawn(self._keep_checking())
+        if oldest := await self.oldest():
+            self.objects.suspect(oldest)  # it is missing if the URL has changed
+        if (oldest or self._moves) and not self._ctx.is_drill:
+            self._ctx.spawn(self._keep_checking())
         if self._moves:
             self._ctx.spawn(self._keep_moving(sweep))
 
@@ -75,7 +94,7 @@ class Mover:
         The store is written meanwhile, so `delete` must keep each row that has changed.
         """
         packed = await asyncio.to_thread(list, chunks)
-        name = await asyncio.to_thread(self.objects.write, b"".join(one.data for one in packed))
+        name = await detached(self.objects.write, b"".join(one.data for one in packed))
 
         def commit(db: sa.Connection) -> None:
             expect_many_rows(db)
@@ -93,7 +112,7 @@ class Mover:
     async def _keep_checking(self) -> None:
         while True:
             try:
-                await asyncio.to_thread(self.objects.check)
+                await detached(self.objects.check)
                 self._ctx.alarm("cold read", "")
             except ColdUnavailable as error:
                 self._ctx.alarm("cold read", error.message)
@@ -104,7 +123,7 @@ class Mover:
         while True:
             pause_s = max(min(age_ns // MOVES_PER_AGE, DAY_NS) / NS_PER_S, RETRY_S)
             try:
-                await asyncio.to_thread(self.objects.probe)
+                await detached(self.objects.probe)
                 await sweep(self, time.time_ns() - age_ns)
                 self._ctx.alarm("cold write", "")
             except (OSError, OperatorFault, StoreUnavailable) as error:

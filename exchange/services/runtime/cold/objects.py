@@ -26,6 +26,7 @@ SLOW_S = 2.0
 CACHE_BYTES = 32 << 20
 PART_BYTES = 8 << 20
 READERS = 8
+SUSPECTS_MAX = 64
 
 
 class ColdUnavailable(StoreUnavailable):
@@ -51,7 +52,7 @@ class Objects:
         self._cached_bytes = 0
         self._lock, self._closed = threading.Lock(), threading.Event()
         self._outage = ""
-        self.suspect: Chunk | None = None
+        self._suspects: dict[bytes, Chunk] = {}
 
     def write(self, data: bytes) -> bytes:
         """Store an object and read it back. Returns its name."""
@@ -103,13 +104,21 @@ class Objects:
         for at in range(0, len(chunks), 2 * READERS):
             yield from self._readers.map(self.read, chunks[at : at + 2 * READERS])
 
+    def suspect(self, chunk: Chunk) -> None:
+        """Have `check` read a chunk until that succeeds."""
+        with self._lock:
+            if len(self._suspects) < SUSPECTS_MAX:
+                self._suspects[chunk.digest] = chunk
+
     def check(self) -> None:
-        """Read `suspect`, which is the last chunk that could not be read, and end an outage."""
-        if chunk := self.suspect:
+        """Read the chunks that have failed, up to the first that still does. Ends an outage."""
+        with self._lock:
+            chunks = list(self._suspects.values())
+        for chunk in chunks:
             self._fetch(chunk)
             with self._lock:
-                if self.suspect is chunk:
-                    self._outage, self.suspect = "", None
+                del self._suspects[chunk.digest]
+        self._outage = ""
 
     def close(self) -> None:
         """Abandon what is running."""
@@ -143,7 +152,6 @@ class Objects:
                 return zlib.decompress(data)
             problem = f"{self._url}/{name} is damaged; restore that object"
         text = f"old {self._service} data is in cold storage: {problem}"
-        with self._lock:
-            self.suspect = chunk
-            self._outage = text if time.monotonic() - started > SLOW_S else ""
+        self._outage = text if time.monotonic() - started > SLOW_S else ""
+        self.suspect(chunk)
         raise ColdUnavailable(text)

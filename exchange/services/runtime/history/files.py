@@ -136,9 +136,11 @@ class S3Files:
 
     def upload(self, name: str, path: Path, on_progress: Callable[[int], None]) -> None:
         """As `write`, from a file of any size. An error of `on_progress` ends it."""
+        from boto3.s3.transfer import TransferConfig
+
+        key, alone = self._prefix + name, TransferConfig(use_threads=False)
         with self._errors(), path.open("rb") as file:
-            key = self._prefix + name
-            self._client.upload_fileobj(file, self._bucket, key, Callback=on_progress)
+            self._client.upload_fileobj(file, self._bucket, key, Callback=on_progress, Config=alone)
 
     def write(self, name: str, data: bytes) -> None:
         """Create or replace an object."""

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.services.clearing.books import cold, history
+from exchange.services.clearing.books import cold
 from exchange.services.clearing.books.history import History
+from exchange.services.runtime.cold import lists
 from tests.cold_rig import END_NS, bucket, local_rows, mover_of
 from tests.exchange.services.clearing.fortnight import fortnight
 from tests.exchange.services.clearing.rig import lines, open_desk
@@ -43,7 +44,7 @@ async def test_moved_trades_are_listed_busted_and_corrected(tmp_path, monkeypatc
             await move(desk)
             assert await local_rows(desk.venue, "clearing", "trades", "journal") == [0, 0]
             assert await answers(desk) == before
-            monkeypatch.setattr(history, "GROUPS_MAX", 0)
+            monkeypatch.setattr(lists, "_MARKS_IN_SQL", 0)
             assert await answers(desk) == before
 
             await desk.admin.bust_trade(4, "error")
@@ -69,6 +70,24 @@ async def test_moved_trades_are_listed_busted_and_corrected(tmp_path, monkeypatc
                     *([(104, 7), (101, 6), (100, 5)], [101, 0, 0], 1, [True, True, False]),
                 )
                 await move(desk)
+
+
+async def test_recent_business_and_a_quiet_broker_need_no_bucket(tmp_path):
+    with bucket() as s3:
+        async with open_desk(tmp_path, config=s3.config) as desk:
+            for number in range(20):
+                await desk.admin.create_account("mm1", f"client{number}")
+            await desk.cash("alice", "100000")
+            await desk.shares("bob", "ABC", 500)
+            await desk.trade("alice bob 5 ABC 100")
+            await move(desk)
+            reads = s3.reads
+            for _ in range(3):
+                await desk.trade("alice bob 50 ABC 100")
+            await desk.announce("ABC", "cash_dividend", 10, amount="1", pay_date="2040-01-12")
+            await desk.go(10)
+            assert await desk.rows("ListClearedTrades", member="mm1") == []
+            assert s3.reads == reads
 
 
 async def moving_fortnight(path, config):

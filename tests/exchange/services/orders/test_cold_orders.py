@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
+import sys
 import time
 
 import pytest
@@ -117,6 +119,8 @@ async def test_a_failing_bucket_loses_nothing_and_stops_only_old_queries(tmp_pat
     async with venue(tmp_path, "orders", config=s3.config) as v:
         alice, alarms = v.client("alice"), v.context("orders").alarms
         await eventually(lambda: "AccessDenied" in alarms.get("cold write", ""))
+        await v.admin.create_account("alice", "idle")
+        await alice.submit_order("ABC", "buy", 1, "100.001", account="idle")
         await trade(v, 3, cl_ord_id="old")
         with pytest.raises(OSError, match="AccessDenied"):
             await move(v)
@@ -131,7 +135,10 @@ async def test_a_failing_bucket_loses_nothing_and_stops_only_old_queries(tmp_pat
 
         s3.is_down, s3.delay_s, since = True, 0.3, timestamp(time.time_ns())
         await trade(v, 4, cl_ord_id="new")
+        await quote(alice, 3)
         reads = s3.reads
+        page = await alice.call(pb.ListOrderHistoryRequest(symbol="ABC", page_size=2))
+        assert [x.first_cl_ord_id for x in page.records] == ["q2", "q1"]
         assert (await alice.order_record("new")).order.cum_qty == 4
         assert [x.report.last_qty for x in await alice.fills(start_time=since)] == [4]
         assert s3.reads == reads
@@ -192,7 +199,12 @@ async def test_a_fork_takes_back_moved_rows_too(tmp_path, s3, is_moved):
 @pytest.mark.slow
 @pytest.mark.timeout(400)
 async def test_an_order_that_changed_shards_is_one_order_after_the_move(tmp_path, s3):
-    async with both(tmp_path, "orders", config=s3.config) as v:
+    await move_between_shards(tmp_path, s3.config)
+
+
+async def move_between_shards(path, config):
+    """Also run on SeaweedFS and PostgreSQL."""
+    async with both(path, "orders", config=config) as v:
         alice, bob = v.client("alice"), v.client("bob")
         await alice.submit_order("XYZ", "buy", 9, "25", cl_ord_id="a")
         for qty, shard in ((2, "s1"), (3, "s2"), (4, "s1")):
@@ -204,6 +216,16 @@ async def test_an_order_that_changed_shards_is_one_order_after_the_move(tmp_path
         assert [x.report.last_qty for x in await alice.fills()] == [4, 3, 2]
         assert [x.first_cl_ord_id for x in await alice.order_history()] == ["a"]
         assert await local_rows(v, "orders", "trades", "runs") == [0, 0]
+
+
+@pytest.mark.slow
+def test_a_process_ends_while_an_upload_hangs():
+    script = (
+        "import asyncio, time; from exchange.services.runtime.cold.mover import detached\n"
+        "asyncio.run(asyncio.wait_for(detached(time.sleep, 3600), 0.1))"
+    )
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, check=False)
+    assert done.stderr.endswith(b"TimeoutError\n")
 
 
 @pytest.mark.parametrize(
