@@ -234,6 +234,18 @@ def protocols(options):
                 yield f"{protocol} orders/s, 32 in flight", name, closed.rate, RELEASE
 
 
+def fix_fsync(options):
+    """FIX with `fix.fsync`, which edition 0.4 turns on, and without it."""
+    for name, setup in (("without", Setup()), ("with fsync", Setup(fix_fsync=True))):
+        with running(None, setup, options.directory) as venue:
+            load = Load("fix", options.seconds or 5, options.rate or 500)
+            paced, _ = _measure(name, venue, load)
+            yield f"FIX p50 ms at {load.rate:,.0f}/s", name, paced.p50_ms, "without"
+            yield f"FIX p99 ms at {load.rate:,.0f}/s", name, paced.p99_ms, "without"
+            closed, _ = _measure(name, venue, load._replace(rate=0))
+            yield "FIX orders/s, 32 in flight, by fsync", name, closed.rate, "without"
+
+
 def idle(options):
     """Start-up time, and the memory and CPU time of an idle exchange."""
     seconds = options.seconds or 4
@@ -254,6 +266,6 @@ ROWS = {
     row.__name__.replace("_", "-"): row
     for row in (
         *(sustained, cpu, light_load, fix_rate, fix_quickfix, rest_rate, grpc_rate),
-        *(fix_beside, ouch_tail, protocols, idle),
+        *(fix_beside, fix_fsync, ouch_tail, protocols, idle),
     )
 }

@@ -37,7 +37,7 @@ FUNDED = tuple(f"firm{number}" for number in range(8))
 class Setup(NamedTuple):
     """`funded`: authentication, edition 0.4 and cash accounts. `settings`: lines of node.toml.
 
-    `gateway`: a service that runs alone, where `services` is off.
+    `gateway`: a service that runs alone, where `services` is off. `fix_fsync`: as in edition 0.4.
     """
 
     single: bool = False
@@ -45,6 +45,7 @@ class Setup(NamedTuple):
     funded: bool = False
     settings: tuple[str, ...] = ()
     gateway: str = ""
+    fix_fsync: bool = False
 
     def __str__(self):
         nodes = "one node" if self.single else "cluster"
@@ -210,6 +211,9 @@ def running(tree, setup, directory):
         for node in lay_out(data, 0) if setup.settings else ():
             with edited(node.config) as document:
                 _merge(document, tomllib.loads("\n".join(setup.settings)))
+        if setup.fix_fsync:
+            data.mkdir(exist_ok=True)
+            (data / "services.toml").write_text("[fix]\nfsync = true\n")
         try:
             subprocess.check_output(
                 [*exchange, "up", "--detach", "--port=0", "--data", data, *flags]
