@@ -1,4 +1,4 @@
-"""Where a new venue keeps its log archive, history and old data on S3, and the credentials for that."""
+"""Where a new venue keeps its log archive, history and old data on S3, and the credentials."""
 
 from __future__ import annotations
 

@@ -61,7 +61,7 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
     "--s3",
     "s3_url",
     metavar="s3://BUCKET/PREFIX",
-    help="Keep the log archive, the history and the services' old data there. Default: on the hosts' disks.",
+    help="Keep the log archive, history and old service data there. Default: on the hosts' disks.",
 )
 @click.option("--s3-endpoint", default="", metavar="URL", help="An S3 server other than AWS.")
 @click.option(
