@@ -148,9 +148,9 @@ def restore(
         cluster_id = cluster_id or f"lockstep-{uuid.uuid4().hex[:12]}"
         configs: list[Path] = []
         if port is not None:
-            nodes = lay_out(staging, port, tables={"encryption": {"key": key}} if key else None)
+            tables = {"encryption": {"key": key}} if key else None
+            nodes = lay_out(staging, port, tables=tables, cluster_id=cluster_id)
             configs = [node.config for node in nodes]
-            cluster_id = load_config(configs[0]).cluster_id
             directories = [node.data for node in nodes if node.kind != "arbiter"]
             secrets_key = staging / PKI_DIR / SECRETS_KEY_FILE
         done = [

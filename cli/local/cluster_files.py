@@ -147,6 +147,7 @@ def lay_out(
     kinds: Sequence[tuple[str, str]] = DEMO_KINDS,
     on_single_copy: str = "continue",
     tables: Tables | None = None,
+    cluster_id: str = "",
 ) -> list[LocalNode]:
     """Make a new cluster of nodes on the loopback in `data`, which is absent or empty.
 
@@ -156,6 +157,7 @@ def lay_out(
         kinds: name and kind of each node.
         on_single_copy: as ClusterConfig has it.
         tables: more tables of each node.toml.
+        cluster_id: "" = a random one.
 
     Raises:
         PortTaken: one of the ports is in use.
@@ -179,7 +181,7 @@ def lay_out(
         )
         for number, (name, kind) in enumerate(kinds)
     ]
-    cluster_id = f"lockstep-{uuid.uuid4().hex[:12]}"
+    cluster_id = cluster_id or f"lockstep-{uuid.uuid4().hex[:12]}"
     from cli.security import pki
 
     partial = data.parent / f".{data.name}.{uuid.uuid4().hex[:8]}.new"

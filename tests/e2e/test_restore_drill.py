@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import select
 import socket
@@ -9,10 +10,12 @@ import socket
 import pytest
 from msgspec import inspect
 
+from exchange.client import Client
 from exchange.errors import OperatorFault
 from exchange.services.runtime import drill
 from exchange.services.runtime.definition import load_service, service_names
-from tests.e2e.test_venue_backup import in_thread
+from tests.cli.conftest import exchange
+from tests.e2e.test_venue_backup import in_thread, up
 from tests.exchange.services.audit.rig import trade
 from tests.service_rig import venue
 
@@ -83,6 +86,25 @@ async def test_a_drill_with_the_originals_configuration_trades_and_calls_nobody(
             database = {"database": f"postgresql://127.0.0.1:{port}/prod"}
             with pytest.raises(OperatorFault, match="not one of this drill's"):
                 await v.start_services("orders", config=config | {"orders": database})
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+async def test_the_services_of_a_drill_run_on_a_cluster(tmp_path):
+    async with venue(tmp_path) as original:
+        await trade(original)
+        await in_thread("--endpoints", original.endpoint, "venue", "backup", tmp_path / "night")
+    data = tmp_path / "d"
+    await in_thread("venue", "restore", tmp_path / "night", "--data", data, "--drill", "--cluster")
+
+    def fills():
+        try:
+            with Client(up(data).endpoint, member="alice", timeout=60) as alice:
+                return alice.fills()
+        finally:
+            exchange("down", "--data", str(data))
+
+    assert len(await asyncio.to_thread(fills)) == 1
 
 
 @pytest.mark.slow
