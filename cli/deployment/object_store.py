@@ -85,4 +85,7 @@ def _read_variables(path: Path) -> dict[str, str]:
             )
     if not variables:
         raise OperatorFault(f"{path} sets nothing; add AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+    pair = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"}
+    if len(lacking := pair - variables.keys()) == 1:
+        raise OperatorFault(f"{path} sets {', '.join(variables)}; add {lacking.pop()}")
     return variables

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.confirm import confirm
+from cli.framework.output import warn
 from cli.framework.verb import App, Verb, noun, with_app, yes_option
 
 if TYPE_CHECKING:
@@ -138,6 +139,8 @@ def invite(app: App, name: str) -> None:
     services = app.run(lambda client: client.services())
     urls = [one.endpoints["http"] for one in services if "http" in one.endpoints]
     token = app.run(lambda client: client.invite_user(name))
+    if not urls:
+        warn("the web service is not running yet; replace CONSOLE_URL with the console's address")
     link = f"{urls[0] if urls else 'CONSOLE_URL'}/#invitation={token}"
     app.output.record({"invitation": token, "link": link}, {"link": link})
 

@@ -189,6 +189,9 @@ def test_s3_reaches_the_nodes_the_history_and_the_values():
     )
     assert values["servicesConfig"]["cold_storage"] == tables["cold_storage"]
     assert values["secrets"]["s3"] == {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "a/+="}
+    Path("typo.env").write_text("AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACESS_KEY=b\n")
+    typo = "init typo --hosts a,b,c --s3 s3://b --s3-credentials typo.env"
+    assert "add AWS_SECRET_ACCESS_KEY" in exchange(typo, 2)
     assert "leave --s3 out" in exchange(f"init s3 --kubernetes t/r --shard-of pods {s3}", 2)
     assert "fill in bare/s3.env" in exchange("init bare --hosts a,b,c --s3 s3://b")
 
