@@ -31,7 +31,7 @@ class ColdConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise OperatorFault(
                 "cold_storage takes no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
             )
-        if self != ColdConfig() and not re.fullmatch(r"(?i)s3://[\w.-]+(/.*)?", self.url):
+        if self != ColdConfig() and not re.fullmatch(r"(?i)s3://[\w.-]+(/\S*)?", self.url):
             raise OperatorFault(f"cold_storage.url must be s3://BUCKET/PREFIX, not {self.url!r}")
         if self.s3_endpoint and not re.fullmatch(r"(?i)https?://\S+", self.s3_endpoint):
             raise OperatorFault(

@@ -52,7 +52,9 @@ NOT_ADMITTED_REASONS = frozenset(
         "SINGLE_COPY_PAUSED",
     }
 )
-HOPELESS_REASONS = frozenset({"NOTHING_TO_SNAPSHOT", "NODE_HAS_NO_MARKET", "ORDERS_INCOMPLETE"})
+HOPELESS_REASONS = frozenset(
+    {"NOTHING_TO_SNAPSHOT", "NODE_HAS_NO_MARKET", "ORDERS_INCOMPLETE", "COLD_STORAGE_UNAVAILABLE"}
+)
 """Reasons not worth retrying: nothing took effect and the node's answer will not change."""
 
 DECIDED_CODES = frozenset(

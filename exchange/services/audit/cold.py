@@ -14,7 +14,7 @@ from exchange.model.versions.rules_version import RULES_11
 from exchange.model.versions.stored_format import decode_stored
 from exchange.services.audit.heads import Head
 from exchange.services.audit.schema import BLOCKS, SEGMENTS, TIP
-from exchange.services.audit.trail import COLD_BLOCKS, Tip
+from exchange.services.audit.trail import COLD_BLOCKS, TILE_HEIGHT, Tip
 from exchange.services.runtime import Context
 from exchange.services.runtime.cold.mover import Mover, detached
 from exchange.services.runtime.state.bulk import insert
@@ -38,18 +38,21 @@ async def move_old(ctx: Context[Any], folder: Path | None, mover: Mover, before_
         await mover.move(chunks, partial(_empty, store, rows))
     for path in await asyncio.to_thread(_files, folder) if folder else ():
         first = path.stem.rpartition("-")[2]
-        own = sa.select(SEGMENTS.c.head).filter_by(first=int(first) if first.isdecimal() else -1)
+        own = sa.select(SEGMENTS.c.head).where(SEGMENTS.c.is_written)
+        own = own.filter_by(first=int(first) if first.isdecimal() else -1)
         for row in await store.rows(own):
             head = decode_stored("a row of audit_segments", row.head, Head)
-            if head.segment == path.name and await store.read(partial(_has_moved, head)):
+            if head.segment == path.name and await store.read(partial(_is_old, head, before_ns)):
                 await detached(_move_file, mover, head, path)
 
 
 def _due(first: int, before_ns: int, db: sa.Connection) -> list[sa.Row[Any]]:
-    """The next old blocks. Those that a segment file still needs stay."""
+    """The next old blocks. Those that the next segment file needs stay, with its first tile."""
     unwritten = db.scalar(sa.select(sa.func.min(SEGMENTS.c.first)).filter_by(is_written=False))
     tip = decode_stored("a row of audit_tip", db.scalars(TIP.select()).one(), Tip)
-    query = BLOCKS.select().where(BLOCKS.c.first < (tip.sealed if unwritten is None else unwritten))
+    tile = (tip.sealed if unwritten is None else unwritten) >> TILE_HEIGHT << TILE_HEIGHT
+    needed = db.scalar(sa.select(sa.func.max(BLOCKS.c.first)).where(BLOCKS.c.first <= tile)) or 0
+    query = BLOCKS.select().where(BLOCKS.c.first < needed)
     query = query.order_by(BLOCKS.c.first).limit(_BLOCKS_PER_QUERY)
     due: list[sa.Row[Any]] = []
     size = 0
@@ -73,9 +76,9 @@ def _files(folder: Path) -> list[Path]:
     return sorted(folder.glob("*.segment"))
 
 
-def _has_moved(head: Head, db: sa.Connection) -> bool:
-    last = sa.select(sa.func.length(BLOCKS.c.data)).where(BLOCKS.c.first < head.size)
-    return db.scalar(last.order_by(BLOCKS.c.first.desc()).limit(1)) == 0
+def _is_old(head: Head, before_ns: int, db: sa.Connection) -> bool:
+    last = sa.select(BLOCKS.c.max_ns).where(BLOCKS.c.first < head.size)
+    return bool(db.scalars(last.order_by(BLOCKS.c.first.desc()).limit(1)).one() < before_ns)
 
 
 def _move_file(mover: Mover, head: Head, path: Path) -> None:

@@ -31,6 +31,7 @@ from exchange.services.runtime.cold.objects import ColdUnavailable
 from exchange.services.runtime.shard import LONG_PAGE_MS, Diverged
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
+from exchange.services.runtime.state.store_errors import BEHIND
 from exchange.services.runtime.state.store_rewind import Rewound
 from storage.durable import new_file
 
@@ -55,6 +56,16 @@ def record_fork(
     writer.append(db, Block.of([], [fork_event(rewind.forks[0], kept)], ctx.directory), today())
     outcome = "they stay in the trail, marked as lost; see `exctl audit trail --lost`"
     return Rewound(outcome, {0: Position(kept)})
+
+
+def record_loss(ctx: Context[Any], store: Store, writer: TrailWriter, db: sa.Connection) -> None:
+    """Sign a record that the store went back. Events are read again, but not their origins."""
+    text = (
+        f"the audit store went back to {writer.tip.head.size} records; later logins and origins "
+        "of commands may survive only in segments that were sealed before this"
+    )
+    writer.append(db, Block.of([], [gap_event(text)], ctx.directory), today())
+    store.save_mark(db, BEHIND, 0)
 
 
 class Recorder:

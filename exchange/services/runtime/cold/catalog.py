@@ -33,11 +33,12 @@ class Chunk(NamedTuple):
 
 
 def catalog_of(service: str) -> sa.TableClause:
-    """A service's catalog."""
+    """A service's catalog. The last chunk of each object has the `url` to which it was written."""
     return sa.table(
         f"{service}_cold",
         *(sa.column(name, sa.BigInteger) for name in Chunk._fields[:4]),
         *map(sa.column, (*Chunk._fields[4:], "list", "first_day", "last_day", "fingerprints")),
+        sa.column("url"),
     )
 
 
@@ -48,7 +49,7 @@ def create_catalog(service: str, op: Operations) -> None:
         f"{service}_cold",
         sa.Column("id", key, primary_key=True, autoincrement=False),
         *(sa.Column(name, sa.BigInteger) for name in ("bucket", "low", "high", "start", "size")),
-        *(sa.Column(name, sa.Text) for name in ("list", "first_day", "last_day")),
+        *(sa.Column(name, sa.Text) for name in ("list", "first_day", "last_day", "url")),
         *(sa.Column(name, sa.LargeBinary) for name in ("object", "digest", "fingerprints")),
         sa.Index(f"{service}_cold_high", "list", "bucket", "high", "low"),
         sa.Index(f"{service}_cold_low", "list", "bucket", "low", "high"),

@@ -16,7 +16,7 @@ from exchange.errors import OperatorFault
 from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.services.runtime.cold.catalog import Chunk, catalog_of, create_catalog
 from exchange.services.runtime.cold.lists import Cold, NewChunk
-from exchange.services.runtime.cold.objects import ColdUnavailable, Objects, digest_of
+from exchange.services.runtime.cold.objects import CHECK_BUCKET, ColdUnavailable, Objects, digest_of
 from exchange.services.runtime.context import Context
 from exchange.services.runtime.state.bulk import expect_many_rows, insert
 from exchange.services.runtime.state.store import Store
@@ -52,6 +52,7 @@ class Mover:
 
     def __init__(self, ctx: Context[Any], store: Store, *, moves: bool) -> None:
         self._ctx, self.store, self._config = ctx, store, ctx.settings.cold_storage
+        self._url = " at ".join(filter(None, (self._config.url, self._config.s3_endpoint)))
         self._moves = moves and bool(self._config.url)
         absent = (
             "a restore drill does not reach the bucket"
@@ -102,12 +103,29 @@ class Mover:
             rows, start = [], 0
             for number, one in enumerate(packed, last + 1):
                 place = name, start, len(one.data), digest_of(one.data)
-                rows.append((number, *one[:3], *place, *one[4:]))
+                url = self._url if one is packed[-1] else None
+                rows.append((number, *one[:3], *place, *one[4:], url))
                 start += len(one.data)
             insert(db, self._catalog, rows)
             delete(db)
 
         await self.store.write(commit)
+
+    async def _require_earlier_objects(self) -> None:
+        """Raise OperatorFault if the URL has changed without them: a typo would split the data."""
+        c = self._catalog.c
+        query = sa.select(*(c[name] for name in Chunk._fields), c.url).order_by(c.id.desc())
+        newest = next(iter(await self.store.rows(query.limit(1))), None)
+        if newest is None or newest.url == self._url:
+            return
+        try:
+            for chunk in filter(None, (await self.oldest(), Chunk._make(newest[:-1]))):
+                await detached(self.objects.fetch, chunk)
+        except ColdUnavailable as error:
+            raise OperatorFault(
+                f"earlier data went to {newest.url} and cannot be read at {self._url}; set "
+                "cold_storage back, or copy all objects over"
+            ) from error
 
     async def _keep_checking(self) -> None:
         while True:
@@ -123,10 +141,12 @@ class Mover:
         while True:
             pause_s = max(min(age_ns // MOVES_PER_AGE, DAY_NS) / NS_PER_S, RETRY_S)
             try:
+                await self._require_earlier_objects()
                 await detached(self.objects.probe)
                 await sweep(self, time.time_ns() - age_ns)
                 self._ctx.alarm("cold write", "")
             except (OSError, OperatorFault, StoreUnavailable) as error:
-                self._ctx.alarm("cold write", f"old data stays on the local disk: {error}")
+                fix = f"; {CHECK_BUCKET}" if isinstance(error, OSError) else ""
+                self._ctx.alarm("cold write", f"cannot move old data to cold storage: {error}{fix}")
                 pause_s = RETRY_S
             await asyncio.sleep(pause_s)

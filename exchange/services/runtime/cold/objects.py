@@ -27,10 +27,15 @@ CACHE_BYTES = 32 << 20
 PART_BYTES = 8 << 20
 READERS = 8
 SUSPECTS_MAX = 64
+CHECK_BUCKET = "check the bucket, [cold_storage] and the service's AWS credentials"
 
 
 class ColdUnavailable(StoreUnavailable):
-    """Moved rows cannot be read now."""
+    """Moved rows cannot be read now. Clients do not retry it."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message)
+        self.reason = "COLD_STORAGE_UNAVAILABLE"
 
 
 def digest_of(data: bytes) -> bytes:
@@ -90,7 +95,7 @@ class Objects:
                 return content
         if self._outage:
             raise ColdUnavailable(self._outage)
-        content = self._fetch(chunk)
+        content = self.fetch(chunk)
         with self._lock:
             if chunk.digest not in self._cache:
                 self._cache[chunk.digest] = content
@@ -98,6 +103,24 @@ class Objects:
             while self._cached_bytes > CACHE_BYTES:
                 self._cached_bytes -= len(self._cache.popitem(last=False)[1])
         return content
+
+    def fetch(self, chunk: Chunk) -> bytes:
+        """As `read`, but always from the bucket."""
+        name, started = self._name(chunk.object), time.monotonic()
+        try:
+            data = self._bucket(READ_S).read_part(name, chunk.start, chunk.size)
+        except OSError as error:
+            problem = (
+                f"cannot read {name}: {error}; {CHECK_BUCKET}" if self._clients else str(error)
+            )
+        else:
+            if digest_of(data) == chunk.digest:
+                return zlib.decompress(data)
+            problem = f"{self._url}/{name} is damaged; restore that object"
+        text = f"old {self._service} data is in cold storage: {problem}"
+        self._outage = text if time.monotonic() - started > SLOW_S else ""
+        self.suspect(chunk)
+        raise ColdUnavailable(text)
 
     def read_all(self, chunks: Sequence[Chunk]) -> Iterator[bytes]:
         """As `read`, several at a time."""
@@ -115,7 +138,7 @@ class Objects:
         with self._lock:
             chunks = list(self._suspects.values())
         for chunk in chunks:
-            self._fetch(chunk)
+            self.fetch(chunk)
             with self._lock:
                 del self._suspects[chunk.digest]
         self._outage = ""
@@ -140,18 +163,3 @@ class Objects:
     def _compare(self, name: str, start: int, data: bytes) -> None:
         if self._bucket(WRITE_S).read_part(name, start, len(data)) != data:
             raise OSError(f"{self._url}/{name} differs from what was written")
-
-    def _fetch(self, chunk: Chunk) -> bytes:
-        name, started = self._name(chunk.object), time.monotonic()
-        try:
-            data = self._bucket(READ_S).read_part(name, chunk.start, chunk.size)
-        except OSError as error:
-            problem = f"cannot read {name}: {error}" if self._clients else str(error)
-        else:
-            if digest_of(data) == chunk.digest:
-                return zlib.decompress(data)
-            problem = f"{self._url}/{name} is damaged; restore that object"
-        text = f"old {self._service} data is in cold storage: {problem}"
-        self._outage = text if time.monotonic() - started > SLOW_S else ""
-        self.suspect(chunk)
-        raise ColdUnavailable(text)

@@ -23,8 +23,8 @@ ALARM_S = 900.0
 ALARM = "its database has lost commits. What follows from the log is recovered; see its notice"
 NOTICES = {
     Loss.WENT_BACK: (
-        "its database went back in time, as after a failover to a lagging standby. What follows "
-        "from the log is recovered; repeat other recent changes, and use synchronous replication"
+        "its database went back in time, as an older copy or a lagging standby does. What follows "
+        "from the log is recovered; repeat other recent changes, and replicate synchronously"
     ),
     Loss.EMPTIED: (
         "its database {url} is empty, although the service has stored data before. What follows "

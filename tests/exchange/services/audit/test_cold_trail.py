@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
 import sqlalchemy as sa
 
 from exchange.services.audit import cold
 from exchange.services.audit.schema import BLOCKS
+from exchange.services.runtime.cold.objects import Objects
 from tests.cold_rig import END_NS, bucket, mover_of
 from tests.exchange.services.audit.rig import audit_records, exctl, trade
+from tests.exchange.services.orders.test_order_history import quote
 from tests.service_rig import venue
 
 
@@ -27,9 +31,12 @@ async def move_the_trail(v, segments_in_bucket):
     keys.write_text(await exctl(v, "audit", "key"))
     before = await audit_records(v.admin, trade_id=1)
     assert all(await move(END_NS))  # nothing is sealed
-    for _ in range(2):
+    for number in range(2):
+        await quote(v.client("alice"), 150, prefix=f"q{number}-")
+        await exctl(v, "audit", "head")
         await trade(v)
-        await exctl(v, "audit", "seal")
+        with mock.patch.object(Objects, "read", side_effect=AssertionError("a seal needs no S3")):
+            await exctl(v, "audit", "seal")
         assert (await move(1))[-1]
         assert not (await move(END_NS))[0]
     assert not list(folder.iterdir())

@@ -142,12 +142,11 @@ async def test_a_failing_bucket_loses_nothing_and_stops_only_old_queries(tmp_pat
         assert (await alice.order_record("new")).order.cum_qty == 4
         assert [x.report.last_qty for x in await alice.fills(start_time=since)] == [4]
         assert s3.reads == reads
-        retrying = asyncio.create_task(alice.fills())
+        assert await refusal(alice.fills()) == "COLD_STORAGE_UNAVAILABLE"
         await eventually(lambda: "AccessDenied" in alarms.get("cold read", ""))
-        assert not retrying.done()
         s3.is_down = False
-        assert len(await retrying) == 2
         await eventually(lambda: not alarms)
+        assert len(await alice.fills()) == 2
 
         s3.objects = {name: body[::-1] for name, body in s3.objects.items()}
         await v.restart("orders")
@@ -155,6 +154,25 @@ async def test_a_failing_bucket_loses_nothing_and_stops_only_old_queries(tmp_pat
         await v.host.stop()
         v.host = await v.start_services("orders")
         await eventually(lambda: "cold_storage.url" in str(v.context("orders").alarms))
+
+
+@pytest.mark.slow
+async def test_nothing_moves_to_another_url_until_the_objects_are_there(tmp_path, s3, monkeypatch):
+    monkeypatch.setattr(mover, "RETRY_S", 0.05)
+    async with venue(tmp_path, "orders", config=s3.config) as v:
+        await trade(v, 3)
+        await move(v)
+        await trade(v, 4)
+        await v.host.stop()
+        names = set(s3.objects)
+        other = s3.config["cold_storage"] | {"url": "s3://lockstep/venu", "after_days": 1e-9}
+        v.host = await v.start_services("orders", config={"cold_storage": other})
+        alarms = v.context("orders").alarms
+        await eventually(lambda: "went to s3://lockstep/venue at" in alarms.get("cold write", ""))
+        assert set(s3.objects) == names
+        s3.objects |= {name.replace("/venue/", "/venu/"): s3.objects[name] for name in names}
+        await eventually(lambda: not alarms and len(s3.objects) > 2 * len(names))
+        assert [x.report.last_qty for x in await v.client("alice").fills()] == [4, 3]
 
 
 async def test_an_order_that_changes_during_its_upload_keeps_the_change(tmp_path, s3):
@@ -232,6 +250,7 @@ def test_a_process_ends_while_an_upload_hangs():
     ("table", "text"),
     [
         ({"url": "/mnt/cold"}, "must be s3://BUCKET/PREFIX, not '/mnt/cold'"),
+        ({"url": "s3://bucket/cold "}, "not 's3://bucket/cold '"),
         ({"after_days": 3}, "must be s3://BUCKET/PREFIX, not ''"),
         ({"url": "s3://key:secret@bucket"}, "takes no credentials"),
         ({"url": "s3://bucket", "s3_endpoint": "s3.example.com"}, "must be https://HOST:PORT"),
