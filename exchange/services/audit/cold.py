@@ -36,7 +36,9 @@ async def move_old(ctx: Context[Any], folder: Path | None, mover: Mover, before_
     while rows := await store.read(partial(_due, store.marks.get(MOVED, 0), before_ns)):
         chunks = COLD_BLOCKS.chunks((row.first, row.data) for row in rows)
         await mover.move(chunks, partial(_empty, store, rows))
-    for path in await asyncio.to_thread(_files, folder) if folder else ():
+    if folder is None or not await mover.oldest():  # only a catalog notices a changed URL
+        return
+    for path in await asyncio.to_thread(_files, folder):
         first = path.stem.rpartition("-")[2]
         own = sa.select(SEGMENTS.c.head).where(SEGMENTS.c.is_written)
         own = own.filter_by(first=int(first) if first.isdecimal() else -1)

@@ -46,9 +46,9 @@ async def run(ctx: Context[Config]) -> None:
     store = await ctx.open_store(MIGRATIONS, config.database, rewind=None)
     mover = await Mover.open(ctx, store)
     writer = await store.write(lambda db: TrailWriter(db, Keyring(keys, config.pkcs11)))
-    await ctx.rewind_store(store, partial(record_fork, ctx, writer))
     if BEHIND in store.marks:
         await store.write(partial(record_loss, ctx, store, writer))
+    await ctx.rewind_store(store, partial(record_fork, ctx, writer))
     recorder = Recorder(ctx, store, writer, folder)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["AuditService"], AuditServicer(ctx, recorder))
     await mover.start(partial(move_old, ctx, None if config.segments_dir else folder))

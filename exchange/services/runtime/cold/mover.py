@@ -124,7 +124,7 @@ class Mover:
         except ColdUnavailable as error:
             raise OperatorFault(
                 f"earlier data went to {newest.url} and cannot be read at {self._url}; set "
-                "cold_storage back, or copy all objects over"
+                f"cold_storage back, or copy all objects over ({error.message})"
             ) from error
 
     async def _keep_checking(self) -> None:
