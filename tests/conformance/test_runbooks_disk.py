@@ -51,7 +51,7 @@ def test_a_node_whose_log_filled_its_disk_is_pruned_and_leads_again(tmp_path):
         site.systemctl("start", "n1")
         site.shell(quoted(PAGE, "exctl --endpoints NODE snapshot").replace("NODE", "a:7001"))
         site.shell(blocks(PAGE, "### A full disk")[0], "a")
-        site.shell(rf"printf '\n[retention]\nbytes = 1048576\n' >> {FOLDER}/node.toml", "a")
+        site.shell(f"sed -i 's/^disk_percent = 35$/disk_percent = 1/' {FOLDER}/node.toml", "a")
         segments = set((archive := tmp_path / "a/mnt/archive/n1").iterdir())
         site.shell(quoted(PAGE, "systemctl start lockstep-node@n1"), "a")
         site.shell("exctl cluster wait --for 180s; exctl cluster transfer n1 --reason pruned")
