@@ -13,6 +13,7 @@ from cli.exctl import main as exctl
 from exchange.client import AsyncClient, SeqNotAvailableError
 from exchange.config.node_config import NodeConfig, RetentionConfig, SnapshotConfig
 from exchange.engine.build import build_engine
+from exchange.feeds.index.history import History
 from exchange.model.wire.codec import encode_command
 from exchange.node.composition import Node
 from exchange.node.market import pruner
@@ -169,9 +170,10 @@ async def test_a_node_that_fell_behind_a_pruned_log_takes_a_snapshot(tmp_path: P
         other = cluster.other(primary)
         assert other.replicator.first_index == 1  # it has no snapshot of its own yet
         await cluster.until(lambda: primary.core.first_seq > 1, "pruned events")
-        command = ["-o", "json", "digest", "--diff", primary.endpoint, other.endpoint]
+        command = f"-o json --timeout {TIMEOUT_S} digest --diff {primary.endpoint} {other.endpoint}"
         compared = await asyncio.to_thread(CliRunner().invoke, exctl, command)
-        assert json.loads(compared.stdout)["kind"] == "none", compared.output
+        assert compared.exit_code == 0, (compared.output, compared.exception)
+        assert json.loads(compared.stdout)["kind"] == "none"
 
         await cluster.start("dr")
         dr = cluster.data("dr")
@@ -188,6 +190,23 @@ async def test_a_node_that_fell_behind_a_pruned_log_takes_a_snapshot(tmp_path: P
         await cluster.in_sync("n1", "n2")
         await cluster.level("n1", "n2", "dr")
         await cluster.same_state("n1", "n2", "dr")
+
+
+async def test_a_digest_of_events_that_are_pruned_meanwhile_covers_the_rest(tmp_path, monkeypatch):
+    async with running(NodeConfig(str(tmp_path), listen="127.0.0.1:0")) as node:
+        await node.core.submit(b"".join(encode_command(c) for c in STOCK), len(STOCK))
+        await trade(node, 0, 10)
+        loop, last, read_from = asyncio.get_running_loop(), node.core.last_seq, History.read_from
+
+        def prune_and_read(history, seq):
+            asyncio.run_coroutine_threadsafe(history.forget_some(last // 2), loop).result()
+            return read_from(history, seq)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(History, "read_from", prune_and_read)
+            found = await node.core.events_range(1, last)
+        assert 1 < found.oldest_seq <= last // 2
+        assert found == await node.core.events_range(found.oldest_seq, last)
 
 
 async def trade_in_stock(cluster: Cluster) -> None:

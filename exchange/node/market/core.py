@@ -20,6 +20,7 @@ import asyncio
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
@@ -27,8 +28,9 @@ from exchange.engine.capture import Captured, SnapshotBytes
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, ExchangeError, NotLeader, NotServing
 from exchange.feeds.index.history import History
-from exchange.feeds.index.history_range import range_digest
+from exchange.feeds.index.history_range import RangeDigest, range_digest
 from exchange.feeds.projections import Projections
+from exchange.feeds.readers.subscription import HistoryGone
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.feeds.statistics import Statistics
 from exchange.gateway.ouch.connection import RUN
@@ -435,10 +437,13 @@ class MarketCore:
     async def events_range(self, start_seq: int, end_seq: int) -> EventRange:
         """What the event index holds of start_seq..end_seq."""
         await self._settle()
-        start_seq = max(start_seq, self._history.first_seq)
-        found = await self._loop.run_in_executor(
-            self._queries, range_digest, self._history.read_from, start_seq, end_seq
-        )
+        found: RangeDigest | None = None
+        while found is None:
+            start_seq = max(start_seq, self._history.first_seq)
+            with suppress(HistoryGone):  # pruned meanwhile: digest what is left
+                found = await self._loop.run_in_executor(
+                    self._queries, range_digest, self._history.read_from, start_seq, end_seq
+                )
         newest = self._history.last_seq
         oldest = self._history.first_seq if newest else 0
         return EventRange(oldest, newest, *found)
