@@ -119,7 +119,7 @@ async def test_each_mistake_fails_its_own_case():
     member = Member("replace", "bust", "reconnect")
     passed, summary = await examine(member)
     failed = tuple(case for case, result in member.results.items() if result != "passed")
-    assert (failed, passed, summary["certified"]) == (member.mistakes, False, False)
+    assert (failed, passed, summary["certified"]) == (member.mistakes, False, False), member.reasons
     assert "expected an open order to buy 50 ABC at 98.5" in member.reasons["replace"]
     assert "asks for sequence number '0'" in member.reasons["reconnect"]
 
