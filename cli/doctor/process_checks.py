@@ -192,7 +192,8 @@ def disks(venue: Processes) -> Iterator[Finding]:
                 yield Finding(
                     "disk",
                     f"the disk of {_named(shard, node)} is full in {node.disk_days_left:.0f} days",
-                    "grow the volume, or set retention.bytes and retention.archive_url",
+                    "grow the volume, or set retention.archive_url with a lower retention.bytes "
+                    "or retention.disk_percent",
                     serious=True,
                 )
 
