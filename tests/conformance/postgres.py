@@ -17,8 +17,8 @@ from tests.waiting import until
 
 
 @contextmanager
-def postgres(port=0, standby_of="", inside=()):
-    """Yields the URL of an empty database, or of a standby that gets no later commits.
+def postgres(port=0, standby_of="", inside=(), *, streams=False):
+    """Yields the URL of an empty database, or of a standby: one that `streams`, or gets no more.
 
     `inside` is a command prefix that enters a network namespace.
     """
@@ -36,7 +36,7 @@ def postgres(port=0, standby_of="", inside=()):
             shutil.chown(folder, user)
         port = port or free_port()
         if standby_of:
-            run("pg_basebackup", "--no-sync", "-c", "fast", "-d", standby_of)
+            run("pg_basebackup", "--no-sync", "-c", "fast", "-d", standby_of, *["-R"] * streams)
             Path(folder, "data/standby.signal").touch()
         else:
             run("initdb", "--no-sync", "-A", "trust", "-U", "lockstep", "-E", "UTF8", "--no-locale")

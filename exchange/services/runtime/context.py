@@ -50,6 +50,7 @@ from exchange.services.runtime.state.store_errors import LOST_AT
 
 if TYPE_CHECKING:
     from exchange.rpc.order_traces import OrderTraces
+    from exchange.services.runtime.state.durability import Durability
     from exchange.services.runtime.state.store import Migration, Store
     from exchange.services.runtime.state.store_rewind import Rewinder
 
@@ -86,6 +87,7 @@ class Context(Clients, Generic[C]):
         directory, records: live, and never older than a batch from `events`.
         metrics: the Prometheus registry for its own metrics.
         traces: None unless tracing is on.
+        durability: None unless PostgreSQL holds data that the events do not give back.
         rewinds: says when state outside a store or checkpoint must go back.
         cleanup: unwound when this run ends.
     """
@@ -115,6 +117,7 @@ class Context(Clients, Generic[C]):
         self.endpoints: dict[str, str] = {}
         self.announcements: list[str] = []
         self.alarms: dict[str, str] = {}
+        self.durability: Durability | None = None
         self.notices = Notices(self.data_dir / "notices.json")
         service, self.instance = shared.plan.services[name], shared.link.instance
         self.rewinds = Rewinds(name, service, self.instance, self.shards, self.notice)
@@ -406,6 +409,7 @@ class Context(Clients, Generic[C]):
     async def _count_commits(self, store: Store) -> None:
         from exchange.services.runtime.state import commit_reports
         from exchange.services.runtime.state.commit_count import CommitCount, Writer
+        from exchange.services.runtime.state.durability import Durability
 
         path, client = self.data_dir.with_suffix(".commits"), self._link.client
         service = self._shared.plan.services[self.name]
@@ -425,6 +429,10 @@ class Context(Clients, Generic[C]):
             await self.notice(text.format(url=store.engine.url, service=self.name))
         if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
             self.cleanup.push_async_callback(commit_reports.report, client, count)
+        if store.engine.dialect.name == "postgresql" and not writer.is_derived:
+            self.durability = Durability(store)
+            await self.durability.examine()
+            self.spawn(self.durability.keep_examining())
         self.spawn(commit_reports.keep_reporting(client, count))
         alarm = partial(self.alarm, "went back")
         self.spawn(commit_reports.hold_alarm(alarm, store.marks.get(LOST_AT, 0)))

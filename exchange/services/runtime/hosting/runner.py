@@ -93,6 +93,8 @@ class Runner:
         for name, text in (ended | self._record_alarms | self._shared.dependencies.alarms).items():
             ctx.alarm(name, text)
         findings = list(self._shared.dependencies.findings())
+        if ctx.durability and ctx.durability.finding:
+            findings.append(ctx.durability.finding)
         findings += self._service.review(ctx) if self._service.review else ()
         return ServiceStatus(
             name=self.name,

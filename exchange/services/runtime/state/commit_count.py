@@ -82,13 +82,14 @@ class CommitCount:
 
     Attributes:
         row, key: its names in the database and in the log.
+        original: the number of the newest commit that the events may not give back.
         buffered: one number in the file, for a service that commits to a log of its own first and
             compares the two itself. Setting it takes no system call. A loss clears it.
     """
 
     def __init__(self, service: str, writer: Writer, path: Path) -> None:
         self.row, self.key = f"{service}#{writer.name}", f"{service}#{writer.place}"
-        self.store = self.commits = 0
+        self.store = self.commits = self.original = 0
         self._service, self._writer = service, writer
         self._cluster = xxh3_64_intdigest(writer.cluster_id.encode()) >> 1
         self._is_lost = False
@@ -169,9 +170,11 @@ class CommitCount:
         if not self._execute(db, _COUNT, known=self.commits, next=self.commits + 1).rowcount:
             raise self.lost()
 
-    def committed(self) -> None:
+    def committed(self, *, follows_events: bool = False) -> None:
         """The database has acknowledged a counted transaction."""
         self.commits += 1
+        if not (follows_events or self._writer.is_derived):
+            self.original = self.commits
         self._save()
 
     def lost(self) -> StoreWentBack:

@@ -16,7 +16,7 @@ from exchange.services.runtime.state.commit_count import CommitCount, Count, Los
 
 PERIOD_S = 30.0
 STEP_COMMITS = 100
-"""A report is an event, which causes commits. Without a step, an idle market's log would grow."""
+"""For commits that follow events. A report is one, so without a step an idle log would grow."""
 
 REPORT_S = 1.0
 ALARM_S = 900.0
@@ -45,14 +45,16 @@ def reported_counts(records: Records, service: str) -> dict[str, Count]:
     return {key.partition("#")[2]: count for key, count in found.items() if count}
 
 
-async def report(client: AsyncClient, count: CommitCount) -> None:
-    """Write the count to the log, if that is possible now."""
+async def report(client: AsyncClient, count: CommitCount) -> bool:
+    """Write the count to the log. Returns whether that was possible."""
     value = msgspec.json.encode(count.report)
     try:
         async with asyncio.timeout(REPORT_S):
             await client.put_record(COMMITS, count.key, value)
     except (ClientError, TimeoutError) as error:
         log.info("commit count %s was not replicated: %r", count.row, error)
+        return False
+    return True
 
 
 async def keep_reporting(client: AsyncClient, count: CommitCount) -> None:
@@ -60,9 +62,10 @@ async def keep_reporting(client: AsyncClient, count: CommitCount) -> None:
     reported = count.commits
     while True:
         await asyncio.sleep(PERIOD_S)
-        if count.commits >= reported + STEP_COMMITS:
-            reported = count.commits
-            await report(client, count)
+        if count.original > reported or count.commits >= reported + STEP_COMMITS:
+            commits = count.commits
+            if await report(client, count):
+                reported = commits
 
 
 async def hold_alarm(alarm: Callable[[str], None], lost_at_s: int) -> None:

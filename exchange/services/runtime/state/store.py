@@ -208,7 +208,7 @@ class Store:
             self.positions |= reached
             self._writes = writes
             if self.commits and not only_reads:
-                self.commits.committed()
+                self.commits.committed(follows_events=bool(reached))
             return result
 
         try:

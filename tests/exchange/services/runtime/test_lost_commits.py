@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 import socket
 import sqlite3
@@ -24,7 +25,7 @@ from exchange.services.runtime import Service
 from exchange.services.runtime.hosting import runner
 from exchange.services.runtime.ipc import directory_lock
 from exchange.services.runtime.ipc.directory_lock import directory_id
-from exchange.services.runtime.state import commit_reports
+from exchange.services.runtime.state import commit_reports, durability
 from exchange.services.runtime.state.store_errors import StoreUnavailable, StoreWentBack
 from tests.conformance.postgres import pgbouncer, postgres
 from tests.exchange.services.fix.rig import Trader
@@ -93,7 +94,6 @@ async def has_noticed(service, words="went back in time"):
 async def test_an_older_copy_of_a_store_is_noticed_once(tmp_path, monkeypatch, witness):
     if witness == "log":
         monkeypatch.setattr(commit_reports, "PERIOD_S", 0.01)
-        monkeypatch.setattr(commit_reports, "STEP_COMMITS", 1)
     async with venue(tmp_path, demo=False, s=keeper()) as v:
         await v.stop("s")
         shutil.copy(store := tmp_path / "services/s/store.sqlite", tmp_path / "old")
@@ -112,6 +112,64 @@ async def test_an_older_copy_of_a_store_is_noticed_once(tmp_path, monkeypatch, w
         await v.restart("s")
         status = v.host.runners["s"].status()
         assert (status.healthy, len(status.notices)) == (True, 1)
+
+
+async def test_a_report_causes_no_further_report(tmp_path, monkeypatch):
+    async def run(ctx):
+        store = await ctx.open_store([create_notes])
+        await store.execute(ADD)
+        ctx.ready()
+        async for page in ctx.events(store.position):
+            await store.write(lambda _: None, position=page.position)
+
+    monkeypatch.setattr(commit_reports, "PERIOD_S", 0.01)
+    async with venue(tmp_path, demo=False, s=Service(run)) as v:
+        ctx = v.context("s")
+        count = ctx.stores[0].commits
+
+        def reported():
+            return [
+                one.commits for one in commit_reports.reported_counts(ctx.records, "s").values()
+            ]
+
+        await eventually(lambda: reported() and count.original <= reported()[0] < count.commits)
+        before = reported()
+        await asyncio.sleep(0.2)
+        assert reported() == before
+
+
+@pytest.mark.conformance
+async def test_doctor_hears_of_a_server_that_can_lose_commits(tmp_path, monkeypatch):
+    async def finds(*words, serious=False):
+        def matches():
+            found = v.host.runners["s"].status().findings
+            assert "secret" not in str(found)
+            return len(found) == len(words) and all(
+                word in one.problem and one.serious == serious
+                for word, one in zip(words, found, strict=True)
+            )
+
+        await eventually(matches, v.host.runners["s"].status)
+
+    def configure(setting):
+        sql(url, f"ALTER SYSTEM SET {setting}")
+        sql(url, "SELECT pg_reload_conf()")
+
+    monkeypatch.setattr(durability, "PERIOD_S", 0.02)
+    with postgres() as url:
+        sql(url, "CREATE ROLE plain LOGIN; GRANT ALL ON SCHEMA public TO plain")
+        plain = url.replace("lockstep@", "plain:secret@")
+        async with venue(tmp_path, demo=False, s=keeper(plain)) as v:
+            configure("synchronous_commit = off")
+            await finds("synchronous_commit = off", serious=True)
+            configure("synchronous_commit = on")
+            await finds()
+            with postgres(standby_of=url, streams=True):
+                await finds("only asynchronous standbys")
+                configure("synchronous_standby_names = '*'")
+                await finds()
+                configure("synchronous_commit = local")
+                await finds("synchronous_commit = local", serious=True)
 
 
 @pytest.fixture
