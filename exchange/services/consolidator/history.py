@@ -108,7 +108,7 @@ class History:
     async def put_notes(self, notes: Mapping[str, str]) -> None:
         """Add or replace documents."""
         rows = [{"symbol": symbol, "document": document} for symbol, document in notes.items()]
-        await self._store.write(lambda db: db.execute(_PUT_NOTE, rows).close())
+        await self._store.write(lambda db: db.execute(_PUT_NOTE, rows).close(), is_routine=True)
 
 
 def _row(message: Any) -> dict[str, Any]:

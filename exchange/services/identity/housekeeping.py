@@ -142,10 +142,13 @@ async def _drop_expired(ctx: Context[Config], store: Store, now: float) -> None:
         if change and change.held_since < now - HOLD_HOURS_MAX * 3600:
             await ctx.client.delete_record(CREDENTIAL_CHANGES, key, expected_version=record.version)
     is_old = ACTIVITY.c.ts_ns < int(now - SIGN_INS_KEPT_S) * NS_PER_S
-    await store.execute(ACTIVITY.delete().filter_by(kind=SIGN_IN).where(is_old))
-    await store.execute(REFRESH_TOKENS.delete().where(REFRESH_TOKENS.c.ends < now))
-    await store.execute(LINKS.delete().where(LINKS.c.expires < now))
-    await store.execute(DELIVERIES.delete().where(DELIVERIES.c.created < now - NOTICES_KEPT_S))
+    for expired in (
+        ACTIVITY.delete().filter_by(kind=SIGN_IN).where(is_old),
+        REFRESH_TOKENS.delete().where(REFRESH_TOKENS.c.ends < now),
+        LINKS.delete().where(LINKS.c.expires < now),
+        DELIVERIES.delete().where(DELIVERIES.c.created < now - NOTICES_KEPT_S),
+    ):
+        await store.execute(expired, is_routine=True)
 
 
 async def _slowly(items: Iterable[T]) -> AsyncIterator[T]:

@@ -433,7 +433,7 @@ class Context(Clients, Generic[C]):
             self.durability = Durability(store)
             await self.durability.examine()
             self.spawn(self.durability.keep_examining())
-        self.spawn(commit_reports.keep_reporting(client, count))
+        self.spawn(commit_reports.keep_reporting(client, count, reported.get(writer.place)))
         alarm = partial(self.alarm, "went back")
         self.spawn(commit_reports.hold_alarm(alarm, store.marks.get(LOST_AT, 0)))
 

@@ -82,7 +82,7 @@ class CommitCount:
 
     Attributes:
         row, key: its names in the database and in the log.
-        original: the number of the newest commit that the events may not give back.
+        original: the number of the newest commit that may hold what nothing gives back.
         buffered: one number in the file, for a service that commits to a log of its own first and
             compares the two itself. Setting it takes no system call. A loss clears it.
     """
@@ -143,6 +143,7 @@ class CommitCount:
             self.buffered[0] = 0
         own = (one.commits for one in known if one.writer == self._writer.name)
         self.commits = max([rows.get(self.row, 0), *own])
+        self.original = 0 if self._writer.is_derived else self.commits
         _put(db, self.row, self.commits + 1)
         return Loss.REBUILT if loss and is_empty and self._writer.is_derived else loss
 
@@ -170,10 +171,10 @@ class CommitCount:
         if not self._execute(db, _COUNT, known=self.commits, next=self.commits + 1).rowcount:
             raise self.lost()
 
-    def committed(self, *, follows_events: bool = False) -> None:
+    def committed(self, *, is_original: bool = True) -> None:
         """The database has acknowledged a counted transaction."""
         self.commits += 1
-        if not (follows_events or self._writer.is_derived):
+        if is_original and not self._writer.is_derived:
             self.original = self.commits
         self._save()
 

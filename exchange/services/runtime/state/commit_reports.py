@@ -16,7 +16,7 @@ from exchange.services.runtime.state.commit_count import CommitCount, Count, Los
 
 PERIOD_S = 30.0
 STEP_COMMITS = 100
-"""For commits that follow events. A report is one, so without a step an idle log would grow."""
+"""Of commits that are not original. A report causes some, so without a step an idle log grows."""
 
 REPORT_S = 1.0
 ALARM_S = 900.0
@@ -57,9 +57,9 @@ async def report(client: AsyncClient, count: CommitCount) -> bool:
     return True
 
 
-async def keep_reporting(client: AsyncClient, count: CommitCount) -> None:
-    """Report progress until cancelled."""
-    reported = count.commits
+async def keep_reporting(client: AsyncClient, count: CommitCount, logged: Count | None) -> None:
+    """Report progress since the count that the log has from this place, until cancelled."""
+    reported = logged.commits if logged and logged.writer == count.report.writer else 0
     while True:
         await asyncio.sleep(PERIOD_S)
         if count.original > reported or count.commits >= reported + STEP_COMMITS:

@@ -17,11 +17,18 @@ from exchange.services.runtime.state.store_errors import StoreUnavailable
 
 CHECK = "database-durability"
 PERIOD_S = 30.0
-# Without pg_monitor, `state` is NULL, but the rows are there.
-_SETTINGS = sa.text(
-    "SELECT current_setting('synchronous_commit'), current_setting('synchronous_standby_names'), "
-    "EXISTS (SELECT FROM pg_stat_replication WHERE state IS DISTINCT FROM 'backup')"
-)
+# These columns need no pg_monitor. Backups and logical subscribers never take over.
+_SETTINGS = sa.text("""
+    SELECT current_setting('synchronous_commit'), current_setting('synchronous_standby_names'),
+        EXISTS (
+            SELECT FROM pg_stat_replication
+            WHERE application_name NOT IN ('pg_basebackup', 'pg_receivewal')
+                AND NOT EXISTS (
+                    SELECT FROM pg_replication_slots
+                    WHERE active_pid = pid AND slot_type = 'logical'
+                )
+        )
+""")
 
 
 class Durability:

@@ -142,7 +142,7 @@ class Store:
             return loss
 
         loss = await self.write(load)
-        commits.committed()
+        commits.committed(is_original=False)
         self.commits = commits
         return loss
 
@@ -179,10 +179,12 @@ class Store:
         *,
         position: Position | Mapping[int, Position] | None = None,
         only_reads: bool = False,
+        is_routine: bool = False,
     ) -> T:
         """Run `work` in a transaction that also saves `position`, or those of some shards.
 
-        Work that `only_reads` takes its turn among the writes, and is not counted.
+        Work that `only_reads` takes its turn among the writes, and is not counted. Work that
+        `is_routine` recurs on an idle market and may be lost, so it causes no report to the log.
         """
         reached = {0: position} if isinstance(position, Position) else dict(position or {})
 
@@ -208,7 +210,7 @@ class Store:
             self.positions |= reached
             self._writes = writes
             if self.commits and not only_reads:
-                self.commits.committed(follows_events=bool(reached))
+                self.commits.committed(is_original=not (reached or is_routine))
             return result
 
         try:
@@ -269,9 +271,9 @@ class Store:
         """The rows of one query."""
         return await self.read(lambda db: db.execute(query).all())
 
-    async def execute(self, statement: sa.Executable) -> int:
+    async def execute(self, statement: sa.Executable, *, is_routine: bool = False) -> int:
         """Commit one statement; returns how many rows it changed."""
-        return await self.write(lambda db: db.execute(statement).rowcount)
+        return await self.write(lambda db: db.execute(statement).rowcount, is_routine=is_routine)
 
     async def purge(self) -> None:
         """Rewrite an SQLite database, so that its files hold no trace of deleted rows."""

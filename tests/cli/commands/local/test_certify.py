@@ -108,7 +108,7 @@ async def test_a_correct_client_is_certified():
 
     try:
         summary = await (member := Member()).follow(next_line)
-        assert summary["certified"], member.reasons
+        assert summary["certified"], str(member.reasons)
         assert (summary["passed"], await process.wait()) == (8, 0)
     finally:
         with suppress(ProcessLookupError):
@@ -118,8 +118,9 @@ async def test_a_correct_client_is_certified():
 async def test_each_mistake_fails_its_own_case():
     member = Member("replace", "bust", "reconnect")
     passed, summary = await examine(member)
+    reasons = str(member.reasons)
     failed = tuple(case for case, result in member.results.items() if result != "passed")
-    assert (failed, passed, summary["certified"]) == (member.mistakes, False, False), member.reasons
+    assert (failed, passed, summary["certified"]) == (member.mistakes, False, False), reasons
     assert "expected an open order to buy 50 ABC at 98.5" in member.reasons["replace"]
     assert "asks for sequence number '0'" in member.reasons["reconnect"]
 

@@ -31,7 +31,7 @@ from tests.conformance.postgres import pgbouncer, postgres
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.runtime.test_runtime import cross, idle
 from tests.service_rig import venue
-from tests.waiting import eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 ADD, ALL = sa.text("INSERT INTO s_notes VALUES (1)"), sa.text("SELECT * FROM s_notes")
 
@@ -121,8 +121,10 @@ async def test_a_report_causes_no_further_report(tmp_path, monkeypatch):
         ctx.ready()
         async for page in ctx.events(store.position):
             await store.write(lambda _: None, position=page.position)
+            await store.execute(ADD, is_routine=True)
 
     monkeypatch.setattr(commit_reports, "PERIOD_S", 0.01)
+    monkeypatch.setattr(commit_reports, "REPORT_S", TIMEOUT_S)
     async with venue(tmp_path, demo=False, s=Service(run)) as v:
         ctx = v.context("s")
         count = ctx.stores[0].commits
@@ -136,6 +138,16 @@ async def test_a_report_causes_no_further_report(tmp_path, monkeypatch):
         before = reported()
         await asyncio.sleep(0.2)
         assert reported() == before
+
+
+async def test_a_change_before_a_crash_is_reported_after_it(tmp_path, monkeypatch):
+    async with venue(tmp_path, demo=False, s=keeper()) as v:
+        await (store := v.context("s").stores[0]).execute(ADD)
+        monkeypatch.setattr(commit_reports, "PERIOD_S", 0.01)
+        await v.crash("s")
+        await eventually(lambda: v.context("s").records.count(COMMITS))
+        (logged,) = commit_reports.reported_counts(v.context("s").records, "s").values()
+        assert logged.commits >= store.commits.commits
 
 
 @pytest.mark.conformance
