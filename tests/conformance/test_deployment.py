@@ -291,7 +291,7 @@ def test_compose_accepts_its_file_and_the_services_theirs(monkeypatch):
 @pytest.mark.usefixtures("keys")
 def test_compose_passes_the_s3_credentials_to_all_but_the_arbiter(tmp_path, monkeypatch):
     monkeypatch.setenv("LOCKSTEP_USER", "1000:1000")
-    (tmp_path / "aws.env").write_text("AWS_ACCESS_KEY_ID=id\n")
+    (tmp_path / "aws.env").write_text("AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret\n")
     init = commands_of("venue/deployment.md", "## Compose").splitlines()[0]
     init += " --context compose --s3 s3://b/v --s3-credentials aws.env"
     subprocess.check_call(["bash", "-ec", init], cwd=tmp_path)
@@ -308,7 +308,7 @@ def test_compose_passes_the_s3_credentials_to_all_but_the_arbiter(tmp_path, monk
 
 @pytest.mark.usefixtures("keys")
 def test_the_chart_takes_the_s3_values_of_init(tmp_path):
-    (tmp_path / "aws.env").write_text("AWS_ACCESS_KEY_ID=id\n")
+    (tmp_path / "aws.env").write_text("AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret\n")
     init = "exchange init other --kubernetes trading --s3 s3://b/v --s3-credentials aws.env"
     subprocess.check_call(init.split(), cwd=tmp_path)
     text = render("-n", "trading", "-f", tmp_path / "other/values.yaml")
@@ -318,7 +318,8 @@ def test_the_chart_takes_the_s3_values_of_init(tmp_path):
     assert "s3://b/v/archive" in maps["lockstep-n1"]["data"]["config.toml"]
     assert "s3://b/v/history" in maps["lockstep-backoffice"]["data"]["config.toml"]
     assert list(objects(text, "Secret")[source["secretRef"]["name"]]["data"]) == [
-        "AWS_ACCESS_KEY_ID"
+        "AWS_ACCESS_KEY_ID",
+        "AWS_SECRET_ACCESS_KEY",
     ]
 
 
