@@ -39,7 +39,23 @@ def processes(data):
 
 def listening(data):
     """The venue's ports, according to the kernel."""
-    sockets = [one for process in processes(data) for one in process.net_connections("tcp")]
+    return {port for process in processes(data) for port in _ports_of(process)}
+
+
+def gateway_links(data):
+    """A node offers its link's port on each channel, so it takes a new one at each start."""
+    links = set()
+    for node in read_nodes(data):
+        api, peer = (int(address.rpartition(":")[2]) for address in (node.api, node.peer))
+        for process in processes(data):
+            if api in (ports := _ports_of(process)):
+                links |= (others := ports - {api, peer, api + 200})
+                assert len(others) <= 1, (node.name, ports)
+    return links
+
+
+def _ports_of(process):
+    sockets = process.net_connections("tcp")
     return {one.laddr.port for one in sockets if one.status == psutil.CONN_LISTEN}
 
 
@@ -69,7 +85,7 @@ def test_a_configured_port_wins_and_restarts_keep_the_others(tmp_path):
     fix = free_port()
     (tmp_path / "services.toml").write_text(f'[fix]\nlisten = "127.0.0.1:{fix}"\n')
     with venue(tmp_path, "--port=0") as printed:
-        ports, before = published(tmp_path), listening(tmp_path)
+        ports, before = published(tmp_path), listening(tmp_path) - gateway_links(tmp_path)
         with Client(Up(tmp_path).endpoint, operator="local", timeout=60) as client:
             primary = client.status().header.node
         (api,) = (node.api for node in read_nodes(tmp_path) if node.name == primary)
@@ -86,7 +102,7 @@ def test_a_configured_port_wins_and_restarts_keep_the_others(tmp_path):
         socket.create_connection(("127.0.0.1", ports["http"])).close()
     with venue(tmp_path):
         published(tmp_path)
-        assert listening(tmp_path) == before
+        assert listening(tmp_path) - gateway_links(tmp_path) == before
 
 
 @pytest.mark.parametrize(
