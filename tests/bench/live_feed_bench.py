@@ -18,13 +18,14 @@ from concurrent.futures import ThreadPoolExecutor
 import aiohttp
 
 from cli.local.demo_setup import MEMBERS
+from cli.local.local_auth import local_token
 from cli.local.local_exchange import read_endpoint
 from exchange.client import AsyncClient
 from exchange.services.itch.decode import decode
 from exchange.services.itch.mold import HEADER, split_messages
 from tests.bench.figures import percentile
 from tests.bench.whole.programs import Load
-from tests.bench.whole.venue import Setup, running
+from tests.bench.whole.venue import RECOMMENDED, Setup, running
 from tests.ouch_rig import Ouch, enter, frame, ouch_endpoint
 from tests.released_build import RELEASES, optimised_tree
 
@@ -69,7 +70,8 @@ async def watch_websocket(url, arrived):
 async def probe(data, seconds):
     """Milliseconds for each probe, by place."""
     endpoints = json.loads((data / "services.json").read_text())
-    async with AsyncClient(read_endpoint(data).endpoint, operator="bench") as admin:
+    caller = {"token": token} if (token := local_token(data)) else {"operator": "bench"}
+    async with AsyncClient(read_endpoint(data).endpoint, **caller) as admin:
         keys = [await admin.create_api_key(member=name) for name in MEMBERS[:2]]
         address = await ouch_endpoint(admin)
     maker, taker = [await Ouch.connect(address, k.ouch_username, k.ouch_password) for k in keys]
@@ -103,8 +105,8 @@ async def probe(data, seconds):
     return found
 
 
-def measure(tree, rate, seconds, directory):
-    with running(tree, Setup(), directory) as venue, ThreadPoolExecutor(1) as pool:
+def measure(tree, setup, rate, seconds, directory):
+    with running(tree, setup, directory) as venue, ThreadPoolExecutor(1) as pool:
         load = rate and pool.submit(venue.run_unwatched, Load("ouch", seconds + WARM_UP_S, rate))
         found = asyncio.run(probe(venue.data, seconds))
         if load and load.result().refused:
@@ -122,9 +124,10 @@ def main():
     builds = {"this build": None}
     if options.against:
         builds[options.against] = optimised_tree(options.against)
+    setup = Setup() if options.against else RECOMMENDED
     for rate in options.rates:
         for name, tree in builds.items():
-            found = measure(tree, rate, options.seconds, options.directory)
+            found = measure(tree, setup, rate, options.seconds, options.directory)
             print(
                 f"{name} beside {rate:,} orders/s, {len(found['ITCH'])} probes: p50, p90, p99 in ms"
             )

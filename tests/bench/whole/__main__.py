@@ -5,6 +5,7 @@ the machine. The release comes from LOCKSTEP_RELEASED_BUILD, or is built from gi
 Linux and g++, and for one row libquickfix-dev.
 
     python -m tests.bench.whole
+    python -m tests.bench.whole curve --recommended --runs 3 --plot latency.svg
     python -m tests.bench.whole sustained --alone --rate 20000 --seconds 10
 """
 
@@ -19,9 +20,10 @@ from pathlib import Path
 from statistics import median
 
 from tests.bench.machine import machine
+from tests.bench.whole.chart import latency_chart
 from tests.bench.whole.programs import program
 from tests.bench.whole.rows import PROTOCOLS, RELEASE, ROWS, THIS
-from tests.bench.whole.venue import SETUPS
+from tests.bench.whole.venue import RECOMMENDED, SETUPS
 from tests.released_build import optimised_tree
 
 
@@ -34,6 +36,8 @@ def parse(arguments):
     add = parser.add_argument
     add("rows", nargs="*", metavar="ROW", help="default: all")
     add("--alone", action="store_true", help="leave the release out")
+    add("--recommended", action="store_true", help="edition 0.4, keys and cash accounts; alone")
+    add("--plot", type=Path, metavar="SVG", help="draw the row `curve`")
     add("--runs", type=int, default=1, help="of each row; the medians are reported")
     add("--seconds", type=float, help="of each measurement")
     add("--rate", type=float, default=0, help="of the open loop; `sustained` then tries no other")
@@ -44,7 +48,11 @@ def parse(arguments):
     options = parser.parse_args(arguments)
     if unknown := set(options.rows) - set(ROWS):
         parser.error(f"no row is named {unknown.pop()}; there are {', '.join(ROWS)}")
+    if options.plot and "curve" not in (options.rows or ROWS):
+        parser.error("--plot needs the row curve")
     options.setup = SETUPS.get(options.setup)
+    if options.recommended:
+        options.setup, options.alone = (options.setup or RECOMMENDED)._replace(funded=True), True
     options.builds = {THIS: None} | ({} if options.alone else {RELEASE: optimised_tree(RELEASE)})
     return options
 
@@ -77,6 +85,8 @@ def main(arguments=None):
             print(f"{figure}: {summary(samples, references[figure])}")
         written = {"machine": machine(options.directory), **figures}
         (options.directory / "whole.json").write_text(json.dumps(written, indent=1) + "\n")
+    if options.plot:
+        options.plot.write_text(latency_chart(figures), encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -24,6 +24,7 @@ STEP = 1.4
 LONG_PRECISION = 1.2
 P99_MS_MAX = 500
 RATE_MIN = 50
+CURVE_RATES = (250, 500, 1000, 2000, 4000, 8000, 16_000, 32_000)
 
 
 def _venues(options, setup):
@@ -72,14 +73,21 @@ def _floor(options, setup, load):
     return result
 
 
-def _holds(name, venue, load):
+def _attempt(name, venue, load):
     try:
-        result, watch = _measure(f"{name} at {load.rate:,.0f}/s", venue, load)
+        return _measure(f"{name} at {load.rate:,.0f}/s", venue, load)
     except ConnectionError as error:
         print(f"  {name} at {load.rate:,.0f}/s: {error}")
-        return False
-    is_served = not result.refused and result.p99_ms < P99_MS_MAX
-    return is_served and result.rate > 0.95 * load.rate and not watch.behind()
+        return None, None
+
+
+def _is_served(load, result):
+    return not result.refused and result.p99_ms < P99_MS_MAX and result.rate > 0.95 * load.rate
+
+
+def _holds(name, venue, load):
+    result, watch = _attempt(name, venue, load)
+    return bool(result) and _is_served(load, result) and not watch.behind()
 
 
 def _search(name, venue, load):
@@ -234,6 +242,22 @@ def protocols(options):
                 yield f"{protocol} orders/s, 32 in flight", name, closed.rate, RELEASE
 
 
+def curve(options):
+    """Latency against load: the rate doubles until the venue no longer serves it."""
+    (setup,) = _setups(options, Setup())
+    for protocol in options.protocols or PROTOCOLS:
+        with running(None, setup, options.directory) as venue:
+            for rate in (x for x in CURVE_RATES if x <= (options.rate or math.inf)):
+                load = Load(protocol, options.seconds or PROBE_S, rate)
+                result, _ = _attempt(THIS, venue, load)
+                if not result:
+                    break
+                yield f"curve {protocol} p50", rate, result.p50_ms, None
+                yield f"curve {protocol} p99", rate, result.p99_ms, None
+                if not _is_served(load, result):
+                    break
+
+
 def fix_fsync(options):
     """FIX with `fix.fsync`, which edition 0.4 turns on, and without it."""
     for name, setup in (("without", Setup()), ("with fsync", Setup(fix_fsync=True))):
@@ -266,6 +290,6 @@ ROWS = {
     row.__name__.replace("_", "-"): row
     for row in (
         *(sustained, cpu, light_load, fix_rate, fix_quickfix, rest_rate, grpc_rate),
-        *(fix_beside, fix_fsync, ouch_tail, protocols, idle),
+        *(fix_beside, fix_fsync, ouch_tail, protocols, curve, idle),
     )
 }

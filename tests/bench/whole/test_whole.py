@@ -35,6 +35,16 @@ def test_every_protocol_and_the_floor_accept_all_orders(tmp_path, capsys):
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
+def test_the_curve_of_the_recommended_venue_is_drawn(tmp_path, capsys):
+    rows = ["curve", "--recommended", "--setup=single", "--seconds=0.2", "--rate=250"]
+    main([*rows, f"--plot={tmp_path}/curve.svg", f"--directory={tmp_path}"])
+
+    assert capsys.readouterr().out.count(", 0 of ") == len(PROTOCOLS)
+    assert (tmp_path / "curve.svg").read_text().count("<circle") == 2 * len(PROTOCOLS)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(300)
 @pytest.mark.skipif(not HAS_QUICKFIX, reason="needs libquickfix-dev")
 def test_the_outside_contenders_accept_all_orders(tmp_path, capsys):
     rows = ["fix-quickfix", "grpc-rate", "light-load", "--alone", "--setup=bare-single"]

@@ -20,7 +20,7 @@ from cli.bench.lag import SAMPLE_S, LagWatch
 from cli.local.cluster_files import lay_out
 from cli.local.config_edits import edited
 from cli.local.demo_setup import MEMBERS
-from cli.local.local_auth import local_token
+from cli.local.local_auth import SERVICES, local_token, token_path
 from cli.local.local_exchange import read_endpoint
 from cli.local.ports import free_ports
 from exchange.api.v1.runtime_service_pb2 import HeartbeatRequest
@@ -49,6 +49,7 @@ class Setup(NamedTuple):
 
     def __str__(self):
         nodes = "one node" if self.single else "cluster"
+        nodes += " of edition 0.4" * self.funded
         if self.gateway:
             return f"{nodes}, only {self.gateway}"
         return f"{nodes}, {'default' if self.services else 'no'} services"
@@ -60,6 +61,8 @@ SETUPS = {
     "bare-cluster": Setup(services=False),
     "bare-single": Setup(single=True, services=False),
 }
+RECOMMENDED = Setup(funded=True)
+"""The venue that the manual describes. Release 0.3.0 cannot run it."""
 
 
 class WatchWithDr(LagWatch):
@@ -97,6 +100,8 @@ class Venue:
         command = [*exchange, "service", "run", name, "--data", self.data.parent / name]
         command += ["--endpoints", read_endpoint(self.data).endpoint, "--set=companions=false"]
         command += [f"--set={name}.listen=127.0.0.1:{self._ports[name]}"]
+        if local_token(self.data):
+            command += ["--token-file", token_path(self.data, SERVICES)]
         with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
             try:
                 self._gateways.append(psutil.Process(process.pid))
