@@ -175,7 +175,11 @@ class Restore(NamedTuple):
             return
         try:
             if place.exists():
-                shutil.copy2(place, place.with_name(f"{place.name}.before-restore"))
+                kept = shutil.copy2(place, place.with_name(f"{place.name}.before-restore"))
+                self.notes.append(
+                    f"{place} differed from the backup's, and is kept as {kept}. "
+                    "Check that no revoked credential has come back"
+                )
             write_durably(place, restored.read_bytes(), PRIVATE)
         except OSError as error:
             self.notes.append(f"copy {restored} to {place} yourself: {error.strerror}")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from cli.commands.operations.backup import DIRECTORY, EXISTING, key_option
-from cli.commands.operations.venue_dr import RESUME, failback, promote, warn_unforked
+from cli.commands.operations.venue_dr import RESUME, REVOKE, failback, promote, warn_unforked
 from cli.framework import exit_codes
 from cli.framework.output import warn
 from cli.framework.times import MOMENT, show_time
@@ -247,7 +247,7 @@ def _carry_out(app: App, job: Restore, shard: str, given: dict[str, Any]) -> Non
         app.output.items("services", [{"service": name} for name in restored])
     for text in job.backup.manifest.left_out:
         warn(f"not in the backup: {text}")
-    for text in job.notes + ([] if given["services"] else [RESUME]):
+    for text in job.notes + ([] if given["services"] else [REVOKE, RESUME]):
         warn(text)
 
 

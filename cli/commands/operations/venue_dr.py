@@ -28,6 +28,10 @@ RESUME = (
     "`exctl shard settle`; then run `exctl resume --market --reason TEXT`. Withdrawals that a "
     "restore or promotion paused are resumed separately; the alarm of `funding` says how"
 )
+REVOKE = (
+    "keys, users and kill switches went back with the log. Repeat the revocations that were lost, "
+    "except those that `identity` lists in `exctl status` as applied again"
+)
 REASON = "failing back"
 STOP_S, WHOLE_S, POLL_S = 60.0, 3600.0, 0.25
 
@@ -77,6 +81,7 @@ def promote(app: App, reason: str, yes: bool) -> None:
         rows.append({**row, "generation": done.register.generation})
     app.output.items("promoted", rows)
     warn("a promoted node has the only copy of its log until `exctl venue failback`")
+    warn(REVOKE)
     warn(RESUME)
 
 
