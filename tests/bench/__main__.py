@@ -93,7 +93,7 @@ SECTIONS: dict[str, Bench] = {
     "flow": lambda report, where, quick: bench_flow(report, where, quick=quick),
 }
 ON_REQUEST = {"orders", "sizing"}
-"""Too long for a run of everything."""
+"""Too long for a run of everything. `orders` also needs about 6 GB of disk."""
 
 
 def main(arguments: list[str] | None = None) -> int:
