@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import inspect
 import json
+import re
 import typing
 from itertools import pairwise
 
@@ -21,6 +22,7 @@ from tests.manual.api_pages import grpc_page, python_page, rest_page
 from tests.tidy_source import ROOT
 
 PROGRAMS = {"exchange": exchange.main, "exctl": exctl.main}
+EDITION_LINK = "[edition](compatibility.md#editions)"
 
 
 def commands(command, name, parent=None):
@@ -75,7 +77,8 @@ def _section(title, path, struct):
             many = typing.get_origin(declared) in {tuple, list}
             nested += _section(f"`[[{name}]]`" if many else f"`[{name}]`", name, inner)
         elif name in DEFAULTS:
-            lines.append(f"| `{field.encode_name}` | by [edition](#editions) |")
+            value = json.dumps(DEFAULTS[name].values[-1])
+            lines.append(f"| `{field.encode_name}` | `{value}`, by {EDITION_LINK} |")
         elif default in (None, msgspec.NODEFAULT):
             lines.append(f"| `{field.encode_name}` | {'required' if field.required else 'unset'} |")
         else:
@@ -84,7 +87,8 @@ def _section(title, path, struct):
     return lines + nested
 
 
-def _editions():
+def compatibility_page():
+    """The page as it is written, with the table of editions between its two comments."""
     head = ["Setting", *EDITIONS, f"Under {EDITIONS[-1]}", "Safeguard"]
     rows = [
         [
@@ -95,9 +99,10 @@ def _editions():
         ]
         for key, row in DEFAULTS.items()
     ]
-    about = "The defaults that depend on the venue's [edition](../venue/editions.md)."
     table = [f"| {' | '.join(cells)} |" for cells in (head, ["---"] * len(head), *rows)]
-    return ["", "## Editions", "", about, "", *table]
+    page = (ROOT / "docs/reference/compatibility.md").read_text("utf-8")
+    before, start, _, end, after = re.split(r"(<!--.*-->)", page)
+    return "\n".join([before + start, "", *table, "", end + after])
 
 
 def configuration_page():
@@ -106,7 +111,6 @@ def configuration_page():
         "",
         "Generated from the code by `make docs`. Files are TOML. Unknown keys are refused, and",
         "relative paths start at the file's folder.",
-        *_editions(),
         *_section("node.toml", "", NodeConfig),
         *_section("services.toml", "", Settings),
     ]
@@ -164,6 +168,7 @@ def records_page():
 
 PAGES = {
     "reference/cli.md": cli_page,
+    "reference/compatibility.md": compatibility_page,
     "reference/configuration.md": configuration_page,
     "reference/records.md": records_page,
     "reference/python.md": python_page,
