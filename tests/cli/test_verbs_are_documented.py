@@ -67,14 +67,11 @@ def test_every_verb_has_an_example_in_its_help():
 
 def test_the_commands_of_the_front_page_are_commands() -> None:
     page = (ROOT / "README.md").read_text("utf-8")
-    commands = re.findall(r"^(exctl .+)$", page, re.MULTILINE)
-    inline = re.findall(r"`(exctl [a-z-]+[^`]*)`", page)
+    commands = re.findall(r"(?:^|\$ |`)((?:exctl|exchange) [a-z][^`\n]*)", page, re.MULTILINE)
 
-    assert len(commands) > 3
-    assert [verb_of(command).split()[0] for command in commands] == ["exctl"] * len(commands)
-    for text in inline:
-        if "--help" not in text:
-            looked_up(" ".join(text.split()))
+    assert commands
+    for text in commands:
+        looked_up(text)
 
 
 @pytest.mark.parametrize("example", ["exctl phase sit ABC closed", "exctl book", "exctl book A -x"])

@@ -9,8 +9,9 @@ import sys
 import pytest
 
 from tests.conformance.judges import judge_python
-from tests.e2e.test_tutorials import Shell, follow, install_wheel
+from tests.e2e.test_tutorials import follow, install_wheel, readme_section
 from tests.exchange.services.consolidator.rig import ccxt_access
+from tests.manual.shell import Shell
 from tests.tidy_source import ROOT
 from tests.waiting import eventually
 
@@ -72,3 +73,4 @@ def test_the_tutorial_catches_the_double_order(tmp_path):
     (packages / "judges.pth").write_text(str(judges))
 
     follow(Shell(tmp_path / "bot", programs), (ROOT / "docs/tutorials/bot-testing.md").read_text())
+    follow(Shell(tmp_path / "readme", programs), readme_section("Test a bot"))

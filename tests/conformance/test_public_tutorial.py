@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import re
-import sys
-from pathlib import Path
 
 import pytest
 from playwright.async_api import expect
@@ -14,7 +12,8 @@ from tests.conformance.browser import check_accessible, console, figure, rows
 from tests.conformance.customer_steps import approve, ask_for_link, enrol, go, send_details
 from tests.conformance.forms import click, complete, fill
 from tests.customer_rig import code_of
-from tests.e2e.test_tutorials import Shell
+from tests.e2e.test_tutorials import install_wheel
+from tests.manual.shell import Shell
 from tests.tidy_source import ROOT
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(900)]
@@ -27,8 +26,7 @@ def run_blocks(tmp_path):
     """Runs the page's next blocks of commands, and returns their output."""
     text = (ROOT / "docs/tutorials/public-venue.md").read_text().partition("## Start your own")[2]
     blocks = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
-    shell = Shell(tmp_path / "venue", Path(sys.executable).parent)
-    shell.run(f"export PYTHONPATH='{ROOT}'")
+    shell = Shell(tmp_path / "venue", install_wheel(tmp_path))
 
     async def run(count):
         printed = ""

@@ -1,21 +1,15 @@
-"""`docs/tutorials/walkthrough.md` is true: its commands print what it shows, on a real node."""
+"""The walkthrough has its parts, and the reader of transcripts notices differences."""
 
 from __future__ import annotations
 
 import re
-import shlex
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
-from tests.cli.conftest import Up, exchange, run, running
 from tests.manual.transcripts import Shown, agrees, shown
 from tests.tidy_source import ROOT
 
 PAGE = ROOT / "docs" / "tutorials/walkthrough.md"
-DATA = "var/data"
-"""The page's name for the data directory of its exchange."""
 
 WALKS = {
     "An opening auction": ("auction start", "auction uncross", "schedule set"),
@@ -24,31 +18,6 @@ WALKS = {
     "The breaker of the whole market": ("breaker set", "breaker index", "phase end-day"),
     "Pruning the log": ("snapshot create", "journal prune", "journal dump", "journal verify"),
 }
-
-
-@pytest.fixture
-def node(tmp_path: Path) -> Iterator[Up]:
-    """A fresh exchange on a free port."""
-    with running(tmp_path / "data") as found:
-        yield found
-
-
-@pytest.mark.slow
-def test_the_page_shows_what_happens(node: Up, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("EXCTL_CONFIG", "/nowhere/config.toml")
-    for step in shown(PAGE.read_text("utf-8")):
-        program, *words = shlex.split(step.command.replace(DATA, str(node.data)))
-        if program == "exchange":
-            done = exchange(*words)
-            status, output = done.returncode, done.stdout + done.stderr
-        else:
-            assert program == "exctl"
-            result = run("--endpoints", node.endpoint, *words)
-            status, output = result.exit_code, result.output
-
-        assert status == step.status, (step.command, output)
-        output = output.replace(str(node.data), DATA)
-        assert agrees(step.output, output), f"$ {step.command}\n{output}"
 
 
 def test_the_page_has_its_five_walks() -> None:

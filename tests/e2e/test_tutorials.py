@@ -15,45 +15,23 @@ from pathlib import Path
 
 import pytest
 
-from storage.data_directory import DataDirectory
+from tests.manual.shell import Shell
 from tests.manual.source_copy import copy_source
 from tests.manual.transcripts import agrees, shown
 from tests.tidy_source import ROOT
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
-SESSIONS = (["backtest"], ["stock-exchange"], ["crypto-venue", "connecting"])
+SESSIONS = (
+    ["getting-started"],
+    ["backtest"],
+    ["stock-exchange"],
+    ["crypto-venue", "connecting"],
+    ["walkthrough"],
+)
 """The pages of one list share a folder and a shell."""
 
 SAVED_FILE = re.compile(r"as\s`([\w.]+)`:\n\n```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-FREE_PORTS = '[web]\nlisten = "127.0.0.1:0"\n[fix]\nlisten = "127.0.0.1:0"\n'
-
-
-class Shell:
-    """Runs commands in a new folder, and keeps the variables that they export."""
-
-    def __init__(self, folder: Path, programs: Path) -> None:
-        folder.mkdir()
-        self.folder = folder
-        self._variables = {
-            "PATH": f"{programs}:{os.environ['PATH']}",
-            "HOME": str(folder),
-            "EXCTL_TIMEOUT": "120",
-        }
-
-    def run(self, command: str) -> tuple[int, str]:
-        """Return the exit status, and stdout merged with stderr."""
-        done = subprocess.run(
-            ["/bin/sh", "-c", f"{{ {command}\n}} 2>&1; status=$?; env -0 >&2; exit $status"],
-            cwd=self.folder,
-            env=self._variables,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        self._variables |= dict(pair.split("=", 1) for pair in done.stderr.split("\0")[:-1])
-        return done.returncode, done.stdout
 
 
 def install_wheel(folder: Path) -> Path:
@@ -74,10 +52,6 @@ def install_wheel(folder: Path) -> Path:
 
 
 def start_on_free_ports(shell: Shell, command: str) -> tuple[int, str]:
-    data = shell.folder / "var/data"
-    data.parent.mkdir()
-    DataDirectory.open(data, create=True).close()
-    (data / "services.toml").write_text(FREE_PORTS)
     status, output = shell.run(f"{command} --port 0")
     assert output.count("the native engine is not built") == 1, output
     return status, output
@@ -93,6 +67,26 @@ def follow(shell: Shell, page: str) -> None:
         status, output = run(shell, step.command)
         assert status == step.status, f"$ {step.command}\n{output}"
         assert agrees(step.output, output), f"$ {step.command}\n{output}"
+
+
+def readme_section(title: str) -> str:
+    return (ROOT / "README.md").read_text("utf-8").split(f"\n## {title}\n")[1].split("\n## ")[0]
+
+
+def test_the_first_trade_of_the_readme_fills(tmp_path):
+    shell = Shell(tmp_path / "demo", Path(sys.executable).parent)
+    try:
+        status, output = shell.run("exchange up --demo --detach --port 0")
+        assert status == 0, output
+        follow(shell, readme_section("Run a venue"))
+    finally:
+        shell.run("exchange down")
+
+
+def test_the_backtest_of_the_readme_is_that_of_the_tutorial():
+    steps = shown((ROOT / "docs/tutorials/backtest.md").read_text("utf-8"))
+
+    assert f"\n{next(steps).command}\n" in readme_section("Backtest a strategy")
 
 
 # One test, so that parallel workers do not each build the wheel.
