@@ -77,9 +77,6 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     ) -> dict[str, dict[str, str]]:
         """Fill an empty venue, and return each trader's key."""
         await list_contracts(operator, listings)
-        for one in listings:  # a test may move the price by any amount
-            if one.kind != "perpetual":
-                await operator.set_price_protection(one.symbol, 0)
         if self.maker_ppm or self.taker_ppm:
             await operator.set_fee_schedule(
                 FeeSchedule(maker_ppm=self.maker_ppm, taker_ppm=self.taker_ppm)

@@ -14,7 +14,15 @@ from exchange.api.v1.common_pb2 import Instrument
 from exchange.backtest import messages as m
 from exchange.backtest.messages import Levels, level_changes, merged
 from exchange.backtest.mirror import MAKER, ORDERS_PER_ACCOUNT, TAKER, UNLIMITED, Mirror
-from exchange.client import AsyncClient, cancel_order, instrument, new_id, new_order, replace_order
+from exchange.client import (
+    AsyncClient,
+    ClientError,
+    cancel_order,
+    instrument,
+    new_id,
+    new_order,
+    replace_order,
+)
 from exchange.client.messages import AccountLimits, MarginTier, Mark, PerpetualTerms
 from exchange.model.enums import ExecType, OrderFlag, Phase
 from exchange.model.money.margin import MARK_VALID_MAX_NS
@@ -146,6 +154,17 @@ async def list_contracts(operator: AsyncClient, prices: Mapping[m.Contract, Deci
         await operator.create_instrument(new)
         if one.kind == "perpetual":
             await _make_perpetual(operator, one, reference)
+        else:
+            await _allow_price_jumps(operator, one.symbol)
+
+
+async def _allow_price_jumps(operator: AsyncClient, symbol: str) -> None:
+    """A mirrored market moves by any amount, so price protection would reject its trades."""
+    try:
+        await operator.set_price_protection(symbol, 0)
+    except ClientError as error:
+        if error.reason != "RULES_VERSION_TOO_OLD":  # older rules have no protection
+            raise
 
 
 async def _make_perpetual(operator: AsyncClient, one: m.Contract, price: Decimal) -> None:

@@ -239,3 +239,18 @@ def test_a_paper_venue_refuses_an_inverse_contract_unless_a_release_ran_it(tmp_p
     (tmp_path / "b").write_text("time,venue,symbol,price,qty\n1709596800,bitmex,XBTUSD,3000,5\n")
     with pytest.raises(Refusal, match="XBTUSD is an inverse contract"):
         check(tmp_path / "b")
+
+
+@pytest.mark.parametrize("edition", ["0.3", "0.4"])
+async def test_a_paper_venue_follows_a_jump_of_the_recorded_price(tmp_path, edition):
+    jump = [
+        (1, DELETE, 2, 100, 10.04, SELL),
+        (1, ADD, 3, 50, 13.00, SELL),
+        (1, EXECUTE, 3, 20, 13.00, SELL),
+    ]
+    (recording,) = open_recordings(lobster(tmp_path, [*BOOK, *jump]))
+    async with venue(tmp_path / "venue", edition=edition) as rig:
+        paper = await paper_of(rig, [recording])
+        assert await paper.play((message, "TEST") for message in recording) == set()
+        await rig.client("alice").submit_order("TEST", "buy", 5, "13")
+        assert [level.qty for level in (await rig.operator().order_book("TEST")).asks] == [25]
