@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 from decimal import Decimal
 
 import pytest
@@ -237,6 +238,50 @@ async def test_a_foreign_transaction_of_the_hot_wallet_raises_the_venues_alarm(a
     await eventually(lambda: key in alarms.get("custody-chain", ""))
     await ann.desk.settle(key, "failed")
     assert await ann.desk.booked("USDT") == "500"
+
+
+async def test_a_completed_payout_that_reverts_after_a_reorganisation_is_left_to_staff(ann, chain):
+    height, key = chain.web3.eth.block_number, await ann.withdraw("2", "ETH")
+    await ann.reaches(key, "completed")
+    chain.kill()
+    chain.reorganise(height)
+    chain.rpc("anvil_setCode", OUTSIDE, "0x5f5ffd")  # REVERT(0, 0)
+    await chain.start()
+    await chain.mine_until(lambda: f"answers 422 to {key}" in chain.log())
+    assert await ann.desk.booked("ETH") == "8"
+    await ann.check_balances(ETH="10")
+
+
+async def test_a_payout_that_needs_too_much_gas_is_refunded(ann, chain):
+    writes = "".join(f"600160{slot:02x}55" for slot in range(15))  # SSTORE, 22,100 gas each
+    chain.rpc("anvil_setCode", OUTSIDE, f"0x{writes}")
+    chain.mine()
+    for address in (OUTSIDE, f"0x{1:040x}"):  # the second is a precompile
+        await ann.reaches(await ann.withdraw("2", "ETH", address), "failed")
+    assert await ann.desk.booked("ETH") == "10"
+
+
+async def test_reporting_again_restores_the_payments_that_the_venue_lost(ann, chain, tmp_path):
+    v, store = ann.desk.v, ann.desk.v.context("funding").data_dir
+    await v.stop("funding")
+    point, backup = v.fork_point(), shutil.copytree(store, tmp_path / "backup")
+    await v.restart("funding")
+    chain.pay("5", "ETH", ann.address)
+    await ann.reaches(await ann.withdraw("2", "ETH"), "completed")
+    await ann.has("13", "ETH")
+    chain.kill()
+    await v.stop("funding")
+    shutil.rmtree(store)
+    backup.rename(store)
+    await v.fork(point)
+    await v.host.shared.reference.sync()
+    await v.restart("funding")
+    await v.rewound()
+    assert await ann.desk.cash("ETH") == "10"
+    chain.configure(v.endpoints["http"])  # the fork restarted the web service
+    await chain.start("--report-again")
+    await ann.has("13", "ETH")
+    assert chain.holds("ETH", OUTSIDE) == Decimal("1.9")
 
 
 def order(key, coins=1):

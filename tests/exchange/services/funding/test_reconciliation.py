@@ -284,3 +284,32 @@ async def test_a_run_names_what_is_down(tmp_path, monkeypatch):
         monkeypatch.setattr(reconciler, "LEDGER_S", 0)
         shown = await exctl(d.v, "funding", "reconcile", code=1)
         assert "clearing service gave no ledger: no answer" in shown
+
+
+@pytest.mark.slow
+async def test_a_surplus_ends_a_stop_only_if_staff_ask_the_same_source(tmp_path):
+    async with funded(tmp_path, "clearing", reconcile_s=0.05) as d:
+
+        async def has_surplus():
+            return (await d.staff("ListReconciliations")).results[0].result == "surplus"
+
+        await d.report(incoming("a", "10"))
+        d.wallet.received = 9
+        await eventually(lambda: "shortfall" in alarms(d))
+        d.wallet.received = 11
+        await eventually(has_surplus)
+        assert (await stated(d, "10")).result == "matched"
+        assert "vault lacks 1 BTC" in await exctl(d.v, "funding", "stops")
+        await asked(d)
+        assert not (await d.staff("ListPayoutStops")).stops
+
+
+@pytest.mark.slow
+async def test_negative_equity_alone_stops_no_payout(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.report(incoming("a", "10"))
+        d.wallet.received, d.wallet.costs = 10, "1"
+        assert await asked(d) == ("matched", "9", "0")
+        assert "house:network-fees" in await exctl(d.v, "ledger", "balance-sheet")
+        await eventually(lambda: "insolvent" in d.v.context("clearing").alarms)
+        await d.reaches(await d.withdraw("1"), "completed")

@@ -1,0 +1,151 @@
+"""What the author of a custodian can rely on."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+
+import aiohttp
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
+
+from exchange.errors import ClientFault, OperatorFault
+from exchange.services.funding.addresses import check_address
+from exchange.services.funding.custody import CustodyUnavailable, HttpCustodian
+from exchange.services.funding.payment import Payment
+from exchange.services.runtime.outbound.webhooks import Signer
+from tests.exchange.services.funding.rig import ANN, SECRET, funded, incoming, signed
+from tests.service_rig import refusal
+from tests.waiting import eventually
+from tests.web_rig import web_venue
+
+KEY = "W" + "1" * 24
+
+
+def test_a_secret_is_text_or_base64_and_not_short():
+    for secret in (SECRET, f"whsec_{base64.b64encode(SECRET.encode()).decode()}"):
+        Signer(secret).verify(*signed({}).values())
+    with pytest.raises(OperatorFault, match="at least 16 bytes"):
+        Signer("fifteen letters")
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        {"id": "W" + "2" * 24, "status": "failed"},
+        {"id": KEY, "status": "absent"},
+        {"id": KEY, "status": "refused"},
+        {"id": KEY, "status": "failed", "padding": "x" * 16_384},
+        None,
+    ],
+)
+async def test_a_wrong_or_missing_answer_is_no_outcome(answer):
+    ended = asyncio.Event()
+
+    async def handle(_):
+        if answer is None:
+            await ended.wait()
+        return web.json_response(answer)
+
+    async with (
+        RawTestServer(handle, host="127.0.0.1") as server,
+        aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(None if answer else 0.05)) as http,
+    ):
+        vault = HttpCustodian("vault", str(server.make_url("/")), Signer(SECRET), http)
+        with pytest.raises(CustodyUnavailable):
+            await vault.withdrawal("send", Payment(KEY, "withdrawal", "alice", "ann", 1, "BTC", 1))
+        ended.set()
+
+
+async def test_callbacks_get_their_http_status(tmp_path):
+    async with funded(tmp_path, rig=web_venue) as d:
+        guest = await d.v.http()
+        for changes, signing, status in (
+            ({}, {"age_s": 200}, 200),
+            ({}, {}, 200),
+            ({}, {"age_s": 301}, 401),
+            ({}, {"secret": "another custodian's"}, 401),
+            ({"asset": "USD"}, {}, 403),
+            ({"amount": "6"}, {}, 422),
+            ({"reference": "b", "padding": "x" * 16_384}, {}, 400),
+        ):
+            parts = signed(incoming("a", "5") | changes, **signing)
+            body, headers = parts.pop("body"), {f"webhook-{x}": y for x, y in parts.items()}
+            await guest.post("/custody/vault", data=body, headers=headers, status=status)
+        await d.wire("100")
+        manual = {"type": "withdrawal", "id": await d.withdraw("10", asset="USD")}
+        assert await refusal(d.report(manual | {"status": "failed"})) == "NOT_YOURS"
+        assert (await d.booked(), await d.cash("USD")) == ("5", "90")
+
+
+async def test_a_withdrawal_that_is_paid_after_its_refund_is_debited_again(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "10"))
+        await d.reaches(key := await d.withdraw("2", address="bad"), "failed")
+        assert await d.booked() == "10"
+        for _ in range(2):
+            await d.report({"type": "withdrawal", "id": key, "status": "completed"})
+        assert await d.booked() == "8"
+        assert any(key in one for one in d.v.context("funding").notices.current())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cause", ["pause", "shortfall"])
+async def test_send_is_not_repeated_during_a_pause_or_shortfall(tmp_path, cause):
+    async with funded(tmp_path, "clearing") as d:
+        wallet = d.wallet
+
+        async def set_stop(*, is_on):
+            if cause == "pause":
+                await d.terms(withdrawals_paused=is_on)
+            else:
+                stated = {"asset": "BTC", "balance": "1" if is_on else "10"}
+                await d.staff("ReconcileCustody", statement=[stated])
+
+        await d.report(incoming("a", "10"))
+        wallet.is_down = True
+        key = await d.withdraw("2")
+        await eventually(lambda: key in d.v.context("funding").alarms.get("custody-vault", ""))
+        await set_stop(is_on=True)
+        for wallet.is_down in (True, False):  # first outwait a `send` that is on its way
+            await eventually(lambda n=wallet.calls: wallet.calls > n + 1 or wallet.orders)
+        assert not wallet.orders
+        await set_stop(is_on=False)
+        await d.reaches(key, "completed")
+        assert wallet.orders[key] == {
+            "type": "withdrawal.send",
+            "id": key,
+            "account": "alice/ann",
+            "asset": "BTC",
+            "network": "BTC",
+            "amount": "1.9",
+            "fee": "0.1",
+            "address": "home",
+            "memo": "",
+        }
+
+
+async def test_staff_settle_the_payments_of_a_removed_custodian(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "10"))
+        d.wallet.is_down = True
+        await d.reaches(key := await d.withdraw("2"), "sending")
+        await d.v.host.stop()
+        d.v.host = await d.v.start_services("funding", config={"funding": {"hold_hours": 0}})
+        await d.settle(key, "failed")
+        assert await d.booked() == "10"
+        assert await refusal(d.withdraw("2", d.admin, **ANN)) == "FAILED_PRECONDITION"
+
+
+@pytest.mark.parametrize(
+    ("address", "checked", "unchecked"),
+    [
+        ("0x5Aaeb6053F3E94C9b9A09f33669435E7Ef1BeAed", "ETH", "RSK"),
+        ("1NEDqZPvTWRaoho48qXuLLsrYomMXPAB7D", "TRC20", "SOL"),
+    ],
+)
+def test_the_network_decides_which_checksum_applies(address, checked, unchecked):
+    check_address(address, unchecked)
+    with pytest.raises(ClientFault, match="checksum"):
+        check_address(address, checked)
