@@ -21,6 +21,7 @@ validation:
 
 nav:
   - Overview: README.md
+  - Contents: contents.md
   - Tutorials:
       - tutorials/getting-started.md
       - tutorials/stock-exchange.md
@@ -120,9 +121,10 @@ nav:
       - reference/records.md
       - reference/limits.md
       - reference/performance.md
+      - reference/accuracy.md
       - reference/glossary.md
       - CHANGELOG.md
-      - reference/upgrade-notes.md
+      - reference/compatibility.md
   - Internals:
       - CONTRIBUTING.md
       - internals/architecture.md
@@ -133,3 +135,4 @@ nav:
       - internals/formats.md
       - internals/web-extending.md
       - internals/testing.md
+      - internals/promises.md

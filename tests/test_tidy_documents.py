@@ -70,3 +70,30 @@ def test_links_and_source_paths_of_the_manual_exist():
         broken += [f"{page.name}: {target}" for target in targets if not target.exists()]
 
     assert broken == []
+
+
+def test_the_contents_list_every_page():
+    docs = ROOT / "docs"
+    listed = re.findall(r"\]\((\w[\w/-]+\.md)\)", (docs / "contents.md").read_text("utf-8"))
+
+    assert sorted(listed) == sorted(str(page.relative_to(docs)) for page in docs.glob("*/*.md"))
+
+
+def test_the_guides_leave_older_versions_to_the_compatibility_page():
+    older = re.compile(
+        r"(?i)rules\s+(?:version\s+)?(?:[89]|10)\b|(?<![.\d])0\.[123]\.0\b|edition\W+0\.[23]"
+    )
+    guides = [
+        x for x in ROOT.glob("docs/*/*.md") if x.parent.name not in {"reference", "internals"}
+    ]
+    pages = [ROOT / "README.md", RULEBOOK, *guides]
+
+    assert [(x.name, hit) for x in pages for hit in older.findall(x.read_text("utf-8"))] == []
+
+
+def test_each_promise_names_a_test_that_exists():
+    page = (ROOT / "docs/internals/promises.md").read_text("utf-8")
+    named = re.findall(r"`(tests/[\w/]+\.py)::(\w+)`", page)
+
+    assert len(named) == page.count("::") > 0
+    assert [name for path, name in named if f"def {name}(" not in (ROOT / path).read_text()] == []
