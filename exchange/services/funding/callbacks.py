@@ -118,7 +118,13 @@ async def _withdrawal(payouts: Payouts, name: str, report: WithdrawalReport) -> 
         state = FAILED if report.status == FAILED else UNKNOWN
         await books.change(lost, kind=WITHDRAWAL, state=state, amount=amount, fee=fee)
         await books.ctx.notice(f"withdrawal {report.id} was restored from a report of {name}")
-    _require_custodian((await books.get(report.id)).custodian, name, report.id)
+    one = await books.get(report.id)
+    _require_custodian(one.custodian, name, report.id)
+    if (report.status, one.state) == (FAILED, COMPLETED):
+        await books.ctx.notice(
+            f"{name} reports the completed withdrawal {one.id} as failed. "
+            f"If it was not paid, refund {one.owner}"
+        )
     return await payouts.apply(report)
 
 

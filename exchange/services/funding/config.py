@@ -37,8 +37,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         proofs_kept: customers can check their balances in this many of the newest proofs.
         reconcile: compare the ledger with each custodian's balance on a schedule.
         reconcile_s: how often.
-        hold_hours: under edition 0.4, how long a customer cannot withdraw after a change of its
-            credentials.
+        hold_hours: how long a customer cannot withdraw after a change of its credentials.
     """
 
     database: str = ""

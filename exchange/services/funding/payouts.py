@@ -124,9 +124,8 @@ class Payouts:
         if payment.is_address_removed:
             raise refused(f"{payment.id} is not paid: {ADDRESS_REMOVED}; cancel or reject it")
         await self.pause.enforce()
-        require_open(self._ctx, payment.owner)
-        require_no_kill_switch(self._ctx, payment.owner)
-        require_no_hold(self._ctx, payment.owner)
+        if block := self._account_block(payment):
+            raise block
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
         if payment.custodian in self.custodians and is_short(records, payment.asset):
@@ -199,12 +198,26 @@ class Payouts:
             gone = (
                 ADDRESS_REMOVED if one.is_address_removed else "" if one.address else ADDRESS_LOST
             )
-            verb: Verb = "send" if one.state == SENDING and is_open and not gone else "status"
+            is_due = one.state == SENDING and is_open and not gone
+            block = self._account_block(one) if is_due else None
+            verb: Verb = "send" if is_due and not block else "status"
             ask = self.custodians[one.custodian].withdrawal
             outcome = await ask("cancel" if self._is_stopped(one) else verb, one)
             if outcome.status == "absent" and gone:  # its `send` may be on the way
                 outcome = replace(await ask("cancel", one), reason=gone)
             await self.books.exclusively(partial(self.apply, outcome))
+            if block and outcome.status == "absent":
+                raise block
+
+    def _account_block(self, one: Payment) -> ClientFault | None:
+        """Why no custodian may be told to pay out of this account now."""
+        try:
+            require_open(self._ctx, one.owner)
+            require_no_kill_switch(self._ctx, one.owner)
+            require_no_hold(self._ctx, one.owner)
+        except ClientFault as block:
+            return block
+        return None
 
     def _is_stopped(self, one: Payment) -> bool:
         records = self._ctx.records

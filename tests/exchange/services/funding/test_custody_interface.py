@@ -91,7 +91,7 @@ async def test_a_withdrawal_that_is_paid_after_its_refund_is_debited_again(tmp_p
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("cause", ["pause", "shortfall"])
+@pytest.mark.parametrize("cause", ["pause", "shortfall", "kill switch", "disabled"])
 async def test_send_is_not_repeated_during_a_pause_or_shortfall(tmp_path, cause):
     async with funded(tmp_path, "clearing") as d:
         wallet = d.wallet
@@ -99,6 +99,11 @@ async def test_send_is_not_repeated_during_a_pause_or_shortfall(tmp_path, cause)
         async def set_stop(*, is_on):
             if cause == "pause":
                 await d.terms(withdrawals_paused=is_on)
+            elif cause == "kill switch":
+                call = "EngageKillSwitch" if is_on else "ReleaseKillSwitch"
+                await d.staff(call, target={"scope": "KILL_SCOPE_ACCOUNT", **ANN}, reason="theft")
+            elif cause == "disabled":
+                await d.admin.update_account("alice", "ann", "disabled" if is_on else "active")
             else:
                 stated = {"asset": "BTC", "balance": "1" if is_on else "10"}
                 await d.staff("ReconcileCustody", statement=[stated])
@@ -111,6 +116,8 @@ async def test_send_is_not_repeated_during_a_pause_or_shortfall(tmp_path, cause)
         for wallet.is_down in (True, False):  # first outwait a `send` that is on its way
             await eventually(lambda n=wallet.calls: wallet.calls > n + 1 or wallet.orders)
         assert not wallet.orders
+        if cause in {"kill switch", "disabled"}:
+            assert cause in d.v.context("funding").alarms["custody-vault"]
         await set_stop(is_on=False)
         await d.reaches(key, "completed")
         assert wallet.orders[key] == {
@@ -124,6 +131,16 @@ async def test_send_is_not_repeated_during_a_pause_or_shortfall(tmp_path, cause)
             "address": "home",
             "memo": "",
         }
+
+
+async def test_staff_hear_of_a_paid_withdrawal_that_then_fails(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "10"))
+        await d.reaches(key := await d.withdraw("2"), "completed")
+        failure = {"type": "withdrawal", "id": key, "status": "failed"}
+        assert await refusal(d.report(failure)) == "CONFLICT"
+        assert await d.booked() == "8"
+        assert any(key in one for one in d.v.context("funding").notices.current())
 
 
 async def test_staff_settle_the_payments_of_a_removed_custodian(tmp_path):
