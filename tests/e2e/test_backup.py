@@ -89,6 +89,11 @@ def test_a_time_selects_the_last_entry_up_to_it(saved):
     assert [restore_point(backup, time_ns=time_ns + step) for step in (-1, 0)] == [4, 5]
 
 
+def test_a_restore_warns_of_lost_revocations(saved, tmp_path):
+    result = run("backup", "restore", str(saved.backup), "--data", str(tmp_path))
+    assert "Repeat the revocations" in result.stderr
+
+
 def test_an_open_service_database_is_restored_as_committed(saved, tmp_path):
     offline("backup", "restore", saved.backup, "--data", tmp_path)
     with closing(sqlite3.connect(tmp_path / "services/books/books.db")) as database:

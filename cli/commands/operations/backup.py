@@ -18,6 +18,10 @@ from cli.local.local_exchange import DEFAULT_PORT
 if TYPE_CHECKING:
     from exchange.node.backup.layout import Backup
 
+REVOKE = (
+    "keys, users and kill switches went back with the log. Repeat the revocations that were lost, "
+    "except those that `identity` lists in `exctl status` as applied again"
+)
 DIRECTORY = click.Path(file_okay=False, path_type=Path)
 EXISTING = click.Path(exists=True, file_okay=False, path_type=Path)
 
@@ -182,6 +186,7 @@ def restore(
         warn(f"services will rebuild from the log; their newer state is in {root / SET_ASIDE}")
     if (root / RESTORED_CONFIG).exists():
         warn(f"review and rename {root / RESTORED_CONFIG}: it may name the original's databases")
+    warn(REVOKE)
     if venue:
         warn(f"once every shard is there, start them with: exchange up --data {venue}")
     else:

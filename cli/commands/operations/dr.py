@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cli.commands.operations.backup import REVOKE
 from cli.commands.operations.status import ask_nodes, register_cells
 from cli.framework import exit_codes
 from cli.framework.confirm import confirm
@@ -112,6 +113,7 @@ def promote(app: App, node: str, halted: bool, reason: str, yes: bool) -> None:
 
     done = app.drive(ask)
     app.output.record(done, {"log index": done.log_index, **register_cells(done.register)})
+    warn(REVOKE)
     warn(
         f"{told.node} has the only copy of the log. To restore replication and fail back, "
         "see docs/venue/disaster-recovery.md; generation = "

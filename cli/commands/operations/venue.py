@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from cli.commands.operations.backup import DIRECTORY, EXISTING, key_option
-from cli.commands.operations.venue_dr import RESUME, REVOKE, failback, promote, warn_unforked
+from cli.commands.operations.backup import DIRECTORY, EXISTING, REVOKE, key_option
+from cli.commands.operations.venue_dr import RESUME, failback, promote, warn_unforked
 from cli.framework import exit_codes
 from cli.framework.output import warn
 from cli.framework.times import MOMENT, show_time

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from cli.commands.operations.backup import EXISTING
+from cli.commands.operations.backup import EXISTING, REVOKE
 from cli.framework import exit_codes
 from cli.framework.confirm import confirm
 from cli.framework.output import warn
@@ -27,10 +27,6 @@ RESUME = (
     "the market is halted until an operator resumes it: check `exctl status` and, with shards, "
     "`exctl shard settle`; then run `exctl resume --market --reason TEXT`. Withdrawals that a "
     "restore or promotion paused are resumed separately; the alarm of `funding` says how"
-)
-REVOKE = (
-    "keys, users and kill switches went back with the log. Repeat the revocations that were lost, "
-    "except those that `identity` lists in `exctl status` as applied again"
 )
 REASON = "failing back"
 STOP_S, WHOLE_S, POLL_S = 60.0, 3600.0, 0.25

@@ -180,6 +180,7 @@ def test_the_loss_is_told_before_the_dr_node_is_promoted(running: Running) -> No
     assert "lost by promoting it: 5 entries" in refused.stderr
     assert running.twin.reasons == []
     result = exctl(running, "-o", "json", "dr", "promote", "--reason", "fire", "--yes")
+    assert "Repeat the revocations" in result.stderr
     assert "fail back" in result.stderr
     assert "generation = 2" in result.stderr
     done = json.loads(result.stdout)
