@@ -119,6 +119,10 @@ def _node(directory: Path, network: NamespaceNetwork, name: str, kind: str) -> L
 
 def _mount(place: Path) -> None:
     _do("mount", "-t", "tmpfs", "-o", DISK, f"{PREFIX}{os.getpid()}", str(place))
+    # On the full disk itself, the node's report of its fault would be cut at the end of a page.
+    output = place.resolve().with_name(f"{place.name}.log")
+    output.touch()
+    (place / "node.log").symlink_to(output)
 
 
 def _unmount(place: Path) -> None:

@@ -124,7 +124,7 @@ def test_a_disk_is_full_to_the_last_byte_and_its_content_outlives_the_site(tmp_p
     finally:
         site.leave()
     assert not disk.is_mount()
-    assert sorted(path.name for path in disk.iterdir()) == ["kept", "more"]
+    assert sorted(path.name for path in disk.iterdir()) == ["kept", "more", "node.log"]
     assert not list(NAMED.glob(f"lockstep-{os.getpid()}-*"))
 
 
@@ -138,8 +138,8 @@ def test_an_interrupted_run_cleans_up(tmp_path: Path, number: signal.Signals) ->
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
-    logs = "lockstep-chaos-*/run/nodes/n1/node.log"
-    until(lambda: run.poll() is not None or list(tmp_path.glob(logs)), "no node was started")
+    data = "lockstep-chaos-*/run/nodes/n1/data"
+    until(lambda: run.poll() is not None or list(tmp_path.glob(data)), "no node was started")
     assert run.poll() is None
     run.send_signal(number)
     try:
