@@ -123,7 +123,7 @@ async def _withdrawal(payouts: Payouts, name: str, report: WithdrawalReport) -> 
     if (report.status, one.state) == (FAILED, COMPLETED):
         await books.ctx.notice(
             f"{name} reports the completed withdrawal {one.id} as failed. "
-            f"If it was not paid, refund {one.owner}"
+            f"If it was not paid, refund {one.owner}, unless the money is reported as a deposit"
         )
     return await payouts.apply(report)
 

@@ -78,8 +78,9 @@ class Notices:
         return [text for at, text in self._dated if at > time.time() - NOTICE_S]
 
     def add(self, text: str) -> None:
-        """Store one. Blocks."""
-        self._dated = [*self._dated, (time.time(), text)][-NOTICES_MAX:]
+        """Store one, or renew it, so that repeats push out no other. Blocks."""
+        others = (one for one in self._dated if one[1] != text)
+        self._dated = [*others, (time.time(), text)][-NOTICES_MAX:]
         write_durably(self._path, msgspec.json.encode(self._dated))
 
     def remove(self, text: str) -> None:

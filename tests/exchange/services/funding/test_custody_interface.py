@@ -138,9 +138,10 @@ async def test_staff_hear_of_a_paid_withdrawal_that_then_fails(tmp_path):
         await d.report(incoming("a", "10"))
         await d.reaches(key := await d.withdraw("2"), "completed")
         failure = {"type": "withdrawal", "id": key, "status": "failed"}
-        assert await refusal(d.report(failure)) == "CONFLICT"
+        for _ in range(2):
+            assert await refusal(d.report(failure)) == "CONFLICT"
         assert await d.booked() == "8"
-        assert any(key in one for one in d.v.context("funding").notices.current())
+        assert sum(key in one for one in d.v.context("funding").notices.current()) == 1
 
 
 async def test_staff_settle_the_payments_of_a_removed_custodian(tmp_path):
