@@ -37,7 +37,7 @@ DEFAULTS: Final = {
         _FROM_04, "a new account spends only what it holds", is_safeguard=True
     ),
     "price_protection": Default(
-        _FROM_04, "an incoming order trades within 10 % of the valuation price"
+        _FROM_04, "an incoming order trades at most 10 % worse than the valuation price"
     ),
     "credential_rule": Default(
         _FROM_04,

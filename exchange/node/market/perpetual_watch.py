@@ -22,7 +22,7 @@ PERIOD_S = 1.0
 NAMES_SHOWN = 10
 _STALE = (
     "no current index price for {}: funding and liquidation wait, and orders can only reduce; "
-    "check `exctl consolidated sources`, then run `exctl marks set` "
+    "check `exctl consolidated sources SYMBOL`, then run `exctl marks set SYMBOL` "
     "with --from-sources or --index"
 )
 _EMPTY = (
