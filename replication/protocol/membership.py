@@ -82,12 +82,14 @@ class Membership:
             self._propose(f"{', '.join(silent)} left", left)
         elif len(left) == 1 and not self._one_is_enough():
             self._bring_spare(left)
-        elif state.committed > state.register.committed and self._is_note_due:
+        elif primary.needs_confirmation or self._is_note_due:
             state.propose(COMMIT_NOTE)
 
     @property
     def _is_note_due(self) -> bool:
-        return self._state.now_ns - self._noted_ns >= self._state.timing.commit_note
+        state = self._state
+        is_old = state.now_ns - self._noted_ns >= state.timing.commit_note
+        return is_old and state.committed > state.register.committed
 
     # Data nodes that hold everything that may be committed; never a fenced one.
     def _may_join(self, peer: Progress) -> bool:

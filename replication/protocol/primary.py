@@ -5,6 +5,8 @@ What may be acknowledged and served while this node leads. Rules:
 - Rule 1: an entry is committed when it is flushed here and on every member that counts, in this
   epoch. Who counts: the in-sync set of the newest register value this leadership knows, and from
   the moment it is proposed also who is about to be added.
+- Rule 4: a member that has restarted may run on an old copy of its disk, and have forgotten a
+  promise. Its flushes count only once a later register change shows that this node still leads.
 - With fewer than two copies nothing is committed, unless `on_single_copy` is "continue", an
   operator accepted it, or the cluster has only one data node.
 - Reads and feeds are served while every other member answered a heartbeat that was sent less than
@@ -64,6 +66,8 @@ class Primary:
         self._flushed = state.tail.durable_index
         self._registered_ns = state.now_ns  # newest moment at which the register answered here
         self._offers = 0
+        self._boots = {name: link.hello.boot_id for name, link in state.links.items() if link.hello}
+        self._counts_from: dict[str, int] = {}  # register version, by member that has restarted
 
     def begin(self) -> None:
         """Announce the leadership and ask every peer for its log position."""
@@ -104,11 +108,18 @@ class Primary:
         """
         return max(self._state.committed, self.began_at)
 
+    @property
+    def needs_confirmation(self) -> bool:
+        """Whether a member that has restarted waits for a change of the register (rule 4)."""
+        return max(self._counts_from.values(), default=0) > self._state.register.version
+
     def match_of(self, name: str) -> int:
         """A member's flushed index; 0 unless it is streaming with its listed incarnation."""
         peer = self.peers.get(name)
         state = self._state
         if peer is None or peer.stage is not Stage.STREAMING:
+            return 0
+        if self._counts_from.get(name, 0) > state.register.version:
             return 0
         listed = state.register.in_sync.get(name)
         if listed is None and state.change.pending is not None:
@@ -165,6 +176,10 @@ class Primary:
             peer.takes_all = old.takes_all
         peer.takes_all |= name in self.counted()  # a spare that has reconnected
         self.peers[name] = peer
+        if self._boots.get(name) != hello.boot_id and name in self.counted():
+            pending = state.change.pending  # it may have won before the restart
+            self._counts_from[name] = (pending.new if pending else state.register).version + 1
+        self._boots[name] = hello.boot_id
         if hello.promised > state.epoch:
             self.bump_to = max(self.bump_to, hello.promised + 1)
             return
