@@ -96,6 +96,7 @@ class NodeState:
         self.committed_told = 0  # newest entry that any node, or the register, called committed
         self.applied_index = 0
         self.links: dict[str, Link] = {}
+        self.boots_at_takeover: dict[str, int] = {}  # of the peers, when it was proposed
         self.last_heard: dict[str, int] = {}
         self.alarms: dict[str, str] = {}
         self.out: list[Effect] = []

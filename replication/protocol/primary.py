@@ -66,7 +66,7 @@ class Primary:
         self._flushed = state.tail.durable_index
         self._registered_ns = state.now_ns  # newest moment at which the register answered here
         self._offers = 0
-        self._boots = {name: link.hello.boot_id for name, link in state.links.items() if link.hello}
+        self._boots = dict(state.boots_at_takeover)
         self._counts_from: dict[str, int] = {}  # register version, by member that has restarted
 
     def begin(self) -> None:
@@ -114,12 +114,17 @@ class Primary:
         return max(self._counts_from.values(), default=0) > self._state.register.version
 
     def match_of(self, name: str) -> int:
+        """A member's flushed index, as far as it counts for a commit."""
+        return 0 if self._is_unconfirmed(name) else self._flushed_on(name)
+
+    def _is_unconfirmed(self, name: str) -> bool:
+        return self._counts_from.get(name, 0) > self._state.register.version
+
+    def _flushed_on(self, name: str) -> int:
         """A member's flushed index; 0 unless it is streaming with its listed incarnation."""
         peer = self.peers.get(name)
         state = self._state
         if peer is None or peer.stage is not Stage.STREAMING:
-            return 0
-        if self._counts_from.get(name, 0) > state.register.version:
             return 0
         listed = state.register.in_sync.get(name)
         if listed is None and state.change.pending is not None:
@@ -278,7 +283,8 @@ class Primary:
                 name
                 for name in self.counted()
                 if state.plan.kind(name) == DATA
-                and self.match_of(name) == tail.last_index == state.committed
+                and self._flushed_on(name) == tail.last_index
+                and (state.committed == tail.last_index or self.needs_confirmation)
             ]
             if level and not self.is_stepping_aside:
                 self._registered_ns = state.now_ns - state.timing.shrink + state.timing.retry
@@ -306,7 +312,7 @@ class Primary:
         until = state.now_ns + state.timing.lease
         for name in self.counted():
             peer = self.peers.get(name)
-            if peer is None or not peer.echo_ns:
+            if peer is None or not peer.echo_ns or self._is_unconfirmed(name):
                 return 0
             until = min(until, peer.echo_ns + state.timing.lease)
         return until

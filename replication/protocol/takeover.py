@@ -152,6 +152,7 @@ class Takeover:
             fields["on_single_copy"] = state.plan.on_single_copy
         if fence:
             fields["fenced"] = {**state.register.fenced, **fence}
+        state.boots_at_takeover = {n: k.hello.boot_id for n, k in state.links.items() if k.hello}
         state.propose("takeover", **fields)
 
     # The earliest time at which this node may attempt a takeover.

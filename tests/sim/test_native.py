@@ -41,7 +41,7 @@ def test_a_deposed_primary_with_a_quorum_does_not_shorten_the_dr_loss_bound():
 @pytest.mark.parametrize("first", [0, RECONFIGURATION_SEEDS.start, PROMOTION_SEEDS])
 def test_a_large_share_goes_through_grants_and_no_invariant_breaks(first: int) -> None:
     done: Counter[str] = Counter()
-    for seed in range(first, first + often(12, thorough=30)):
+    for seed in range(first, first + often(20, thorough=30)):
         outcome = run(seed, native=True)
         assert not outcome.violation, f"{outcome.violation}\nreplay: {outcome.replay()}"
         done += outcome.figures
