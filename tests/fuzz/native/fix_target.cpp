@@ -29,7 +29,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   write_trailer(checksum(framed), trailer);
   read(framed.append(trailer, kTrailerBytes));
   std::string out;
-  if (layout.write(raw, {size % 40, static_cast<int64_t>(size << 56), size % 19}, {}, out) && out.find(kSoh) != out.npos)
+  Values values;
+  if (!read_fields(raw, layout.known, values)) return 0;
+  if (layout.write(values, {size % 40, static_cast<int64_t>(size << 56), size % 19}, {}, out) && out.find(kSoh) != out.npos)
     std::abort();
   return 0;
 }

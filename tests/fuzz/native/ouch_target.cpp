@@ -135,7 +135,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       auto send = [&](uint32_t id, View packets) { return uncounted[id] += count_packets(packets), bytes.empty(); };
       orders.answer(desk.apply(draft->entry), send, [] { return uint64_t{0}; });
     }
-    require(orders.draft(++index, 0, 0) || !orders.has_work(), "the loop would spin");
+    auto no_gateways = [](auto&, uint64_t) {};
+    require(orders.draft(++index, 0, 0, no_gateways) || !orders.has_work(), "the loop would spin");
   });
   orders.give_back_all(), take_page();
   return 0;
