@@ -9,7 +9,8 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -104,6 +105,17 @@ class Trader:
         self._again: deque[Command] = deque()
         self._number = 0
         self._stopping = False
+        self._unpaused = asyncio.Event()
+        self._unpaused.set()
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Send nothing meanwhile."""
+        self._unpaused.clear()
+        try:
+            yield
+        finally:
+            self._unpaused.set()
 
     def pace(self, share: float) -> None:
         """Trade at this share of the full rate from now on."""
@@ -129,6 +141,7 @@ class Trader:
                     else:
                         self._answered(command, result.reports)
                 await asyncio.sleep(len(commands) / self._rate)
+                await self._unpaused.wait()
             self.reconnects = session.reconnects
 
     async def run_singles(self) -> None:
@@ -148,6 +161,7 @@ class Trader:
                 else:
                     self._answered(command, outcome.reports)
                 await asyncio.sleep(1 / self._rate)
+                await self._unpaused.wait()
 
     def _take(self, count: int) -> list[Command]:
         """Commands to send now: those to repeat first, then new ones; noted as sent."""

@@ -23,6 +23,7 @@ import random
 import time
 from collections import Counter
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -270,7 +271,11 @@ class Kill9:
 
     async def _replay_from_genesis(self) -> Checker:
         fresh = Checker()
-        await asyncio.to_thread(self._take_entries, fresh, self._checker.log_index)
+        # Orders sent now would meet no kill and lengthen the next replay, exponentially.
+        with ExitStack() as pauses:
+            for trader in self._traders.values():
+                pauses.enter_context(trader.paused())
+            await asyncio.to_thread(self._take_entries, fresh, self._checker.log_index)
         own = self._checker.engine
         fresh.check_digest(own.applied_index, own.digest().hex(), own.events_digest().hex())
         self.summary.full_replays += 1
