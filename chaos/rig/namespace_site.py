@@ -44,7 +44,8 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
 
     def leave() -> None:
         while mounted:
-            _unmount(mounted.pop())
+            if (place := mounted.pop()).is_mount():
+                _unmount(place)
         network.close()
 
     try:
@@ -56,8 +57,8 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
         (directory / SECRETS_KEY_FILE).write_text(secrets.token_hex(32), "ascii")
         for node in nodes:
             node.directory.mkdir(parents=True)
+            mounted.append(node.directory)  # first, because a signal may interrupt the mount
             _mount(node.directory)
-            mounted.append(node.directory)
     except BaseException:
         leave()
         raise

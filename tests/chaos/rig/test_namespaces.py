@@ -131,14 +131,15 @@ def test_a_disk_is_full_to_the_last_byte_and_its_content_outlives_the_site(tmp_p
 @root
 @needs_tools
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_an_interrupted_run_cleans_up(tmp_path: Path, number: signal.Signals) -> None:
+@pytest.mark.parametrize("made", ["n1", "n1/data"], ids=["mounting", "running"])
+def test_an_interrupted_run_cleans_up(tmp_path, number, made):
     run = subprocess.Popen(
         [sys.executable, "-u", "-m", "chaos", "netns", "--faults", "9"],
         env={**os.environ, "PYTHONPATH": str(Path(__file__).parents[3]), "TMPDIR": str(tmp_path)},
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
-    data = "lockstep-chaos-*/run/nodes/n1/data"
+    data = f"lockstep-chaos-*/run/nodes/{made}"
     until(lambda: run.poll() is not None or list(tmp_path.glob(data)), "no node was started")
     assert run.poll() is None
     run.send_signal(number)
