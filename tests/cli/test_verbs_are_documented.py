@@ -65,13 +65,16 @@ def test_every_verb_has_an_example_in_its_help():
     assert lacking == []
 
 
-def test_the_commands_of_the_front_page_are_commands() -> None:
+def test_the_commands_of_the_front_page_are_commands(monkeypatch, tmp_path):
     page = (ROOT / "README.md").read_text("utf-8")
     commands = re.findall(r"(?:^|\$ |`)((?:exctl|exchange) [a-z][^`\n]*)", page, re.MULTILINE)
 
     assert commands
+    monkeypatch.chdir(tmp_path)
+    for name in ("dip.py", "quotes.csv"):
+        (tmp_path / name).touch()
     for text in commands:
-        looked_up(text)
+        verb_of(text)
 
 
 @pytest.mark.parametrize("example", ["exctl phase sit ABC closed", "exctl book", "exctl book A -x"])
