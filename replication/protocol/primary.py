@@ -111,7 +111,7 @@ class Primary:
     @property
     def needs_confirmation(self) -> bool:
         """Whether a member that has restarted waits for a change of the register (rule 4)."""
-        return max(self._counts_from.values(), default=0) > self._state.register.version
+        return any(map(self._is_unconfirmed, self._counts_from))
 
     def match_of(self, name: str) -> int:
         """A member's flushed index, as far as it counts for a commit."""

@@ -18,14 +18,13 @@ from concurrent.futures import ThreadPoolExecutor
 import aiohttp
 
 from cli.local.demo_setup import MEMBERS
-from cli.local.local_auth import local_token
 from cli.local.local_exchange import read_endpoint
 from exchange.client import AsyncClient
 from exchange.services.itch.decode import decode
 from exchange.services.itch.mold import HEADER, split_messages
 from tests.bench.figures import percentile
 from tests.bench.whole.programs import Load
-from tests.bench.whole.venue import RECOMMENDED, Setup, running
+from tests.bench.whole.venue import RECOMMENDED, Setup, credentials, running
 from tests.ouch_rig import Ouch, enter, frame, ouch_endpoint
 from tests.released_build import RELEASES, optimised_tree
 
@@ -70,8 +69,7 @@ async def watch_websocket(url, arrived):
 async def probe(data, seconds):
     """Milliseconds for each probe, by place."""
     endpoints = json.loads((data / "services.json").read_text())
-    caller = {"token": token} if (token := local_token(data)) else {"operator": "bench"}
-    async with AsyncClient(read_endpoint(data).endpoint, **caller) as admin:
+    async with AsyncClient(read_endpoint(data).endpoint, **credentials(data)) as admin:
         keys = [await admin.create_api_key(member=name) for name in MEMBERS[:2]]
         address = await ouch_endpoint(admin)
     maker, taker = [await Ouch.connect(address, k.ouch_username, k.ouch_password) for k in keys]

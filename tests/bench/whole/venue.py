@@ -205,6 +205,10 @@ def _merge(table, changes):
             table[key] = value
 
 
+def credentials(data):
+    return {"token": token} if (token := local_token(data)) else {"operator": "bench"}
+
+
 @contextmanager
 def running(tree, setup, directory):
     """`exchange up` of the source tree `tree`, or of this one for None."""
@@ -224,8 +228,7 @@ def running(tree, setup, directory):
                 [*exchange, "up", "--detach", "--port=0", "--data", data, *flags]
             )
             start_s = time.monotonic() - began
-            caller = {"token": local_token(data)} if setup.funded else {"operator": "bench"}
-            with Client(read_endpoint(data).endpoint, timeout=60, **caller) as client:
+            with Client(read_endpoint(data).endpoint, timeout=60, **credentials(data)) as client:
                 venue = Venue(data, client, start_s)
                 if setup.funded:
                     venue.fund()
