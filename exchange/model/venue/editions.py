@@ -70,11 +70,21 @@ DEFAULTS: Final = {
     "tested_ccxt_venues": Default(
         _FROM_04, "the router refuses to start with a ccxt exchange that has no tested profile"
     ),
+    "check_venue_terms": Default(
+        _FROM_04, "the router leaves out a FIX or ccxt venue with another currency or multiplier"
+    ),
+    "keep_maker_pnl": Default(_FROM_04, "a hosted maker's max_loss counts across restarts"),
+    "guard_mergers": Default(
+        _FROM_04, "a merger cannot go ex at once if options or indices cannot follow to its shard"
+    ),
     "fix_order_source": Default(
         _FROM_03, "a FIX order records its session, so only that can retry it"
     ),
     "fix.id_scope": Default(("member", "session", "session"), "a ClOrdID belongs to its session"),
     "fix.keep_parties": Default(_FROM_03, "FIX reports carry the order's parties"),
+    "fix.reject_long_parties": Default(
+        _FROM_04, "a FIX order whose parties do not all fit is rejected"
+    ),
     "fix.strict_fields": Default(
         _FROM_04, "a FIX order with a field that cannot be applied is rejected", is_safeguard=True
     ),

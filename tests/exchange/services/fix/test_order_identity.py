@@ -94,7 +94,7 @@ async def test_a_setting_restores_the_members_ids(tmp_path):
 
 @pytest.mark.slow
 async def test_parties_and_a_bust_are_the_same_for_every_session(tmp_path):
-    async with gateway(tmp_path, "orders", reject_long_parties=True) as v:
+    async with gateway(tmp_path, "orders") as v:
         fix, copy = await trader(v), await trader(v, "COPY", (9406, "Y"))
         kept = "448=C1,T7|447=D,D|452=3,36|523=A9|803=10|526=s"
         sent = "453=1|448=C1|447=D|452=3|802=1|523=A9|803=10|526=s"
