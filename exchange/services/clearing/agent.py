@@ -52,7 +52,7 @@ TICK_S = 30.0
 
 _ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED", "UNKNOWN_RECORD", "ALREADY_ENGAGED"})
 _PER_CUSTOMER = frozenset({"copy_controls", "link_accounts", "port_balances"})
-_UNLOGGED = frozenset({"merge_indices", "empty_wallets"})
+_UNLOGGED = frozenset({"merge_indices", "empty_wallets", "fund_writer"})
 
 
 class _Work(NamedTuple):

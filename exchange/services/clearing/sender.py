@@ -17,7 +17,7 @@ from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import Effect, Leg
 from exchange.services.clearing.books.views import owner
-from exchange.services.clearing.shortfalls import cover_debits
+from exchange.services.clearing.shortfalls import cover_debits, cover_overdraft
 from exchange.services.runtime import Context, Shard
 
 
@@ -73,6 +73,12 @@ class Sender:
                 **owner(self._market, account),
             )
         )
+
+    async def fund_writer(self, option: int, account: int) -> None:
+        """Fetch from its other shards what a writer has paid. A repeat does no harm."""
+        listed = self._market.instruments[option]
+        to = self._ctx.shard_of(self._symbol(listed.option.underlying_id))
+        await cover_overdraft(self._ctx, self._market, to, (account, listed.currency), self._reason)
 
     async def empty_wallets(self, account: int) -> None:
         """Move what its perpetuals do not need back to an account's cash. A repeat does no harm."""

@@ -58,6 +58,16 @@ async def cover_debits(
                 ctx.log.warning("shard %s cannot fund %s: %s", shard.name, reason, error.message)
 
 
+async def cover_overdraft(
+    ctx: Context[Any], market: Market, to: Shard, balance: tuple[int, str], reason: str
+) -> None:
+    """As `cover_debits`, for a cash account and asset that the engine has already debited."""
+    account, asset = balance
+    here = await _balance(to, owner(market, account), asset)
+    free = _amount(here.cash) - _amount(here.reserved)
+    await cover_debits(ctx, market, to, [Leg(account, asset, free)], reason)
+
+
 async def require_at_home(ctx: Context[Any], member: str, asset: str, amount: str) -> None:
     """Refuse collateral that the home shard lacks, and say which shards have the funds."""
     first = (await ctx.home.client.portfolios(member))[0]

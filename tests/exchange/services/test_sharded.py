@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import asynccontextmanager
+from functools import partial
 from unittest import mock
 
 import pytest
@@ -14,7 +15,8 @@ from cli.local.ports import free_port
 from exchange.api.v1 import identity_service_pb2 as identity
 from exchange.api.v1 import surveillance_service_pb2 as surveillance
 from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
-from exchange.client import ClientError, kill_target
+from exchange.client import ClientError, RefusedError, kill_target
+from exchange.client.messages import AccountLimits
 from exchange.config.node_config import ChaosConfig
 from exchange.errors import OperatorFault
 from exchange.services.runtime.link import cluster_link
@@ -380,8 +382,43 @@ async def test_a_dividend_is_owed_and_paid_on_the_shard_of_its_symbol(tmp_path):
         await desk.reconcile()
 
 
-async def test_options_and_indices_do_not_follow_a_merger_to_another_shard(tmp_path):
+async def test_an_early_exercise_draws_on_the_writers_other_shards(tmp_path):
+    async with both(tmp_path, "clearing") as v:
+        desk, shards = Desk(tmp_path, v.admin, v.client), await v.admin.shard_clients()
+        await desk.option("C", "90")
+        await desk.configure(instruments={"C": {"cash_settled": True}})
+        await desk.shares("bob", "ABC", 100)
+        await desk.trade("alice bob 1 C 3")
+        limits = AccountLimits(account_type="ACCOUNT_TYPE_CASH")
+        await v.admin.set_account_limits("bob", "bob", limits)
+        await shards["s2"].adjust_cash("bob", "bob", "USD", "900", reason="deposit")
+        await desk.of("alice").call("ExerciseOption", symbol="C", qty="1")
+        await desk.idle()
+        cash = [(await one.portfolios("bob"))[0].balances[0].cash for one in shards.values()]
+        assert cash == ["0", "200"]
+        await desk.reconcile()
+
+
+async def test_a_merger_to_another_shard_says_beforehand_what_cannot_follow(tmp_path):
     async with both(tmp_path, "clearing", each=["marketdata"]) as v:
+        desk = Desk(tmp_path, v.admin, v.client)
+        merge = partial(desk.announce, "ABC", "merger", 1, new_symbol="XYZ", ratio="4")
+        await v.admin.define_index("IDX", ["ABC", "BTC-USD"])
+        with pytest.raises(RefusedError, match="ABC leaves IDX without a successor"):
+            await merge(ex_date="today")
+        await desk.option("C", "90")
+        with pytest.raises(RefusedError, match="options on ABC are closed out"):
+            await merge(ex_date="today")
+        assert "ABC leaves IDX without a successor" in await merge(ex_date="2199-01-01")
+        await v.admin.move_symbol("XYZ", "s1")
+        assert "unless XYZ stays on" in await merge(ex_date="2199-01-02")
+        assert "shard" not in await merge(ex_date="today")
+        (index,) = await v.admin.indices()
+        assert {one.symbol for one in index.constituents} == {"BTC-USD", "XYZ"}
+
+
+async def test_options_and_indices_do_not_follow_a_merger_to_another_shard(tmp_path):
+    async with both(tmp_path, "clearing", each=["marketdata"], edition="0.3") as v:
         desk = Desk(tmp_path, v.admin, v.client)
         await desk.option("C", "90")
         await desk.trade("alice bob 2 C 3")
@@ -389,7 +426,7 @@ async def test_options_and_indices_do_not_follow_a_merger_to_another_shard(tmp_p
         summary = await desk.announce(
             "ABC", "merger", 1, ex_date="today", new_symbol="XYZ", ratio="4"
         )
-        assert "options on ABC cannot be moved to XYZ" in summary
+        assert "options on ABC are closed out" in summary
         assert await desk.balances("alice") == {"USD": "1400"}  # 10 in the money, bought at 3
         (index,) = await v.admin.indices()
         assert [one.symbol for one in index.constituents] == ["BTC-USD"]

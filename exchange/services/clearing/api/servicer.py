@@ -28,6 +28,7 @@ from exchange.services.clearing.accounts.client_document import (
 from exchange.services.clearing.accounts.report import Report
 from exchange.services.clearing.api import listings, price_preview
 from exchange.services.clearing.api.listings import Scope
+from exchange.services.clearing.api.merger_check import merger_warning
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import views
 from exchange.services.clearing.books.engine_balances import BREAKS_MAX
@@ -81,7 +82,19 @@ class Servicer:
     ListEntitlements = partialmethod(_read, listings.entitlements)
     SetClearingRules = RunSettlement = RetryClearingCommands = SetFinalPrice = _submit
     BuyIn = CompensateFail = _submit
-    AnnounceCorporateAction = CancelCorporateAction = _submit
+    CancelCorporateAction = _submit
+
+    async def AnnounceCorporateAction(
+        self, request: pb.AnnounceCorporateActionRequest, call: Call
+    ) -> Any:
+        """Schedule an action, and say what a merger would leave behind."""
+        key = scoped_id(request, call)
+        await self._keeper.sync()
+        is_retry = await self._keeper.look(lambda books: books.history.request(key))
+        warning = "" if is_retry else await merger_warning(self._keeper, request)
+        answer = await self._submit(request, call)
+        answer.summary += warning and f"; warning: {warning}"
+        return answer
 
     async def summarize(self, request: Any) -> str:
         """Refuse an invalid request before it waits for approval, and spell out what ids name."""
@@ -91,6 +104,15 @@ class Servicer:
         if isinstance(request, pb.DeclareDefaultRequest):
             return (await self._affordable(request)).summary
         await self._keeper.sync()
+        if isinstance(request, pb.AnnounceCorporateActionRequest) and (
+            warning := await merger_warning(self._keeper, request)
+        ):
+            terms = request.action
+            cash = terms.amount and f" and {terms.amount} in cash"
+            return (
+                f"Merge {terms.symbol} into {terms.new_symbol} at {terms.ratio}{cash}, "
+                f"ex {terms.ex_date}. Warning: {warning}."
+            )
         return await self._keeper.look(partial(_summary, request))
 
     async def PreviewDefault(

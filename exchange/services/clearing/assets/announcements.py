@@ -77,29 +77,15 @@ def announce(books: Books, request: pb.AnnounceCorporateActionRequest) -> Plan:
             )
 
     def apply() -> str:
-        stranded = _stranded_options(books, instrument, action)
         books.actions.put(action.id, action)
         corporate_actions.advance(books)
-        warnings = [*action_dates.warnings(books, action), *stranded]
+        warnings = action_dates.warnings(books, action)
         return (
             f"action {action.id}: {kind} of {action.symbol}, ex {action.ex_date}, "
             f"record {action.record_date}, pay {action.pay_date}"
         ) + "".join(f"; warning: {one}" for one in warnings)
 
     return apply
-
-
-def _stranded_options(books: Books, target: Instrument, action: Action) -> list[str]:
-    """A warning if a merger's options cannot follow their share."""
-    acquirer = books.market.instruments[action.acquirer or action.instrument]
-    is_apart = action.kind == "merger" and not books.market.share_shard(target, acquirer)
-    if not (is_apart and options.written_on(books, target)):
-        return []
-    warning = (
-        f"the options on {target.symbol} cannot be moved to {acquirer.symbol} unless that is on "
-        "their shard by the ex-date (`exctl shard move`)"
-    )
-    return [warning]
 
 
 def cancel(books: Books, request: pb.CancelCorporateActionRequest) -> Plan:

@@ -8,7 +8,7 @@ from fractions import Fraction
 from math import ceil
 
 from exchange.api.v1 import clearing_service_pb2 as pb
-from exchange.model.enums import AssetClass, OptionType
+from exchange.model.enums import AssetClass, InstrumentStatus, OptionType
 from exchange.model.market.corporate_action import OptionExercised
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import AccountType
@@ -52,8 +52,24 @@ def book(books: Books, events: Sequence[OptionExercised]) -> None:
     bought = {one.account_id: one.underlying_qty for one in events if one.underlying_qty}
     legs = purchase(option, {one.account_id: -one.qty for one in events}, events[0].price)
     strike = events[0].underlying_price
+    payoff = events[0].price if books.has_rules_11(option) else 0
+    contracts, sales = {one.account_id: one.qty for one in events}, []
+    if payoff and option.option.option_type == OptionType.CALL and not has_ended(books, asset):
+        spot = Fraction(option.option.strike_price + payoff, 10**option.price_decimals)
+        prices = round(spot * 10**asset.price_decimals), payoff
+        sales = payment_in_shares(books, option, contracts, legs, prices)
     books.book("exercise", option.symbol, legs + delivery(asset, bought, strike))
     defer_delivery(books, asset, bought, strike)
+    books.post("exercise", option.symbol, sales)
+    for account, qty in contracts.items():
+        if books.shards and payoff and qty < 0 and _is_cash(books, account):
+            reason = f"assignment of {option.symbol}"
+            books.command("fund_writer", reason, option=option.instrument_id, account=account)
+
+
+def has_ended(books: Books, asset: Instrument) -> bool:
+    """Whether an underlying can no longer be delivered."""
+    return asset.status == InstrumentStatus.RETIRED or 0 < asset.expiry_ts_ns <= books.now_ns
 
 
 def delivery(asset: Instrument, bought: Mapping[int, int], strike: int) -> list[Leg]:
@@ -141,7 +157,8 @@ def payment_in_shares(
     sales, holders = [], [key for key in sorted(cash) if in_cash[key] > 0]
     due = {key: in_cash[key] * gain for key in holders}
     for writer in (key for key in sorted(cash) if in_cash[key] < 0 and _is_cash(books, key)):
-        cover = min(ceil(-in_cash[writer] * size), max(_free(books, writer, option)[1], 0))
+        assigned = -in_cash[writer]
+        cover = min(ceil(assigned * size), max(_free(books, writer, option, assigned)[1], 0))
         for holder in holders:
             funds = cash[holder] if _is_cash(books, holder) else cover * value
             lacking = min(-cash[writer], due[holder], funds, cover * value)
@@ -163,8 +180,11 @@ def _is_cash(books: Books, account: int) -> bool:
     return books.market.account_types.get(account) == AccountType.CASH
 
 
-def _free(books: Books, account: int, option: Instrument) -> tuple[int, int]:
-    """The cash and the underlying that neither amounts owed nor other written options need."""
+def _free(books: Books, account: int, option: Instrument, assigned: int = 0) -> tuple[int, int]:
+    """The cash and the underlying that neither amounts owed nor other written options need.
+
+    `assigned` contracts of a live option need no cover any more.
+    """
     market, currency = books.market, option.currency
     asset = market.instruments[option.option.underlying_id]
     total = books.free_total if books.has_rules_11(option) else books.total
@@ -176,6 +196,8 @@ def _free(books: Books, account: int, option: Instrument) -> tuple[int, int]:
     held = total(account, unit_of(asset)) // unit_size(asset)
     for other in (market.instruments[key] for key in books.expiries):
         written = -books.total(account, unit_of(other))
+        if other.instrument_id == option.instrument_id:
+            written -= assigned
         if written <= 0 or not other.option.underlying_id or other.currency != currency:
             continue
         if other.option.option_type == OptionType.PUT:

@@ -8,7 +8,7 @@ from fractions import Fraction
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.model.enums import ExerciseStyle, InstrumentStatus, OptionType
+from exchange.model.enums import ExerciseStyle, OptionType
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing import fields
@@ -132,12 +132,8 @@ def _pays_cash(books: Books, option: Instrument) -> bool:
     return (
         books.rules.of(option).cash_settled
         or exercises.contract_size(option, asset).denominator > 1
-        or _has_ended(books, asset)
+        or exercises.has_ended(books, asset)
     )
-
-
-def _has_ended(books: Books, asset: Instrument) -> bool:
-    return asset.status == InstrumentStatus.RETIRED or 0 < asset.expiry_ts_ns <= books.now_ns
 
 
 def intrinsic(option: Instrument, spot: Fraction) -> Fraction:
@@ -169,7 +165,12 @@ def _exercise(
     bought = {account: direction * qty * int(size) for account, qty in closed.items()}
     legs = purchase(option, {account: -qty for account, qty in in_cash.items()}, payoff)
     legs += purchase(option, closed, 0) + exercises.delivery(asset, bought, strike)
-    if books.has_rules_11(option) and not _has_ended(books, asset) and spot and direction < 0:
+    if (
+        books.has_rules_11(option)
+        and not exercises.has_ended(books, asset)
+        and spot
+        and direction < 0
+    ):
         price = round(spot * 10**asset.price_decimals)
         legs += exercises.payment_in_shares(books, option, in_cash, legs, (price, payoff))
     books.post("exercise", option.symbol, legs)

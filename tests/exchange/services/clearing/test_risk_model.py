@@ -244,3 +244,29 @@ async def test_a_covered_writer_without_cash_pays_in_shares(
     await desk.trade("mm1 mm2 1 ABC 103")
     await desk.go(10)
     assert (await desk.balances("alice"), await desk.balances("bob")) == (holder, writer)
+
+
+@pytest.mark.parametrize(
+    ("deposit", "holder", "writer"),
+    [
+        ("102", {"ABC": "13", "USD": "61"}, {"ABC": "187", "USD": "42"}),
+        ("2", {"ABC": "12", "USD": "3"}, {"ABC": "188"}),
+    ],
+)
+async def test_an_early_exercise_in_cash_overdraws_no_covered_writer(desk, deposit, holder, writer):
+    await desk.option("C", "90")
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await account(desk, "alice", "cash", deposit)
+    await account(desk, "bob", "cash", "1")
+    await desk.shares("bob", "ABC", 200)
+    await desk.trade("alice bob 2 C 0.01")
+    await desk.trade("mm1 mm2 1 ABC 103")
+    await exercise(desk, "alice", "C")
+    await desk.idle()
+    await lose_database(desk)
+    assert await desk.balances("bob") == writer | {"C": "-1"}
+    assert await desk.balances("alice") == holder | {"C": "1"}
+    await exercise(desk, "alice", "C")
+    await desk.idle()
+    assert float(await money(desk, "bob", "cash")) >= 0
+    await desk.reconcile()
