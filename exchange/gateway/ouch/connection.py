@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault, ExchangeError, NotServing, Overloaded
 from exchange.feeds.readers import soupbintcp as soup
-from exchange.gateway.ouch.changes import conversion_of, is_valid_size, refusal_of, repeats
+from exchange.gateway.ouch.changes import Refusal, conversion_of, is_valid_size, refusal_of, repeats
 from exchange.gateway.ouch.fanout import Fanout
 from exchange.gateway.ouch.intake import Intake
 from exchange.gateway.ouch.loan import Loan
@@ -27,11 +28,13 @@ from exchange.gateway.ouch.logins import Proof
 from exchange.gateway.ouch.messages import TOKEN_BYTES, Port
 from exchange.gateway.ouch.open_orders import note_open_orders
 from exchange.gateway.ouch.reports import Reports
-from exchange.gateway.ouch.requests import Requests, has_time_to_live
+from exchange.gateway.ouch.requests import Requests, has_time_to_live, is_full_cancel
+from exchange.gateway.ouch.shared_tokens import SHARED, open_under
 from exchange.gateway.ouch.stream import Stream
 from exchange.gateway.ouch.wire_transport import WireTransport
 from exchange.gateway.session.logged_session import close_session, open_session
 from exchange.model.batches.batch import Outcome
+from exchange.model.event import CancelRejected
 from exchange.model.orders.terms import NOTHING_CHANGED
 from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.access.access_log import ORIGIN, Origin
@@ -120,6 +123,7 @@ class Connection(asyncio.Protocol):
         self._stream: Stream | None = None
         self._loan: Loan | None = None
         self._opening: asyncio.Task[tuple[int, Outcome]] | None = None
+        self._missed: deque[CancelRejected] = deque()
         self._tasks: set[asyncio.Task[None]] = set()
         self._ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()
 
@@ -395,6 +399,7 @@ class Connection(asyncio.Protocol):
         view = await self._order_of(token)
         own = view and reports.as_own(view.order, self._core.last_seq)
         if not (view and own and own.leaves_qty) or reports.port.split(own.cl_ord_id)[0] != token:
+            await self._change_shared(message)
             return
         order_id = 0 if own is view.order else own.order_id
         listed = self._core.directory.instrument(own.instrument_id)
@@ -416,6 +421,40 @@ class Connection(asyncio.Protocol):
             await self._submit_later(self._requests.reduce(request, own.order_qty, order_id), 1)
             await self._drain()
 
+    async def _change_shared(self, message: bytes) -> None:
+        """A token that finds no open order may still be that of independent accounts' orders."""
+        order_ids = await open_under(self._core, self._reports, _token(message))
+        if is_full_cancel(message):
+            await self._cancel(order_ids)
+        elif order_ids:
+            self._say(SHARED)
+            if self._reports.is_strict:
+                refusal = self._requests.refuse(message, Refusal("O", SHARED), order_ids[0])
+                await self._submit_later(refusal, 1)
+
+    def _on_miss(self, event: CancelRejected) -> None:
+        own = self._requests.cancel_prefix, self._reports.port.prefix
+        if event.cl_ord_id.startswith(own):
+            self._missed.append(event)
+            if len(self._missed) == 1:  # not from within the fan-out
+                asyncio.get_running_loop().call_soon(self._wait, self._follow_misses)
+
+    async def _follow_misses(self) -> None:
+        """As `_change_shared`, for requests that went straight to the engine."""
+        while self._missed:
+            event = self._missed[0]
+            token = self._reports.port.split(event.orig_cl_ord_id)[0]
+            order_ids = await open_under(self._core, self._reports, token)
+            if not event.is_replace:
+                await self._cancel(order_ids)
+            elif order_ids:
+                self._say(SHARED)
+            self._missed.popleft()
+
+    async def _cancel(self, order_ids: list[int]) -> None:
+        for order_id in order_ids:
+            await self._submit_later(self._requests.cancel(order_id), 1)
+
     async def _log_in(self, login: soup.Login) -> None:
         code = soup.SESSION_NOT_AVAILABLE
         try:
@@ -432,7 +471,7 @@ class Connection(asyncio.Protocol):
                 self.origin.record("refusal", f"username {login.username!r}: {error}")
                 self._write(self._soup.reject(code))
             raise
-        self._is_reading_orders = True
+        self._is_reading_orders, self._reports.on_miss = True, self._on_miss
         if self._core.native and isinstance(self._transport, WireTransport):
             self._loan = Loan(
                 self,

@@ -64,7 +64,7 @@ class Loan:
 
     @property
     def _is_plain(self) -> bool:
-        return not (self._reports.adopted.pattern or self.wire.queued())
+        return not (self._reports.adopted.pattern or self._reports.scopes or self.wire.queued())
 
     def has_heard(self) -> bool:
         """Whether the client has sent anything since the last call, or waits to be read."""

@@ -17,11 +17,13 @@ FIRST_PAGE, PAGE = 64, 512
 
 
 async def note_open_orders(core: Core, reports: Reports) -> None:
-    """Note whether there is any, and the ids of the reduced ones. Others are not decoded."""
+    """Note whether there is any, the ids of the reduced ones, and the independent accounts."""
     port, after, limit = reports.port, 0, FIRST_PAGE
     prefix = re.escape(port.prefix.encode())
     pattern = re.compile(prefix)
     reduced = re.compile(b"%s[ -~]{%d}" % (prefix, TOKEN_BYTES + 1))
+    accounts = map(core.directory.account, core.directory.account_ids(port.member_id))
+    after_first = pattern if any(one and one.independent for one in accounts) else reduced
     while True:
         views, after = await core.query(partial(_page, port.member_id, pattern, after, limit))
         if not after:
@@ -31,7 +33,7 @@ async def note_open_orders(core: Core, reports: Reports) -> None:
             if port.owns(port.member_id, view.order.cl_ord_id):
                 reports.replaced.doubt_unseen()
                 reports.note(view.order)
-                pattern = reduced
+                pattern = after_first
 
 
 def _page(

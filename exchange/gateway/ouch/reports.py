@@ -7,7 +7,7 @@ every node, so a change here must keep the number of packets for each event.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, get_args
 
 from msgspec.structs import replace
@@ -32,6 +32,7 @@ from exchange.native.topics import CODEC
 _IGNORED = frozenset({R.DUPLICATE_CL_ORD_ID, R.UNKNOWN_ORDER, R.TOO_LATE})
 """OUCH does not answer a used token, or a request about an order that is gone."""
 
+_MISSED = frozenset({R.AMBIGUOUS_CL_ORD_ID, R.UNKNOWN_ORDER, R.TOO_LATE})
 DAY_END = kinds_of(e.TradingDayChanged)
 _REPRICED = frozenset(one for one in CancelReason if one.name.endswith("PRICED"))
 _REDUCTION = re.compile(r"[CM][0-9a-f]{8}")
@@ -56,6 +57,8 @@ class Reports:
         template: the Accepted packet of an order; clear it when reference data changes.
         is_strict: as `ouch.strict`; set it before the first batch.
         days_since: day ends from this event on are reported; 0 = none are.
+        scopes: the independent accounts of the login's orders.
+        on_miss: with such accounts, gets each request under a token that found no open order.
     """
 
     def __init__(self, port: m.Port, directory: Directory, *, native: bool) -> None:
@@ -64,6 +67,8 @@ class Reports:
         self.replaced, self.adopted = Replaced(), Adopted([], 0, [])
         self.template = Templates(self._template)
         self.is_strict, self.days_since = False, 0
+        self.scopes: set[int] = set()
+        self.on_miss: Callable[[e.CancelRejected], None] = lambda _: None
         self._native, self._seq = CODEC.ouch_reports if native else None, 0
 
     def packets(self, batch: EventBatch) -> list[bytes]:
@@ -115,11 +120,16 @@ class Reports:
         """Keep `renamed` current for an order of this login; returns its token."""
         token, suffix = self.port.split(order.cl_ord_id)
         self.adopted.note(order)
+        self._note_scope(order)
         if suffix and order.leaves_qty:
             self.renamed[token] = order.cl_ord_id
         elif suffix:
             self.renamed.pop(token, None)
         return token
+
+    def _note_scope(self, order: e.OrderState) -> None:
+        if (account := self._directory.account(order.account_id)) and account.independent:
+            self.scopes.add(order.account_id)
 
     def _reports(self, raw: bytes, offset: int, ts_ns: int) -> Iterator[Report]:
         event, port = event_at(raw, offset), self.port
@@ -128,6 +138,9 @@ class Reports:
                 if order := self.as_own(side, self._seq):
                     yield _execution(event, order, self.note(order))
         elif isinstance(event, e.CancelRejected):
+            is_miss = self.scopes and event.reason in _MISSED
+            if is_miss and port.owns(event.member_id, event.orig_cl_ord_id):
+                self.on_miss(event)
             is_reported = event.is_replace and event.reason not in _IGNORED
             if is_reported and port.owns(event.member_id, event.cl_ord_id):
                 yield from self._refused(event)
@@ -228,6 +241,7 @@ class Reports:
 
     def _template(self, state: bytes) -> bytes:
         order = ORDER_STATE.decode(state, 0, len(state))
+        self._note_scope(order)
         self._seq = self._directory.versions.changed_seq
         return _pack(0, b"A", b"", *self._order(order, 0, 0), b" ")
 

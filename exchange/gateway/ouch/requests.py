@@ -56,7 +56,7 @@ class Requests:
         template: the record of an Enter Order; clear it when reference data changes.
         is_strict: as `ouch.strict`; set it before the first message.
         shapes: of the orders that it has translated and that may rest.
-        cancels: so far; it numbers their request ids.
+        cancels: so far; it numbers their request ids, which start with `cancel_prefix`.
     """
 
     def __init__(
@@ -74,7 +74,7 @@ class Requests:
         self._renamed = renamed
         self.is_strict = False
         self.shapes: set[Shape] = set()
-        self.cancels = 0
+        self.cancels, self.cancel_prefix = 0, f"ouch-{session_id}-"
         self.template = Templates(self._template)
         self._native = CODEC.ouch_orders if native else None
 
@@ -120,9 +120,14 @@ class Requests:
         token, *_, shares = (m.CANCEL if kind == b"X" else m.MODIFY).unpack(message)
         if shares:
             return Reduction(token, shares, "C" if kind == b"X" else "M")
+        return self.cancel(order_id, target)
+
+    def cancel(self, order_id: int, target: str = "") -> bytes:
+        """The record that cancels an order, named by its id or its client order id."""
         self.cancels += 1
-        request_id = f"ouch-{session_id}-{self.cancels}"
-        return encode_command(CancelOrder(port.member_id, order_id, request_id, target), session_id)
+        request_id = f"{self.cancel_prefix}{self.cancels}"
+        command = CancelOrder(self._port.member_id, order_id, request_id, target)
+        return encode_command(command, self.session_id)
 
     def present_id(self, token: bytes) -> str:
         """The client order id under which the engine knows a token."""
@@ -186,3 +191,9 @@ def has_time_to_live(message: bytes) -> bool:
     """Whether it is an Enter Order whose command depends on when it arrives."""
     seconds = m.ENTER.unpack_from(message)[5] if message[:1] == b"O" else m.IMMEDIATE
     return time_in_force(seconds) == TimeInForce.GTD
+
+
+def is_full_cancel(message: bytes) -> bool:
+    """Whether it is a Cancel or Modify that leaves no shares."""
+    layout = {b"X": m.CANCEL, b"M": m.MODIFY}.get(message[:1])
+    return layout is not None and not layout.unpack(message)[-1]

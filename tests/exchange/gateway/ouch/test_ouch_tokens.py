@@ -68,3 +68,33 @@ async def test_tokens_work_for_an_independent_account(start):
     assert (await alice.ask(enter("a", firm="ann"), replace("a", "c", 6, 99_0000))).previous == "a"
     assert await alice.ask(cancel("b")) == ("C", "b", 10, "U")
     assert await alice.ask(cancel("c")) == ("C", "c", 6, "U")
+
+
+@pytest.mark.parametrize("codec", ["auto", "python"])
+async def test_a_cancel_reaches_orders_whose_token_another_firm_has_used(start, codec):
+    v = await start(node={"codec": codec}, cancel_on_disconnect=False)
+    for firm in ("ann", "ben"):
+        await v.admin.create_account("alice", firm, independent=True)
+        await v.admin.adjust_cash("alice", firm, "USD", "20000", reason="deposit")
+    alice = await v.ouch("alice")
+    alice.reads_on = True
+    for token, firms in {"a": ("", "ann"), "b": ("ann", "ben"), "c": ("ann", "ben")}.items():
+        for firm in firms:
+            assert (await alice.ask(enter(token, firm=firm))).kind == "A"
+    for _ in range(2):
+        assert await alice.ask(cancel("a")) == ("C", "a", 10, "U")
+    assert await alice.ask(replace("b", "x", 6, 99_0000)) == ("J", "x", "O")
+    assert await alice.ask(cancel("b", 5)) == ("I", "b")
+    alice.send(cancel("b"))
+    assert await alice.take(2) == [("C", "b", 10, "U")] * 2
+    for firm in ("ann", "ben"):
+        alice.send(enter("d", firm=firm), cancel("d"))
+        assert [one[:2] for one in await alice.take(2)] == [("A", "d"), ("C", "d")]
+
+    again = await v.ouch("alice", sequence=0)
+    again.reads_on = True
+    assert await again.ask(replace("c", "y", 6, 99_0000)) == ("J", "y", "O")
+    assert "several firms" in again.debug[0]
+    again.send(cancel("c"))
+    assert await again.take(2) == [("C", "c", 10, "U")] * 2
+    assert not await v.client("alice").list_orders(live_only=True)
