@@ -96,3 +96,15 @@ async def test_another_exchange_gets_a_warning_and_then_a_refusal(tmp_path, row,
     with pytest.raises(OperatorFault, match=r"'mexc' is not tested.*binance"):
         async with venue(tmp_path, "algos", config=config, demo=False):
             pass
+
+
+async def test_a_market_in_another_currency_or_size_is_refused(tmp_path, row):
+    mock, connector = await mocked(tmp_path, row, "binance")
+    async with mock.client:
+        await connector.check_terms(Market().add_instrument("ETH", currency="USDT"))
+        for terms, text in (
+            ({"currency": "USD"}, "currency USDT there and USD here"),
+            ({"currency": "USDT", "contract_multiplier": 10}, "multiplier 1 there and 10 here"),
+        ):
+            with pytest.raises(ConnectionError, match=text):
+                await connector.check_terms(Market().add_instrument("ETH", **terms))

@@ -26,6 +26,8 @@ class VenueConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         fee_ppm: its taker fee, which is passed on to the member.
         symbols: our symbols to route, each with the venue's name for it; empty routes all.
         exchange: for ccxt, its id of the exchange.
+        check_terms: for FIX and ccxt, leave out a symbol unless the venue confirms our currency
+            and multiplier. Unset means the edition's `check_venue_terms`.
     """
 
     name: Annotated[str, Meta(pattern=r"^[A-Za-z0-9_-]{1,16}$")]
@@ -38,6 +40,7 @@ class VenueConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     fee_ppm: Annotated[int, Meta(ge=-100_000, le=100_000)] = 0
     symbols: dict[str, str] = msgspec.field(default_factory=dict)
     exchange: str = ""
+    check_terms: bool | None = None
 
     def __post_init__(self) -> None:
         if self.protocol == "ccxt" and not (self.symbols and self.token_file):

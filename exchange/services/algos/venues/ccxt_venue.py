@@ -17,7 +17,7 @@ from exchange.services.algos.execution.parent import UNVERIFIED, Child, Outcome
 from exchange.services.algos.execution.router import Levels
 from exchange.services.algos.units import SIDE_NAMES, qty_text, qty_units, value_units
 from exchange.services.algos.venues.ccxt_profiles import PROFILES, Profile
-from exchange.services.algos.venues.connector import DEPTH, well_formed
+from exchange.services.algos.venues.connector import DEPTH, require_terms, well_formed
 from exchange.services.runtime.outbound.outside_venue import ANSWER_S, OutsideVenue
 
 SEND_WITHIN_NS = 15 * NS_PER_S
@@ -47,6 +47,11 @@ class CcxtVenue:
                 for side in ("bids", "asks")
             )
             return bids, asks
+
+    async def check_terms(self, instrument: Instrument) -> None:
+        """Raises ConnectionError unless the market has our currency and multiplier."""
+        async with self._market(instrument) as symbol:
+            require_terms(instrument, symbol, self._client.markets[symbol]["quote"], 1)
 
     async def send(self, instrument: Instrument, child: Child) -> Outcome:
         """Enter an immediate-or-cancel order."""

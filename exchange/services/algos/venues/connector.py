@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from decimal import Decimal
 from typing import Protocol
 
 from exchange.client import ClientError
@@ -13,6 +14,7 @@ from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import Levels
 
 DEPTH = 20
+TERMS_CHECKED_S = 10.0
 VENUE_ERRORS = (ClientError, OSError)
 """After one of these from `send`, the outcome is unknown."""
 
@@ -24,6 +26,17 @@ def well_formed() -> Iterator[None]:
         yield
     except (LookupError, TypeError, ValueError, ArithmeticError) as error:
         raise ConnectionError(f"the venue sent a malformed message: {describe(error)}") from None
+
+
+def require_terms(
+    instrument: Instrument, symbol: str, currency: str, multiplier: Decimal | int
+) -> None:
+    """A fill in another currency or contract size would be booked at the wrong value."""
+    for name, theirs in (("currency", currency), ("contract_multiplier", multiplier)):
+        if theirs != (ours := getattr(instrument, name)):
+            raise ConnectionError(
+                f"{symbol} has the {name} {theirs} there and {ours} here; correct `symbols`"
+            )
 
 
 class Connector(Protocol):

@@ -11,13 +11,20 @@ from exchange.fix.codec import Field, Message, fields, timestamp
 from exchange.fix.connection import Connection
 from exchange.fix.session import Session
 from exchange.model.market.instrument import Instrument
+from exchange.model.notation.decimals import parse_decimal
 from exchange.model.notation.price_scale import shown_price
 from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import Levels
 from exchange.services.algos.units import qty_text, qty_units, value_units
-from exchange.services.algos.venues.connector import DEPTH, well_formed
+from exchange.services.algos.venues.connector import (
+    DEPTH,
+    TERMS_CHECKED_S,
+    require_terms,
+    well_formed,
+)
 from exchange.services.runtime.outbound.outside_venue import ANSWER_S, OutsideVenue
 
+UNCHECKED_HINT = "if the venue sends none, compare the terms yourself and set check_terms = false"
 _FINAL = frozenset("2348C")
 _CANCEL_WAS_JUDGED = frozenset("016")
 _UNKNOWN_ORDER = "5"
@@ -31,6 +38,7 @@ class FixVenue:
         self._link: tuple[Session, Connection] | None = None
         self._connecting = asyncio.Lock()
         self._inboxes: dict[str, asyncio.Queue[Message]] = {}
+        self._checked_until: dict[str, float] = {}
 
     async def book(self, instrument: Instrument) -> tuple[Levels, Levels]:
         """Bids and asks from a snapshot request."""
@@ -54,6 +62,21 @@ class FixVenue:
                 for side in "01"
             )
         return bids[::-1], asks
+
+    async def check_terms(self, instrument: Instrument) -> None:
+        """Raises ConnectionError unless a SecurityDefinition has our currency and multiplier."""
+        if time.monotonic() < self._checked_until.get(instrument.symbol, 0):
+            return
+        symbol = self._symbol(instrument)
+        answer = await self._ask("c", [(320, new_id()), (321, 0), symbol], lambda _: True)
+        if not (currency := answer.get(15)):
+            raise ConnectionError(
+                f"no SecurityDefinition gives the currency of {symbol[1]}; {UNCHECKED_HINT}"
+            )
+        with well_formed():
+            multiplier = parse_decimal(answer.get(231, "1")) or 1
+        require_terms(instrument, str(symbol[1]), currency, multiplier)
+        self._checked_until[instrument.symbol] = time.monotonic() + TERMS_CHECKED_S
 
     async def send(self, instrument: Instrument, child: Child) -> Outcome:
         """Enter an immediate-or-cancel order and wait for its last report."""
@@ -113,7 +136,7 @@ class FixVenue:
             return self._link[0]
 
     def _deliver(self, message: Message) -> None:
-        key = message.get(11) or message.get(262) or message.get(379, "")
+        key = message.get(11) or message.get(262) or message.get(320) or message.get(379, "")
         if inbox := self._inboxes.get(key):
             inbox.put_nowait(message)
 

@@ -19,9 +19,7 @@ from exchange.model.reject import RejectReason
 from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import DARK, Levels
 from exchange.services.algos.units import cash_units, qty_text, qty_units, value_units
-from exchange.services.algos.venues.connector import DEPTH
-
-TERMS_CHECKED_S = 10.0
+from exchange.services.algos.venues.connector import DEPTH, TERMS_CHECKED_S, require_terms
 
 _Listing = tuple[str, PriceScale, PriceScale]
 
@@ -115,15 +113,10 @@ class GrpcVenue:
         await self.client.close()
 
     async def _check_terms(self, instrument: Instrument, symbol: str) -> None:
-        """A fill in another currency or contract size would be booked at the wrong value."""
         if time.monotonic() < self._checked_until.get(instrument.symbol, 0):
             return
         listed = await self.client.get_instrument(symbol)
-        for name in ("currency", "contract_multiplier"):
-            if (theirs := getattr(listed, name)) != (ours := getattr(instrument, name)):
-                raise ConnectionError(
-                    f"{symbol} has the {name} {theirs} there and {ours} here; correct `symbols`"
-                )
+        require_terms(instrument, symbol, listed.currency, listed.contract_multiplier)
         self._checked_until[instrument.symbol] = time.monotonic() + TERMS_CHECKED_S
 
     async def _listing(self, instrument: Instrument) -> _Listing:

@@ -21,7 +21,7 @@ from exchange.services.algos.execution.router import LIT, VenueBook, View
 from exchange.services.algos.venues.ccxt_profiles import PROFILES
 from exchange.services.algos.venues.ccxt_venue import CcxtVenue
 from exchange.services.algos.venues.connector import DEPTH, VENUE_ERRORS, Connector
-from exchange.services.algos.venues.fix_venue import FixVenue
+from exchange.services.algos.venues.fix_venue import UNCHECKED_HINT, FixVenue
 from exchange.services.algos.venues.grpc_venue import GrpcVenue
 from exchange.services.runtime import Context
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
@@ -167,6 +167,8 @@ class Markets:
             try:
                 async with asyncio.timeout(stale_ms / 1000):
                     bids, asks = await venue.book(instrument)
+                if bids or asks:
+                    await self._check_terms(instrument, config, venue)
                 self._ctx.alarm(f"venue {name}", "")
                 if bids and asks and bids[0][0] >= asks[0][0]:
                     return f"{name}: crossed book"
@@ -176,6 +178,22 @@ class Markets:
                 self._ctx.alarm(f"venue {name}", str(error) or f"no book within {stale_ms} ms")
                 self.drop(name, instrument, why)
         return f"{name}: {why}"
+
+    async def _check_terms(
+        self, instrument: Instrument, config: VenueConfig, venue: Connector
+    ) -> None:
+        """A gRPC venue always checks, with its book."""
+        usual = default_of(self._ctx.home.directory.edition, "check_venue_terms")
+        is_wanted = usual if config.check_terms is None else config.check_terms
+        if not (is_wanted and isinstance(venue, FixVenue | CcxtVenue)):
+            return
+        try:
+            async with asyncio.timeout(self._ctx.config.stale_ms / 1000):
+                await venue.check_terms(instrument)
+        except TimeoutError:
+            raise ConnectionError(
+                f"no definition of {instrument.symbol} came in time; {UNCHECKED_HINT}"
+            ) from None
 
 
 async def _connector(ctx: Context[Config], config: VenueConfig) -> Connector:

@@ -8,6 +8,7 @@ import time
 from contextlib import asynccontextmanager
 
 import pytest
+from msgspec.structs import replace
 
 from exchange.api.v1.dark_service_pb2 import DarkRules
 from exchange.client import kill_target
@@ -140,13 +141,13 @@ async def test_fix(tmp_path):
 
 
 @asynccontextmanager
-async def two_venues(path, protocol):
+async def two_venues(path, protocol, **settings):
     (path / "away").mkdir()
     async with venue(path / "away", "fix") as away:
         (path / "key").write_text(":".join(await away.api_key("mm2")))
         address = away.endpoints["fix"] if protocol == "fix" else away.endpoint
         entry = {"name": "east", "protocol": protocol, "address": address, "token_file": "key"}
-        config = {"algos": {"venues": [entry | {"fee_ppm": 100}], "stale_ms": 30_000}}
+        config = {"algos": {"venues": [entry | {"fee_ppm": 100} | settings], "stale_ms": 30_000}}
         async with venue(path, "algos", config=config) as home:
             yield home, away
 
@@ -189,6 +190,22 @@ async def test_routing_risk_checks_and_booking(tmp_path, protocol):
             "0",
             90,
         )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("protocol", "settings"), [("grpc", {}), ("fix", {}), ("fix", {"check_terms": False})]
+)
+async def test_a_venue_with_other_terms_is_left_out(tmp_path, protocol, settings):
+    async with two_venues(tmp_path, protocol, **settings) as (home, away):
+        await away.client("bob").submit_order("ABC", "sell", 30, "100")
+        ctx = home.context("algos")
+        abc = ctx.directory.instrument_by_symbol("ABC")
+        markets = await Markets.open(ctx)
+        for key, (name, ours) in enumerate((("currency", "EUR"), ("contract_multiplier", 10))):
+            view = await markets.view(replace(abc, instrument_id=key, **{name: ours}))
+            assert ("east" in [one.venue for one in view.books]) == bool(settings)
+            assert settings or f"there and {ours} here" in ctx.alarms["venue east"]
 
 
 @pytest.mark.parametrize("protocol", ["grpc", "fix"])
