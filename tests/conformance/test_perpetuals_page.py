@@ -113,3 +113,10 @@ async def test_a_stop_loss_watches_the_mark_and_shows_that_it_has_triggered(tmp_
             await set_index(rig.admin, "96")
             await expect(page.get_by_text("stop triggered, limit")).to_be_visible()
             await expect(page.get_by_text("Triggered, rests at its price")).to_be_visible()
+            await click(page, "Amend")
+            form = page.get_by_role("dialog")
+            await expect(form.get_by_label("Limit price")).to_be_visible()
+            await expect(form.get_by_label("Stop price")).to_have_count(0)
+            await complete(page, {"Limit price": "95.5"}, "Amend order")
+            (stop,) = await rig.client("alice").list_orders(live_only=True)
+            assert stop.price == 95_500_000_000

@@ -8,10 +8,14 @@ import { hasLimit } from "./ticket-fields.js";
 import { mayPlace } from "./warnings.js";
 
 const LABELS = { quantity: "Total quantity", price: "Limit price", ...AMENDABLE_TERMS };
+const TRIGGER_TERMS = ["stopPrice", "trailAmount", "trailBasisPoints"];
 
 function canChange(order, name) {
   if (name === "price")
-    return order.price && (hasLimit(order) || order.orderType === "MARKET_TO_LIMIT");
+    return (
+      order.price && (hasLimit(order) || order.triggered || order.orderType === "MARKET_TO_LIMIT")
+    );
+  if (order.triggered && TRIGGER_TERMS.includes(name)) return false;
   if (name === "pegOffset") return order.peg && order.peg !== "MIDPOINT";
   return name === "pegLimit" ? order.peg : order[name];
 }

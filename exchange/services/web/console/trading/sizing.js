@@ -28,7 +28,8 @@ function closable(side, desk) {
 /** The value of one share, coin or contract at the likely price; 0n if there is none. */
 function unitValue(values, { instrument, quote }) {
   const market = touch(quote, values.side) ?? quote?.lastPrice ?? instrument.referencePrice;
-  const price = hasLimit(values) ? values.price : hasStop(values) ? values.stopPrice : market;
+  const isPriced = hasLimit(values) || values.triggered;
+  const price = isPriced ? values.price : hasStop(values) ? values.stopPrice : market;
   return isDecimal(price)
     ? units(price.replace("-", "")) * BigInt(instrument.contractMultiplier)
     : 0n;

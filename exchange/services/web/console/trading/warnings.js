@@ -37,7 +37,7 @@ function worstPrice({ side, quantity }, book) {
 
 function priceWarning(order, { instrument, quote, book, thresholds }) {
   const last = quote?.lastPrice ?? instrument.referencePrice ?? touch(quote, order.side);
-  const isStop = order.stopPrice && order.orderType !== "OCO";
+  const isStop = order.stopPrice && !order.triggered && order.orderType !== "OCO";
   const direction = order.side === "BUY" ? 1 : -1;
   const show = (price) => format.price(price, instrument);
   const waits =
