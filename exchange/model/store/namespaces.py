@@ -136,6 +136,8 @@ PARENTS = _add("algos.parents", "algos", STOPS, DISK_FULL_STOP)
 DESIGNATIONS = _add("algos.designations", "algos", STOPS)
 BREACHES = _add("algos.breaches", "algos", CLOSED, DISK_FULL_PUT)
 """If unreadable, the hosted maker does not quote."""
+MAKER_PNL = _add("algos.pnl", "algos", CLOSED)
+"""If unreadable, the hosted maker stops as after a breach."""
 CLEARING_REQUESTS = _add("clearing.request", "clearing", SKIPPED)
 """The last request of each type. An unreadable one also leaves a notice with its seq."""
 CLEARING_RULES = _add("clearing.engine", "clearing", SKIPPED)

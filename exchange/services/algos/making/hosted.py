@@ -13,11 +13,13 @@ from exchange.errors import ClientFault, invalid
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.store.namespaces import BREACHES
+from exchange.model.venue.editions import default_of
 from exchange.services.algos.config import Config, MakerConfig
 from exchange.services.algos.execution.terms import DAY_NS
 from exchange.services.algos.making.adjustments import Adjustments
 from exchange.services.algos.making.live import LiveMaker
 from exchange.services.algos.making.quoter import Quoter, black_scholes
+from exchange.services.algos.making.saved_pnl import keep_pnl
 from exchange.services.algos.units import value_units
 from exchange.services.algos.venues.retries import persist
 from exchange.services.runtime import Context, Principal, Shard
@@ -62,6 +64,9 @@ async def _make(
         return
     adjustments = Adjustments(shard, account.account_id, quoters)
     seq = await adjustments.load(shard.directory_position.seq)
+    if default_of(ctx.home.directory.edition, "keep_maker_pnl"):
+        for quoter in quoters:
+            keep_pnl(ctx, f"{member}/{quoter.config.symbol}", quoter)
     ctx.spawn(adjustments.follow(seq))
     maker = LiveMaker(client, quoters, partial(ctx.alarm, name), seq + 1)
     await maker.run(partial(_refresh, ctx, maker), STEP_S)

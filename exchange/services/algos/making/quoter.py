@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from statistics import NormalDist
 
+import msgspec
+
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.services.algos.config import MakerConfig
@@ -25,6 +27,14 @@ def black_scholes(
     return sign * (spot * cdf(sign * d1) - discounted * cdf(sign * (d1 - deviation)))
 
 
+class Pnl(msgspec.Struct, frozen=True):
+    """A profit in cash units, with the inventory and the fair value that it is marked to."""
+
+    profit: int
+    inventory: int = 0
+    fair: int = 0
+
+
 class Quoter:
     """Feed it fair values and fills, and ask it for quotes.
 
@@ -41,6 +51,18 @@ class Quoter:
         self.inventory = position - qty_units(instrument, config.target_position)
         self.fair, self.variance, self.breach = 0, 1.0, ""
         self._fair_ns = self._profit = 0
+        self._is_observed = False
+
+    @property
+    def pnl(self) -> Pnl:
+        """What `resume` takes."""
+        return Pnl(self._profit, self.inventory, self.fair)
+
+    def resume(self, pnl: Pnl) -> None:
+        """Continue an earlier run. If the position differs, a split may have changed the price."""
+        self._profit = pnl.profit
+        if pnl.inventory == self.inventory != 0:
+            self.fair = pnl.fair
 
     @property
     def profit(self) -> float:
@@ -56,10 +78,10 @@ class Quoter:
         """Take a new fair value."""
         if self.fair:
             self._profit += self.inventory * (fair - self.fair) * self.instrument.cash_scale
-            if (seconds := (now_ns - self._fair_ns) / NS_PER_S) > 0:
+            if self._is_observed and (seconds := (now_ns - self._fair_ns) / NS_PER_S) > 0:
                 sample = ((fair - self.fair) / self.basis_point) ** 2 / seconds
                 self.variance -= math.expm1(-seconds / VARIANCE_MEMORY_S) * (sample - self.variance)
-        self.fair, self._fair_ns = fair, now_ns
+        self.fair, self._fair_ns, self._is_observed = fair, now_ns, True
 
     def fill(self, qty: int, price: int, fee: int = 0) -> None:
         """Take an execution; a sale has a negative quantity."""

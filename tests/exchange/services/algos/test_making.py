@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import time
 from decimal import Decimal
 from functools import partial
@@ -163,3 +164,41 @@ async def test_a_hosted_maker_counts_more_than_its_fills(tmp_path):
             assert text in await eventually(partial(raised.get, f"maker mm1/{symbol}"))
             await quoted(mm, symbol, 0)
         await quoted(mm, "ABC", 2)
+
+
+@pytest.mark.slow
+async def test_a_hosted_makers_loss_outlasts_a_restart(tmp_path):
+    maker = {"member": "mm1", "symbol": "ABC", "qty": 1, "max_position": 10, "max_loss": 14}
+    async with venue(tmp_path, "algos", config={"algos": {"makers": [maker]}}) as v:
+        mm, bob = v.client("mm1"), v.client("bob")
+
+        def alarm():
+            return v.context("algos").alarms.get("maker mm1/ABC", "")
+
+        def saved():
+            return v.context("algos").records.decoded("algos.pnl", "mm1/ABC", dict) or {}
+
+        await v.stop("algos")
+        bought = await trade(mm, bob, 5, "100", "ABC")
+        for side, price in (("buy", "97"), ("sell", "103")):
+            await bob.submit_order("ABC", side, 1, price)
+        await v.restart("algos")
+        await quoted(mm, "ABC", 2)
+        await v.admin.correct_trade(bought, "error", price="102")
+        await eventually(lambda: saved().get("pnl", {}).get("profit"))
+        await v.stop("algos")
+        await quoted(mm, "ABC", 0)
+        await bob.submit_order("ABC", "sell", 1, "101")  # the position loses 5 more
+        await v.restart("algos")
+        assert "the loss of 15.00" in await eventually(alarm)
+
+        await v.stop("algos")
+        await v.admin.delete_record("algos.breaches", "mm1/ABC")
+        former = {"settings": maker | {"max_loss": 13}, "pnl": {"profit": -(10**30)}}
+        await v.admin.put_record("algos.pnl", "mm1/ABC", json.dumps(former).encode())
+        await v.restart("algos")
+        await quoted(mm, "ABC", 2)
+        await v.stop("algos")
+        await v.admin.put_record("algos.pnl", "mm1/ABC", b'{"format": 2}')
+        await v.restart("algos")
+        assert "cannot be read" in await eventually(alarm)
