@@ -7,6 +7,8 @@ from decimal import Decimal
 import pytest
 
 from exchange.model.market.dark import DarkRules, SetDarkRules
+from exchange.model.money.valuation import SetPriceProtection
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from tests.exchange.sim.test_bad_day import prices, trade
 
 
@@ -93,3 +95,33 @@ def test_many_small_far_orders_do_not_all_count_as_closing(m):
     m.submit("friend", "A", "buy", 1_000, 120)
     position = m.position("m", "A")
     assert m.cash("m") + position * 130 >= abs(position) * 13
+
+
+@pytest.mark.parametrize("band", [0, 5000])
+@pytest.mark.parametrize(
+    ("side", "mark", "far", "near"), [("buy", 60, 58, "59.4"), ("sell", 140, 145, "141.4")]
+)
+def test_a_liquidation_keeps_within_the_protection_price(m, *, band, side, mark, far, near):
+    number = m.add_instrument("C", reference_price=100, static_band_bp=band).instrument_id
+    m.apply(SetPriceProtection(number, 100, 1, "", ""))
+    trade(m, *("mx" if side == "buy" else "xm"), "C 245 100")
+    m.set_mark("C", mark, valid="1d")
+    m.submit("friend", "C", side, 245, far)
+    assert not m.advance("62m").trades
+    m.submit("x", "C", side, 245, near)
+    assert {one.price for one in m.advance("2m").trades} == {Decimal(near)}
+
+
+def test_uncleared_proceeds_stay_out_of_a_perpetuals_wallet(m):
+    """R12.4: from there they could be lost to a friend, who may withdraw them."""
+    m.add_instrument("P", asset_class="future")
+    m.set_perpetual("P", tiers=[(50_000, 20, "0.02")])
+    m.apply(PutRecord(ANY_VERSION, "clearing.progress", "held_through", b"0", "", ""))
+    m.deposit("a", 30)
+    trade(m, "b", "a", "A 1 100")
+    with pytest.raises(ValueError, match="clearing has yet to see"):
+        m.move_margin("a", "P", 31)
+    m.move_margin("a", "P", 30)
+    m.move_margin("a", "P", -30)
+    m.apply(PutRecord(ANY_VERSION, "clearing.progress", "held_through", b"1", "", ""))
+    m.move_margin("a", "P", 130)

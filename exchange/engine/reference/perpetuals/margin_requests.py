@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from exchange.engine.reference.accounts.uncleared import refuse_uncleared
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
@@ -123,7 +124,8 @@ def _judge_move(state: State, command: MoveMargin) -> Verdict:
         return refuse(
             R.INVALID_FIELD, f"the account has no isolated position in {instrument.symbol}"
         )
-    if command.amount > 0 and not command.isolated:
+    is_deposit = command.amount > 0 and not command.isolated
+    if is_deposit:
         means = free_cash(state, command.account_id, instrument.currency)
     else:
         source = position.pool if command.isolated and command.amount < 0 else position.wallet
@@ -133,6 +135,10 @@ def _judge_move(state: State, command: MoveMargin) -> Verdict:
     if abs(command.amount) > means:
         detail = needs_text("the transfer", abs(command.amount), means, instrument.currency)
         return refuse(R.INSUFFICIENT_BALANCE, detail)
+    if is_deposit:
+        held = refuse_uncleared(state, command.account_id, instrument.currency, command.amount)
+        if held.reason:
+            return held
     return verdict
 
 

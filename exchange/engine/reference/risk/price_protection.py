@@ -117,11 +117,13 @@ def reach_of_forced(listing: Listing, side: int) -> int:
 
     It starts from the mark, not from the far touch: a stub quote is no market.
     """
+    return tighter(side, _forced_collar(listing, side), protection_price(listing, side))
+
+
+def _forced_collar(listing: Listing, side: int) -> int:
     band = listing.instrument.band()
     if band is not NO_BAND:
-        return tighter(
-            side, band.high if side == _BUY else band.low, protection_price(listing, side)
-        )
+        return band.high if side == _BUY else band.low
     is_modelled = listing.underlying or listing.supplied.mark.mark_price
     mark = quoted_mark(listing) if is_modelled else anchor_of(listing)
     if listing.underlying:

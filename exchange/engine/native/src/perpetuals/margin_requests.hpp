@@ -1,6 +1,7 @@
 // R18.5: an account changes its leverage or margin mode, or moves margin.
 #pragma once
 
+#include "accounts/uncleared.hpp"
 #include "perpetuals/contracts.hpp"
 #include "perpetuals/order_checks.hpp"
 
@@ -96,8 +97,10 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
   PoolId source = c.isolated && c.amount.negative() ? p.pool() : p.wallet();
   if (!is_deposit && perp::worth_of(s, source).is_stale) return refuse(R::NO_INDEX_PRICE_, perp::kStaleDetail);
   Int256 means = is_deposit ? free_cash(s, c.account_id, l.currency_id) : perp::removable(s, source);
-  if (abs(c.amount) <= means) return v;
-  return refuse(R::INSUFFICIENT_BALANCE_, needs_text("the transfer", abs(c.amount), means, l.currency));
+  if (abs(c.amount) > means) return refuse(R::INSUFFICIENT_BALANCE_, needs_text("the transfer", abs(c.amount), means, l.currency));
+  if (!is_deposit) return v;
+  Verdict held = refuse_uncleared(s, c.account_id, l.currency_id, c.amount);
+  return held.reason ? held : v;
 }
 
 [[gnu::cold]] inline void effect(State& s, Emitter& out, const MoveMargin& c) {

@@ -42,11 +42,12 @@ inline int64_t tighter(int side, int64_t one, int64_t other) {
 // no market; 0 = there is no mark.
 inline int64_t reach_of_forced(const Listing& l, int side) {
   Band band = l.band();
-  if (band.bp && band.reference) return tighter(side, band.end(side), protection_price(l, side));
+  int64_t bound = protection_price(l, side);
+  if (band.bp && band.reference) return tighter(side, band.end(side), bound);
   int64_t mark = l.is_modelled ? l.quoted_mark() : l.anchor();
-  if (!l.underlying) return mark ? beyond(side, mark, kMarketCollarBp) : 0;
+  if (!l.underlying) return tighter(side, mark ? beyond(side, mark, kMarketCollarBp) : 0, bound);
   i128 reach = closing_range(l, mark);
-  return static_cast<int64_t>(std::clamp<i128>(side == Side::BUY_ ? mark + reach : mark - reach, 1, kPriceMax));
+  return tighter(side, static_cast<int64_t>(std::clamp<i128>(side == Side::BUY_ ? mark + reach : mark - reach, 1, kPriceMax)), bound);
 }
 template <class AnyOrder>
 Reach reach_of(const State& s, Listing& l, const AnyOrder& o, const OrderTerms& t = kNoTerms) {
