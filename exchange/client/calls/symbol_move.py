@@ -20,6 +20,7 @@ from msgspec.structs import replace
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.api.v1.cluster_service_pb2 import GetStatusRequest
 from exchange.api.v1.record_service_pb2 import Record
+from exchange.api.v1.reference_data_service_pb2 import GetInstrumentRequest
 from exchange.client.calls.generated import PlainCalls as Client
 from exchange.client.calls.move_credit import credit_problem
 from exchange.client.errors import (
@@ -33,9 +34,10 @@ from exchange.client.errors import (
 )
 from exchange.client.orders.commands import new_id
 from exchange.model.store import shard_moves as model
-from exchange.model.store.namespaces import CONTROLS, MOVES, PARCELS, STEPS, SYMBOLS
+from exchange.model.store.namespaces import CONTROLS, INDICES, MOVES, PARCELS, STEPS, SYMBOLS
 from exchange.model.store.shard_moves import Move, Step
 from exchange.model.store.shards import HALTS, Control, Placement
+from exchange.model.venue.findings import some_of
 from exchange.model.versions.rules_version import RULES_11
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 
@@ -56,6 +58,10 @@ async def finish_move(client: Client, symbol: str) -> None:
         with ignoring("VERSION_MISMATCH"):  # else another caller took that step
             if ended := await _Mover(symbol, move, home, *shards).advance():
                 await _put(home, MOVES, symbol, ended, record.version)
+
+
+class _Index(msgspec.Struct):
+    shares: dict[int, object]
 
 
 class _Mover:
@@ -120,11 +126,20 @@ class _Mover:
         ):
             await self._refuse(self._source, version, why)
             return
+        await self._or_refuse(self._source, version, self._export_unless_in_index(version))
+
+    async def _export_unless_in_index(self, version: int) -> None:
+        """An index sees only its own shard's trades, so the symbol's price would freeze in it."""
+        if names := await _indices_with(self._source, self._symbol):
+            problem = (
+                f"it is a constituent of {some_of(names)}; "
+                "take it out with `exctl index define`, or delete the index"
+            )
+            raise RefusedError(Fault("FAILED_PRECONDITION", "CANNOT_MOVE", problem))
         request = pb.ExportSymbolRequest(
             step=self._next(version), cancel_session_orders=self._move.cancel_session_orders
         )
-        export = self._source.transfer_call("ExportSymbol", request, request.step.request_id)
-        await self._or_refuse(self._source, version, export)
+        await self._source.transfer_call("ExportSymbol", request, request.step.request_id)
 
     async def _import(self, shard: Client, version: int, export_version: int) -> None:
         known = await halts_before(self._source, export_version)
@@ -168,6 +183,14 @@ class _Mover:
         if placed is None or placed.moves < self._move.moves:
             wanted = Placement(self._move.to_shard, self._move.moves)
             await _put(shard, SYMBOLS, self._symbol, wanted, version)
+
+
+async def _indices_with(shard: Client, symbol: str) -> list[str]:
+    if not (records := await shard.list_records(INDICES)):
+        return []
+    request = GetInstrumentRequest(symbol=symbol)
+    number = (await shard.call(request)).instrument.instrument_id
+    return [one.key for one in records if number in _decoded(one, _Index).shares]
 
 
 async def _rules_version(shard: Client) -> int:

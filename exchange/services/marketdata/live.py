@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Iterable
 from decimal import Decimal
 from typing import Any
 
@@ -15,11 +15,12 @@ from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.market.adjustments import watch_adjustments
 from exchange.feeds.market.indices import Index
-from exchange.model.enums import BreakerScope
+from exchange.model.enums import BreakerScope, InstrumentStatus
 from exchange.model.market.instrument import NAME_PATTERN, Account
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.store.namespaces import ADJUSTMENTS
 from exchange.model.store.namespaces import INDICES as NAMESPACE
+from exchange.model.venue.findings import some_of
 from exchange.rpc.call import Call
 from exchange.rpc.translate.named import named_instrument
 from exchange.services.marketdata import messages
@@ -99,6 +100,8 @@ class LiveServicer(ProductServicer):
             value = former.value(market.mark)
         weighted = any(one.shares for one in request.constituents)
         shares = self._shares(request, weighted=weighted)
+        if moved := self._moved_away(shares.keys() - (former.shares if former else ())):
+            raise invalid("constituents", f"{moved} left this shard; an index needs all on one")
         index = Index(market.seq, shares, Decimal(1), weighted, request.drives_breaker)
         index = index.rebased(market.mark, value)
         await self._write(self._ctx.client.put_record(NAMESPACE, name, msgspec.json.encode(index)))
@@ -144,6 +147,10 @@ class LiveServicer(ProductServicer):
             )
         return shares
 
+    def _moved_away(self, numbers: Iterable[int]) -> str:
+        listed = map(self._market.directory.instrument, numbers)
+        return some_of([x.symbol for x in listed if x and x.status == InstrumentStatus.MOVED])
+
     async def _breaker_value(self, name: str) -> Decimal:
         instrument = self._market.directory.instrument_by_symbol(name)
         if instrument is not None and instrument.reference_price:
@@ -162,7 +169,12 @@ class LiveServicer(ProductServicer):
             while True:
                 woken.clear()
                 failures = []
-                for name in list(self._market.state.indices):
+                for name, index in list(self._market.state.indices.items()):
+                    if moved := self._moved_away(index.shares):
+                        failures.append(
+                            f"index {name} has a frozen price for {moved}, which left this shard; "
+                            "redefine it with `exctl index define`"
+                        )
                     try:
                         await self._publish(name)
                     except ClientError as error:
