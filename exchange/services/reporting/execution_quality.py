@@ -10,7 +10,15 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from exchange.feeds.market.public_market import PublicMarket
 from exchange.model import event as e
-from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
+from exchange.model.enums import (
+    CancelReason,
+    OrderFlag,
+    OrdStatus,
+    OrdType,
+    Phase,
+    Side,
+    TimeInForce,
+)
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_SCALE, NS_PER_MS, NS_PER_S
 from exchange.services.reporting.job import Job, Listing
@@ -32,11 +40,17 @@ class _Receipt(NamedTuple):
     sign: int
     bid: int
     ask: int
+    order_qty: int
 
 
 def _weigh(sums: Counter[str], qty: int, **values: int) -> None:
     for name, value in values.items():
         sums.update({name: value * qty, f"{name} qty": qty})
+
+
+def is_exit_sized(event: object) -> bool:
+    """Whether a bracket exit became active, or followed its entry to another quantity."""
+    return isinstance(event, e.Restated) and event.reason == CancelReason.BRACKET
 
 
 class _Statistics:
@@ -72,11 +86,15 @@ class _Statistics:
             if receipt := self._open.get(order.order_id):
                 if isinstance(event, e.Trade):
                     self._execute(ts_ns, receipt, event)
-                elif isinstance(event, e.Canceled):
+                elif isinstance(event, e.Canceled) and event.reason != CancelReason.MOVED:
                     receipt.sums["canceled"] += event.canceled_qty
+                elif isinstance(event, e.Restated):
+                    if is_exit_sized(event):
+                        receipt.sums["ordered"] += max(order.order_qty - receipt.order_qty, 0)
+                    self._open[order.order_id] = receipt._replace(order_qty=order.order_qty)
                 if not order.leaves_qty or isinstance(event, e.Replaced):
                     del self._open[order.order_id]
-            if isinstance(event, e.Accepted | e.Replaced):
+            if isinstance(event, e.Accepted | e.Replaced) or (is_exit_sized(event) and not receipt):
                 self._receive(seq, ts_ns, order)
 
     def _receive(self, seq: int, ts_ns: int, order: e.OrderState) -> None:
@@ -88,6 +106,7 @@ class _Statistics:
         if (
             not (listed and 0 < bid < ask and self._phases.get(number) == Phase.CONTINUOUS)
             or order.ord_type not in {OrdType.MARKET, OrdType.LIMIT}
+            or order.ord_status == OrdStatus.SUSPENDED
             or order.time_in_force in _AUCTION_ONLY
             or order.flags & OrderFlag.ALL_OR_NONE
         ):
@@ -107,10 +126,10 @@ class _Statistics:
             self._job.listing(number, seq), kind, SIZES[bisect_right(SIZES, value) - 1]
         ]
         sums.update(orders=1, ordered=order.leaves_qty)
-        self._open[order.order_id] = _Receipt(sums, ts_ns, sign, bid, ask)
+        self._open[order.order_id] = _Receipt(sums, ts_ns, sign, bid, ask, order.order_qty)
 
     def _execute(self, ts_ns: int, receipt: _Receipt, trade: e.Trade) -> None:
-        sums, received_ns, sign, bid, ask = receipt
+        sums, received_ns, sign, bid, ask, _ = receipt
         gain = ask - trade.price if sign > 0 else trade.price - bid
         place = "improved" if gain > 0 else "outside_quote" if gain else "at_quote"
         sums.update({"executed": trade.qty, place: trade.qty})
@@ -142,8 +161,8 @@ def opening_market(job: Job, archive: Archive) -> PublicMarket:
 
 def write(job: Job, archive: Archive) -> None:
     """A row for each instrument, order type and size. Averages are weighted by quantity."""
-    market = opening_market(job, archive)
-    statistics, orders = _Statistics(job, market), (e.Accepted, e.Replaced, e.Canceled, e.Expired)
+    statistics = _Statistics(job, opening_market(job, archive))
+    orders = e.Accepted, e.Replaced, e.Restated, e.Canceled, e.Expired
     for seq, ts_ns, event in job.events(archive, *orders, e.Trade, e.BboChanged, e.PhaseChanged):
         statistics.add(seq, ts_ns, event)
     statistics.advance(job.period.stop)

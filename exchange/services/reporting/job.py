@@ -17,6 +17,7 @@ from exchange.files.safe_text import csv_line
 from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
+from exchange.model.enums import CancelReason
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.notation.decimals import decimal_text
@@ -40,6 +41,7 @@ ORDER_EVENTS = (
     e.Trade,
 )
 AMENDMENTS = (TradeBusted, TradeCorrected)
+_RESTATED = kinds_of(e.Restated)
 
 
 class Listing(NamedTuple):
@@ -106,12 +108,24 @@ class Job:
         orders = [event.order] if hasattr(event, "order") else [event.buy, event.sell]
         return [one for one in orders if self.covers(one.member_id, one.instrument_id)]
 
-    def events(self, archive: Archive, *classes: type) -> Iterator[tuple[int, int, Any]]:
-        """Sequence number, time and event, for the period."""
+    def events(
+        self, archive: Archive, *classes: type, with_arrivals: bool = False
+    ) -> Iterator[tuple[int, int, Any]]:
+        """Sequence number, time and event, for the period.
+
+        A shard move repeats each order's `Accepted` and `Triggered`. Those need `with_arrivals`.
+        """
         kinds = kinds_of(*classes)
         for batch in self.batches(archive):
-            ts_ns = batch.head.ts_ns
-            yield from ((seq, ts_ns, event) for seq, _, event in batch.of_kinds(kinds))
+            arrivals = {} if with_arrivals else _arrivals(batch)
+            for seq, _, event in batch.of_kinds(kinds):
+                is_repeated = (
+                    arrivals
+                    and isinstance(event, e.Accepted | e.Triggered)
+                    and seq <= arrivals.get(event.order.order_id, 0)
+                )
+                if not is_repeated:
+                    yield seq, batch.head.ts_ns, event
 
     def batches(self, archive: Archive) -> Iterator[EventBatch]:
         """Those of the period."""
@@ -124,12 +138,12 @@ class Job:
                     yield batch
 
     def order_events(
-        self, archive: Archive, *classes: type
+        self, archive: Archive, *classes: type, with_arrivals: bool = False
     ) -> Iterator[tuple[int, int, Any, e.OrderState, OrderTerms]]:
         """As `events`, once for each admitted order, with its terms if the period shows them."""
         known: dict[int, OrderTerms] = {}
-        events = chain(self.events(archive, *classes, e.TermsChanged), [(0, 0, None)])
-        for (seq, ts_ns, event), (*_, following) in pairwise(events):
+        events = self.events(archive, *classes, e.TermsChanged, with_arrivals=with_arrivals)
+        for (seq, ts_ns, event), (*_, following) in pairwise(chain(events, [(0, 0, None)])):
             is_entry = isinstance(event, e.Accepted | e.Replaced)
             change = following if is_entry else event
             if isinstance(change, e.TermsChanged):
@@ -145,3 +159,12 @@ class Job:
         for row in rows:
             self.out.write(f"{csv_line(row)}\n".encode())
             self.records += 1
+
+
+def _arrivals(batch: EventBatch) -> dict[int, int]:
+    """For each order that a move brought, the seq at which its `Triggered` would be repeated."""
+    return {
+        event.order.order_id: seq + 1
+        for seq, _, event in batch.of_kinds(_RESTATED)
+        if isinstance(event, e.Restated) and event.reason == CancelReason.MOVED
+    }

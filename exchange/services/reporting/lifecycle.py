@@ -35,7 +35,8 @@ _KEYS = {
 def write(job: Job, archive: Archive) -> None:
     """Fields without a value are left out."""
     directory = job.directory
-    for seq, ts_ns, event, order, terms in job.order_events(archive, *ORDER_EVENTS, *AMENDMENTS):
+    events = job.order_events(archive, *ORDER_EVENTS, *AMENDMENTS, with_arrivals=True)
+    for seq, ts_ns, event, order, terms in events:
         listed = job.past.instrument_at(order.instrument_id, seq)
         reason, flags = getattr(event, "reason", 0), order.flags | terms.more_flags
         line = {

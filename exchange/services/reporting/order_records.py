@@ -60,7 +60,7 @@ def _lines(job: Job, archive: Archive) -> Iterator[str]:
             "TmStmp": show_moment(ts_ns),
             "TradVn": instrument.mic,
             "FinInstrm/Id": iso.isin(job, instrument),
-            "OrdrId": order.order_id or None,
+            "OrdrId": order.identity or None,
             "VldtyPrd/VldtyPrdCd": _VALIDITY.get(validity),
             "OrdrRstrctn/OrdrRstrctnCd": "VFAR" if validity.startswith("AT_THE") else None,
             "VldtyDtTm": show_moment(order.expire_ts_ns) if order.expire_ts_ns else None,
@@ -81,9 +81,16 @@ def _lines(job: Job, archive: Archive) -> Iterator[str]:
 def _code(event: Any, order: e.OrderState) -> str:
     if isinstance(event, e.Trade):
         return "PARF" if order.leaves_qty else "FILL"
+    if _is_departure(event):
+        return "CHMO"
     if isinstance(event, e.Canceled):
         return "CAME" if event.reason in _BY_MEMBER else "CAMO"
     return _CODES[type(event)]
+
+
+def _is_departure(event: object) -> bool:
+    """The order leaves for another shard, where it stays open."""
+    return isinstance(event, e.Canceled) and event.reason == CancelReason.MOVED
 
 
 def _client(job: Job, order: e.OrderState) -> iso.Tree:
@@ -104,6 +111,7 @@ def _data(
     waits = "STOP" in kind or kind.endswith("IF_TOUCHED")
     # An absurd value in a rejected order is left out, and must not block the whole report.
     terms = job if order.order_id else replace(job, problems=set())
+    leaves_qty = event.canceled_qty if _is_departure(event) else order.leaves_qty
     data = {
         "SubmitgNtty": iso.lei(job, order.member_id),
         "ClntId": _client(terms, order) if capacity in people.FOR_CLIENT else None,
@@ -119,14 +127,14 @@ def _data(
         "InstrData": {
             "BuySellInd": _SIDES.get(order.side),
             "InitlQty": iso.quantity(terms, instrument, order.order_qty),
-            "RmngQty": iso.quantity(terms, instrument, order.leaves_qty),
-            "DispdQty": iso.quantity(terms, instrument, min(more.display_qty, order.leaves_qty))
+            "RmngQty": iso.quantity(terms, instrument, leaves_qty),
+            "DispdQty": iso.quantity(terms, instrument, min(more.display_qty, leaves_qty))
             if more.display_qty
             else None,
             "MinAccptblQty": iso.quantity(terms, instrument, more.min_qty)
             if more.min_qty
             else None,
-            "PssvOnlyInd": bool(order.flags & OrderFlag.POST_ONLY),
+            "PssvOnlyInd": bool(order.flags & (OrderFlag.POST_ONLY | OrderFlag.POST_ONLY_REPRICE)),
         },
     }
     if terms is not job and terms.problems:

@@ -1,7 +1,8 @@
 """Execution quality in the categories of SEC Rule 605 as amended in 2024.
 
 An order is measured from when it becomes executable: a marketable one on receipt, a stop when it
-is triggered, and any other once its limit is at or inside the quote of its side.
+is triggered, and any other once its limit is at or inside the quote of its side. A bracket exit is
+received when its entry first executes.
 """
 
 from __future__ import annotations
@@ -15,11 +16,19 @@ from typing import TYPE_CHECKING, Any
 
 from exchange.feeds.market.public_market import PublicMarket
 from exchange.model import event as e
-from exchange.model.enums import OrderFlag, OrdType, Phase, Side, TimeInForce
+from exchange.model.enums import (
+    CancelReason,
+    OrderFlag,
+    OrdStatus,
+    OrdType,
+    Phase,
+    Side,
+    TimeInForce,
+)
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_SCALE
-from exchange.services.reporting.execution_quality import SIZES, opening_market
+from exchange.services.reporting.execution_quality import SIZES, is_exit_sized, opening_market
 from exchange.services.reporting.job import Job, Listing
 from exchange.services.reporting.rule605_measures import HEADINGS, HORIZONS_NS, Measures, Quote
 
@@ -44,7 +53,18 @@ class _Covered:
     sign: int
     quote: Quote
     is_compared: bool
+    listed: Instrument
+    price: int
+    order_qty: int
+    counted: int = 0
     executed: int = 0
+
+    def count(self, qty: int) -> None:
+        """Count the order's quantity, or what a bracket exit grew by."""
+        sums, shown = self.measures.sums, self.quote.far(self.sign)[1]
+        sums.update(ordered=qty, notional=self.listed.traded_value(self.price, qty))
+        sums["size_benchmark"] += min(max(shown - self.counted, 0), qty) * self.is_compared
+        self.counted += qty
 
 
 class _Statistics:
@@ -113,8 +133,11 @@ class _Statistics:
         if covered := self._covered.get(key):
             if isinstance(event, e.Trade):
                 self._execute(ts_ns, covered, event)
-            elif isinstance(event, e.Canceled):
+            elif isinstance(event, e.Canceled) and event.reason != CancelReason.MOVED:
                 covered.measures.sums["canceled"] += event.canceled_qty
+            elif is_exit_sized(event):
+                covered.count(max(order.order_qty - covered.order_qty, 0))
+            covered.order_qty = order.order_qty
         if key in self._waiting:
             self._waiting[key] = self._waiting[key][0], order
         if not order.leaves_qty or isinstance(event, e.Replaced):
@@ -123,14 +146,18 @@ class _Statistics:
         if isinstance(event, e.Triggered):
             self._triggered.add(key)
         is_active = order.ord_type not in _STOPS or key in self._triggered
+        is_new = isinstance(event, e.Accepted | e.Replaced | e.Triggered) or (
+            is_exit_sized(event) and not covered and key not in self._waiting
+        )
         if not order.leaves_qty:
             self._triggered.discard(key)
-        elif is_active and isinstance(event, e.Accepted | e.Replaced | e.Triggered):
+        elif is_active and is_new:
             self._receive(seq, ts_ns, order, quote)
 
     def _receive(self, seq: int, ts_ns: int, order: e.OrderState, quote: Quote | None) -> None:
         if (
             order.ord_type == OrdType.PEGGED
+            or order.ord_status == OrdStatus.SUSPENDED
             or order.time_in_force in _SPECIAL_TIMES
             or order.flags & _SPECIAL_FLAGS
         ):
@@ -154,7 +181,7 @@ class _Statistics:
         if not (listed := self._job.past.instrument_at(order.instrument_id, seq)):
             return
         sign, is_compared = 1 if order.side == Side.BUY else -1, kind != "non_marketable"
-        price, shown = quote.far(sign)
+        price = quote.far(sign)[0]
         if kind != "market":
             is_ioc = order.time_in_force == TimeInForce.IOC and order.ord_type not in _STOPS
             kind, price = kind + ("_ioc" if is_ioc else "_limit"), order.price
@@ -166,9 +193,11 @@ class _Statistics:
             self._lot(listed, order.leaves_qty, quote),
         )
         measures = self._groups.get(key) or self._groups.setdefault(key, Measures(listed))
-        measures.sums.update(orders=1, ordered=order.leaves_qty, notional=value)
-        measures.sums["size_benchmark"] += min(shown, order.leaves_qty) * is_compared
-        self._covered[order.order_id] = _Covered(measures, ts_ns, sign, quote, is_compared)
+        measures.sums["orders"] += 1
+        covered = self._covered[order.order_id] = _Covered(
+            measures, ts_ns, sign, quote, is_compared, listed, price, order.order_qty
+        )
+        covered.count(order.leaves_qty)
 
     def _lot(self, listed: Instrument, qty: int, quote: Quote) -> str:
         price = PriceScale.of(listed).decimal(listed.reference_price or quote.bid)
