@@ -427,6 +427,8 @@ class Context(Clients, Generic[C]):
         if loss := await store.count_commits(count, reported):
             text = commit_reports.NOTICES[loss]
             await self.notice(text.format(url=store.engine.url, service=self.name))
+        if writer.is_leased and reported.keys() - {writer.place}:  # their stores are now stale
+            await commit_reports.report(client, count)
         if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
             self.cleanup.push_async_callback(commit_reports.report, client, count)
         if store.engine.dialect.name == "postgresql" and not writer.is_derived:

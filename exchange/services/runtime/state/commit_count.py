@@ -21,7 +21,7 @@ import msgspec
 import sqlalchemy as sa
 from xxhash import xxh3_64_intdigest
 
-from exchange.services.runtime.state.store_errors import StoreWentBack
+from exchange.services.runtime.state.store_errors import CannotOpenStore, StoreWentBack
 
 _FILE = struct.Struct("<8sQQ?")  # writer, cluster, commits, whether a loss is still to be handled
 _BUFFERED_AT, _FILE_BYTES = 32, 40
@@ -34,12 +34,16 @@ _INSERT = sa.text("INSERT INTO service_state VALUES (:row, 0, :seq, 0)")
 
 
 class Count(msgspec.Struct, frozen=True):
-    """One writer's commits. `store` is another for a new database, `cluster` after a restore."""
+    """One writer's commits. `store` is another for a new database, `cluster` after a restore.
+
+    `leased_at` is a digest of where the database is, or 0 if the writer holds no lease.
+    """
 
     store: int
     commits: int
     writer: str = ""
     cluster: int = 0
+    leased_at: int = 0
 
 
 class Writer(NamedTuple):
@@ -65,10 +69,11 @@ class Loss(Enum):
     EMPTIED = auto()
     REBUILT = auto()
     NOT_RESTORED = auto()
+    TAKEN_OVER = auto()
 
     @property
     def is_alarming(self) -> bool:
-        """False for the documented ways to start with an empty store."""
+        """False for the documented ways to start with an empty or older store."""
         return self in {Loss.WENT_BACK, Loss.EMPTIED}
 
 
@@ -92,7 +97,7 @@ class CommitCount:
         self.store = self.commits = self.original = 0
         self._service, self._writer = service, writer
         self._cluster = xxh3_64_intdigest(writer.cluster_id.encode()) >> 1
-        self._is_lost = False
+        self._is_lost, self._path, self._leased_at = False, path, 0
         self._file = os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o600), "r+b", 0)
         try:
             self._file.write(bytes(_FILE_BYTES - len(self._file.read(_FILE_BYTES))))
@@ -105,12 +110,13 @@ class CommitCount:
     @property
     def report(self) -> Count:
         """What the log keeps under `key`."""
-        return Count(self.store, self.commits, self._writer.name, self._cluster)
+        return Count(self.store, self.commits, self._writer.name, self._cluster, self._leased_at)
 
     def load(self, db: sa.Connection, reported: Mapping[str, Count]) -> Loss | None:
         """Find commits that the file or a place's report knows of, and the database lacks.
 
-        Each loss is found once. Call `committed` after this transaction.
+        Each loss is found once. Call `committed` after this transaction. Raises CannotOpenStore
+        for a store that a copy of it has replaced.
         """
         rows: dict[str, int] = {
             row.service: row.seq
@@ -129,9 +135,18 @@ class CommitCount:
             stored = (rows.get(f"{prefix}{one.writer}{end}", 0) for end in ("", ".lost"))
             return one.cluster == self._cluster and one.commits > max(stored)
 
+        ahead = [one for one in self._elsewhere(db, reported) if is_lacking(one)]
+        if saved.commits and any(one.store == self.store for one in ahead):
+            raise CannotOpenStore(
+                f"{db.engine.url} is stale: {self._service} has since run elsewhere, on a copy of "
+                f"it. Stop these services. To go on without the later changes, delete {self._path}"
+            )
         loss = None
         if any(map(is_lacking, known)) or (was_lost and cluster == self._cluster):
             loss = Loss.EMPTIED if is_empty else Loss.WENT_BACK
+        elif ahead:
+            loss = Loss.TAKEN_OVER
+        if loss:
             for one in filter(is_lacking, (saved, *reported.values())):
                 # Not the writer's own row: if that one still runs, it must notice the loss too.
                 handled = f"{prefix}{one.writer}.lost"
@@ -146,6 +161,19 @@ class CommitCount:
         self.original = 0 if self._writer.is_derived else self.commits
         _put(db, self.row, self.commits + 1)
         return Loss.REBUILT if loss and is_empty and self._writer.is_derived else loss
+
+    def _elsewhere(self, db: sa.Connection, reported: Mapping[str, Count]) -> list[Count]:
+        """The reports of those who held this writer's lease with a database at another address."""
+        own, url = self._writer, db.engine.url
+        if not own.is_leased:
+            return []
+        host = own.place if db.dialect.name == "sqlite" else url.host or url.query.get("host")
+        self._leased_at = xxh3_64_intdigest(f"{host}:{url.port}/{url.database}".encode()) >> 1
+        return [
+            one
+            for place, one in reported.items()
+            if place != own.place and one.leased_at not in {0, self._leased_at}
+        ]
 
     def _relevant(
         self, db: sa.Connection, reported: Mapping[str, Count], former: str, *, is_empty: bool

@@ -31,6 +31,10 @@ NOTICES = {
         "from the log is recovered; for the rest, correct {service}.database or restore a backup"
     ),
     Loss.REBUILT: "its database {url} was empty, and is rebuilt from the events",
+    Loss.TAKEN_OVER: (
+        "it has taken over from a copy with another database, whose last changes {url} lacks. What "
+        "follows from the log is recovered; repeat other recent changes"
+    ),
     Loss.NOT_RESTORED: (
         "its database {url} was not restored with the log, and starts empty. It gets back only "
         "what follows from the log"

@@ -12,7 +12,7 @@ BEHIND = "behind"
 
 
 class CannotOpenStore(OperatorFault):
-    """The database is down, full or damaged at start. The process's other services keep running."""
+    """The database is down, full, damaged or stale at start. Other services keep running."""
 
 
 class StoreUnavailable(NotServing):

@@ -322,6 +322,42 @@ async def test_a_second_copy_may_have_a_new_store_unless_it_takes_the_lease(
         assert ("went back" in v.context("s").alarms) == is_leased
 
 
+@pytest.mark.parametrize(
+    "kind", ["sqlite", pytest.param("postgresql", marks=pytest.mark.conformance)]
+)
+async def test_a_lost_sites_store_is_refused_once_a_copy_has_taken_over(tmp_path, kind):
+    urls = {}
+
+    async def run(ctx):
+        await ctx.lease()
+        await keeper(urls.get(ctx.data_dir.parent.name, "")).run(ctx)
+
+    async def move_to(place):
+        await v.host.stop()
+        v.host = await v.start_services(config={"data_dir": place}, s=Service(run))
+        return v.host.runners["s"].status()
+
+    with ExitStack() as stack:
+        if kind == "postgresql":
+            url = stack.enter_context(postgres())
+            urls |= {name: f"{url.rpartition('/')[0]}/{name}" for name in ("services", "dr")}
+            sql(url, "CREATE DATABASE services")
+        async with venue(tmp_path, demo=False, s=Service(run)) as v:
+            await v.stop("s")
+            shutil.copytree(tmp_path / "services/s", tmp_path / "dr/s")
+            if urls:
+                sql(url, "CREATE DATABASE dr TEMPLATE services")
+            await v.restart("s")
+            count = v.context("s").stores[0].commits
+            await eventually(lambda: commit_reports.report(v.admin, count))
+            for _ in range(2):
+                assert (await move_to("dr")).state == "running"
+                assert "is stale" in str((await move_to("services")).alarms)
+            (tmp_path / "services/s.commits").unlink()
+            status = await move_to("services")
+            assert (status.state, len(status.notices)) == ("running", 1)
+
+
 @pytest.mark.parametrize("has_store", [True, False])
 async def test_a_restored_venue_raises_no_alarm(tmp_path, eager, has_store):
     async with venue(tmp_path, demo=False, s=keeper()) as v:
