@@ -30,6 +30,7 @@ from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.folding.merged_events import merged_events
 from exchange.services.runtime.shard import LONG_PAGE_MS
 from exchange.services.runtime.state.store import Store
+from exchange.services.runtime.state.store_errors import BEHIND
 
 T = TypeVar("T")
 BACKLOG_BYTES = 128 << 20
@@ -57,6 +58,7 @@ class Bookkeeper:
         self._backlog_bytes = 0
         self._saved_at = time.monotonic()
         self._booked_before = dict(books.booked_before)
+        self._required = dict(books.booked_before)
         self._ledger_head = books.general.head
         ctx.records.watch(CLEARING_REQUESTS, decode=requests.decode_request)
         ctx.records.watch(CLEARING_RULES, int)
@@ -68,9 +70,12 @@ class Bookkeeper:
         """Load the books and follow the log."""
         shards = {shard.name: shard.number for shard in ctx.shards if shard.name}
         self = cls(ctx, store, await store.write(lambda db: Books(db, channels, shards)))
-        while self._is_rebuilding() and any(s.is_down for s in ctx.shards):  # noqa: ASYNC110 - timed state
+        is_behind = ctx.is_sharded and BEHIND in store.marks  # by an unknown number of events
+        while (is_behind or self._is_rebuilding()) and any(s.is_down for s in ctx.shards):  # noqa: ASYNC110 - timed state
             await asyncio.sleep(LINGER_MS / 1000)  # the order of all shards' events decides
         for shard in ctx.shards:
+            if is_behind:
+                self._required[shard.number] = await shard.hurry()
             if not store.positions[shard.number].seq:
                 await shard.if_up(self._open(shard))
         ctx.spawn(self._receive())
@@ -82,9 +87,11 @@ class Bookkeeper:
         if self._is_rebuilding():
             await self.sync()
             await self._until(lambda: not self._is_rebuilding())
+        if BEHIND in self.store.marks:
+            await self.store.write(partial(self.store.save_mark, key=BEHIND, value=0))
 
     def _is_rebuilding(self) -> bool:
-        return any(to.seq < self._booked_before.get(n, 0) for n, to in self.positions.items())
+        return any(to.seq < self._required.get(n, 0) for n, to in self.positions.items())
 
     async def look(self, work: Callable[[Books], T]) -> T:
         """Run `work`, which must change nothing, between two updates."""
@@ -209,7 +216,8 @@ class Bookkeeper:
 
     async def _receive(self) -> None:
         linger_ms = min(LINGER_MS, MERGED_LINGER_MS) if self.ctx.is_sharded else LINGER_MS
-        async for page in merged_events(self.ctx.shards, self.positions, KINDS, linger_ms):
+        pages = merged_events(self.ctx.shards, self.positions, KINDS, linger_ms, self._required)
+        async for page in pages:
             self._backlog += page.batches
             self._backlog_bytes += sum(len(batch.raw) for _, batch in page.batches)
             self._received = page.positions

@@ -50,7 +50,7 @@ from exchange.services.clearing.assets import (
     option_adjustments,
 )
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
-from exchange.services.clearing.books import valuation_price
+from exchange.services.clearing.books import late_payments, valuation_price
 from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, HOLD_PREFIX, Books
 from exchange.services.clearing.books.lots import note_fraction
 from exchange.services.clearing.books.records import Effect, House, Leg, StatedPrice
@@ -158,6 +158,7 @@ class _Command:
         self._causeless: Effect | None = None
         self._effect: Effect | None = None
         self._roundings: list[Leg] = []
+        self._moved: list[Leg] = []
         self._exercised: list[OptionExercised] = []
 
     @cached_property
@@ -179,6 +180,11 @@ class _Command:
                 self._follow_price(own)
                 self._apply(own)
                 pools.follow(own)
+        if self._causeless:
+            key = self._request_id.partition(".")[0]
+            late_payments.match_causeless(self._books, key, self._causeless)
+        elif self._books.shards and self._effect and self._effect.action == "transfer":
+            late_payments.match_excess(self._books, self._effect, self._moved)
         if self._roundings:
             self._book_roundings()
         if self._exercised:
@@ -239,15 +245,7 @@ class _Command:
                 books.last_trade_ids[self._shard] = event.trade_id
                 relay_deleveraging(books, event)
             case ev.AdminAccepted(request_id=request_id) if event.operator:
-                self._request_id, key = request_id, request_id.partition(".")[0]
-                if effect := books.effects.get(key):
-                    self._is_ours, self._is_booked, self._effect = True, bool(effect.legs), effect
-                    books.effects.drop(key)
-                    exercises.answer(books, effect.number)
-                elif books.shards and (sent := _OWN_REQUEST.fullmatch(request_id)):
-                    self._causeless = books.causeless.put(
-                        key, Effect(0, "", "", attempt=int(sent[1]))
-                    )
+                self._acknowledge(request_id)
             case OptionExercised():
                 self._is_booked = True
                 self._exercised.append(event)
@@ -265,6 +263,8 @@ class _Command:
                 books.in_transit.add((event.account_id, f"#{event.instrument_id}"), -event.qty)
             case risk.CashAdjusted() if not self._is_booked:
                 self._adjust_cash(event)
+            case risk.CashAdjusted():
+                self._moved.append(Leg(event.account_id, event.currency, event.amount))
             case risk.PositionAdjusted() if not self._is_booked:
                 self._adjust(
                     Leg(event.account_id, f"#{event.instrument_id}", event.qty, event.price),
@@ -294,6 +294,17 @@ class _Command:
                 requests.apply(books, record.key, record.value)
             case _:
                 self._apply_to_market(event)
+
+    def _acknowledge(self, request_id: str) -> None:
+        books, self._request_id, key = self._books, request_id, request_id.partition(".")[0]
+        if sent := _OWN_REQUEST.fullmatch(request_id) if books.shards else None:
+            key = books.queued_as(key)
+        if effect := books.effects.get(key):
+            self._is_ours, self._is_booked, self._effect = True, bool(effect.legs), effect
+            books.effects.drop(key)
+            exercises.answer(books, effect.number)
+        elif sent:
+            self._causeless = books.causeless.put(key, Effect(0, "", "", attempt=int(sent[1])))
 
     def _apply_to_market(self, event: ev.Event) -> None:
         books, market = self._books, self._books.market

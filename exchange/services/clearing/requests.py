@@ -156,7 +156,7 @@ def _advance_date(books: Books, _request: pb.AdvanceBusinessDateRequest) -> Plan
 
 def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
     def plan() -> str:
-        key = outcome.command_id
+        key = books.queued_as(outcome.command_id)
         effect = books.effects.get(key)
         if effect and effect.action == "exercise":
             exercises.answer(

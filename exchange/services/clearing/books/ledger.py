@@ -364,8 +364,13 @@ class Books:
             return
         if paid[0] in self.causeless:
             self.causeless.drop(paid[0])
+        self.rebook(key, effect)
+
+    def rebook(self, key: str, effect: Effect) -> None:
+        """Count a queued transfer as paid. Its payment is booked as deposits and withdrawals."""
+        legs, reason, arguments = effect.legs, effect.reason, effect.arguments
         if any(self.market.cost(*leg[1:]) is not None for leg in legs):  # it has changed tax lots
-            effect.error = ALREADY_MOVED
+            self.effects.put(key, effect).error = ALREADY_MOVED
             return
         self.effects.drop(key)
         for leg in legs:
@@ -382,13 +387,30 @@ class Books:
         """Queue an engine command. Its id follows from its cause, so a replay recognises it."""
         return self._queue(action, reason, arguments)[1]
 
-    def _queue(self, action: str, reason: str, arguments: dict[str, Any]) -> tuple[str, Effect]:
+    def queued_as(self, sent: str) -> str:
+        """The key in `effects` of a command in the log; `sent` if it has none.
+
+        Former books that read its cause late, after a shard's outage, dated its id later.
+        """
+        if self.shards and sent not in self.effects:
+            for key, effect in sorted(self.effects.items(), key=lambda item: item[1].number):
+                cause, today = self._next_id(effect.action, effect.reason)
+                if today == sent:
+                    self.causes.add(cause, 1)
+                    return key
+        return sent
+
+    def _next_id(self, action: str, reason: str) -> tuple[str, str]:
         cause = f"{self.head.date} {action} {reason}"
+        digest = hashlib.sha256(f"{cause} {self.causes.get(cause, 0) + 1}".encode()).hexdigest()
+        return cause, f"{COMMAND_PREFIX}{digest[:24]}"
+
+    def _queue(self, action: str, reason: str, arguments: dict[str, Any]) -> tuple[str, Effect]:
+        cause, key = self._next_id(action, reason)
         self.causes.add(cause, 1)
-        digest = hashlib.sha256(f"{cause} {self.causes[cause]}".encode()).hexdigest()
         self.head.last_effect += 1
         effect = Effect(self.head.last_effect, action, reason, arguments)
-        if earlier := self.causeless.get(key := f"{COMMAND_PREFIX}{digest[:24]}"):
+        if earlier := self.causeless.get(key):
             effect.attempt = earlier.attempt + 1  # the engine has seen the request id
             if action not in {"exercise", "declare_owed", "hold_ex_date"}:
                 effect.error = ALREADY_MOVED if action == "transfer" else ALREADY_APPLIED

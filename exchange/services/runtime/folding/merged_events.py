@@ -70,9 +70,17 @@ class _Reader:
 
 
 async def merged_events(
-    shards: Sequence[Shard], after: Mapping[int, Position], kinds: Kinds, linger_ms: int
+    shards: Sequence[Shard],
+    after: Mapping[int, Position],
+    kinds: Kinds,
+    linger_ms: int,
+    required: Mapping[int, int] | None = None,
 ) -> AsyncGenerator[MergedPage, None]:
-    """Every batch of every shard once, each shard's in order. Raises as `Shard.events`."""
+    """Every batch of every shard once, each shard's in order. Raises as `Shard.events`.
+
+    Up to its `required` event, a shard is waited for even while it is down.
+    """
+    required = required or {}
     if len(shards) == 1:
         async with aclosing(shards[0].events(after[0], kinds=kinds, linger_ms=linger_ms)) as pages:
             async for page in pages:
@@ -102,7 +110,9 @@ async def merged_events(
                 behind = [
                     r.ts_ns
                     for r, end in zip(readers, ends, strict=True)
-                    if r.received.seq < (end or 0) and r.ts_ns <= horizon and not r.shard.is_down
+                    if r.ts_ns <= horizon
+                    if (r.received.seq < (end or 0) and not r.shard.is_down)
+                    or (horizon and r.received.seq < required.get(r.shard.number, 0))
                 ]
                 taken = (reader.take(min([horizon, *behind])) for reader in readers)
                 batches = list(heapq.merge(*taken, key=lambda item: item[1].head.ts_ns))
