@@ -61,7 +61,10 @@ def list_approvals(app: App, decided: bool) -> None:
     """
     found = app.run(lambda client: client.list_approvals(decided=decided))
     app.output.rows("approvals", found.approvals, _columns(app))
-    app.output.note(f"needs approval: {found.kinds or 'nothing'}")
+    app.output.note(
+        f"policy: {found.kinds or 'none'}; some requests, such as moves of the venue's own money, "
+        "always wait"
+    )
 
 
 @approval.command("approve", cls=Verb)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from cli.commands.accounts.obligations import exercise, owe, owed
-from cli.framework.output import warn
+from cli.framework.output import TABLE, warn
 from cli.framework.params import CODE, NUMBER
 from cli.framework.scales import Scale
 from cli.framework.times import DATE
@@ -88,7 +88,7 @@ def adjust(
             member, account, currency, amount, reason=reason, request_id=request_id
         ),
     )
-    app.output.record(told, {"account": f"{member}/{account}", currency: amount})
+    app.output.record(told, {"account": f"{member}/{account}", **_change(app, currency, amount)})
 
 
 @cash.command("deliver", cls=Verb, context_settings={"ignore_unknown_options": True})
@@ -128,7 +128,15 @@ def deliver(
             member, account, symbol, qty, price=price, reason=reason, request_id=request_id
         ),
     )
-    app.output.record(told, {"account": f"{member}/{account}", symbol: decimal_of(qty, decimals)})
+    change = _change(app, symbol, decimal_of(qty, decimals))
+    app.output.record(told, {"account": f"{member}/{account}", **change})
+
+
+def _change(app: App, asset: str, amount: Decimal) -> dict[str, object]:
+    """The cell for a booking, which people must not take for the balance."""
+    if app.output.form != TABLE:
+        return {asset: amount}
+    return {"debited" if amount < 0 else "credited": f"{asset} {amount.copy_abs():f}"}
 
 
 @cash.command("transfer", cls=Verb)

@@ -12,7 +12,7 @@ import click
 from cli.commands.accounts.payments import show
 from cli.framework.confirm import confirm
 from cli.framework.exit_codes import UNHEALTHY
-from cli.framework.output import warn
+from cli.framework.output import TABLE, warn
 from cli.framework.params import CODE, NUMBER
 from cli.framework.tables import column_options
 from cli.framework.times import date_order_option
@@ -71,7 +71,7 @@ def set_terms(app: App, /, request_id: str | None, **given: Any) -> None:
         if row.asset == given["asset"]:
             terms = {field.name: value for field, value in row.ListFields()} | terms
     answer = app.call("SetFundingAsset", terms=terms, request_id=request_id)
-    show(app, answer.terms, _columns(*answer.terms.DESCRIPTOR.fields_by_name))
+    show(app, answer.terms, _term_columns(app, *answer.terms.DESCRIPTOR.fields_by_name))
     if answer.warning:
         warn(answer.warning)
 
@@ -85,7 +85,7 @@ def assets(app: App) -> None:
     Example:
       exctl funding assets
     """
-    app.output.rows("assets", app.call("ListFundingAssets").assets, _columns(*LISTED))
+    app.output.rows("assets", app.call("ListFundingAssets").assets, _term_columns(app, *LISTED))
 
 
 def _add_decision(decision: str, text: str, options: str = "") -> None:
@@ -243,6 +243,15 @@ def erase(app: App, member: str, account: str, yes: bool) -> None:
     confirm(f"This erases the payment details of {member}/{account} for good.", account, yes=yes)
     done = app.call("ErasePaymentDetails", member=member, account=account)
     app.output.record(done, {"payments": done.payments})
+
+
+def _term_columns(app: App, *names: str) -> Columns[Any]:
+    columns = dict(_columns(*names))
+    if app.output.form == TABLE:
+        columns["daily limit"] = lambda row: (
+            "none" if row.daily_limit in {"", "0"} else row.daily_limit
+        )
+    return columns
 
 
 def _columns(*names: str) -> Columns[Any]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cli.framework.confirm import confirm
-from cli.framework.output import canceled_by, enum_name, warn
+from cli.framework.output import TABLE, canceled_by, enum_name, warn
 from cli.framework.verb import App, Verb, reason_option, request_id_option, with_app, yes_option
 from cli.inspection.trading_states import trading_states
 from cli.inspection.valuations import ex_date_notice
@@ -112,6 +112,11 @@ def resume(
         )
         still = await _still_halted(client, symbol, kind) if app.output.is_table else ""
         app.output.record(told, {"resumed": ", ".join(told.symbols), "still halted": still})
+        if app.output.form == TABLE:
+            listed = await client.list_instruments()
+            calling = {row.symbol for row in listed if "auction" in enum_name(row, "phase")}
+            if names := ", ".join(name for name in told.symbols if name in calling):
+                app.output.note(f"reopening by auction, with no trades until it ends: {names}")
 
     app.run(work)
 

@@ -14,7 +14,7 @@ from cli.commands.market.halt import CLASSES, class_option, market_option
 from cli.commands.market.schedule_file import Loaded, load, steps_of
 from cli.framework import exit_codes
 from cli.framework.confirm import confirm
-from cli.framework.output import enum_name, warn
+from cli.framework.output import TABLE, enum_name, warn
 from cli.framework.times import DATE, LENGTH, show_span, show_time, zone_option
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
 from cli.inspection.trading_states import trading_states
@@ -306,6 +306,7 @@ def schedule_list(app: App, span_ns: int | None, zone: tzinfo) -> None:
         return await trading_states(client, [row.symbol for row in await _listed(client)])
 
     found = app.run(read)
+    day_ends = sorted({ns for _, state in found for ns in state.day_ends_ns})
     if span_ns is not None:
         until_ns = time.time_ns() + span_ns
         shut = {Phase.CLOSED.value, Phase.POST_CLOSE.value}
@@ -326,6 +327,9 @@ def schedule_list(app: App, span_ns: int | None, zone: tzinfo) -> None:
         for symbol, state in found
     ]
     app.output.items("schedules", rows)
+    if day_ends and app.output.form == TABLE:
+        first, last = show_time(day_ends[0], zone), show_time(day_ends[-1], zone)
+        app.output.note(f"day ends: {len(day_ends)}, next {first}, last {last}")
     sys.exit(exit_codes.UNHEALTHY if span_ns is not None and rows else exit_codes.OK)
 
 
