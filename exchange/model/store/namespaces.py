@@ -128,6 +128,9 @@ CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_D
 """Positions, which let retention free space. An unreadable one keeps every event."""
 COMMITS = _add("runtime.commits", "node", SKIPPED)
 """Under `SERVICE#PLACE`: how many commits the last writer at that host and path has made."""
+ROLLBACKS = _add("runtime.rollback", "node", OPAQUE)
+"""Under `SERVICE/SHARD/SEQ`: a stored position that the log lost without a fork. Each new one
+pauses withdrawals."""
 REBUILDS = _add("runtime.rebuild", "exctl", OPAQUE)
 KAFKA_SINK = _add("kafka.sink", "kafka", CLOSED, DISK_FULL_PUT)
 """The destination of the sink's position. If unreadable, a new copy may start at event 1."""

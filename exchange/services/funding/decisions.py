@@ -131,7 +131,7 @@ async def _settle_deposit(
         return await books.change(one, state=FAILED, note=note, **step)
     is_same = (PAYMENTS.c.reference == reference) | (PAYMENTS.c.reference_key == digest(reference))
     if same := await books.where(is_same, kind=DEPOSIT, asset=one.asset, state=COMPLETED):
-        message = f"reference {reference!r} was credited as {same[0].id}"
+        message = f"this reference was credited as {same[0].id}"  # an approval logs its refusal
         raise ClientFault("ALREADY_EXISTS", message, field="reference")
     terms = terms_of(books.ctx.records, one.asset)
     amount = terms.amount(request.amount, 0, one.fee) if request.amount else one.amount

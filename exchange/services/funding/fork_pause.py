@@ -11,29 +11,37 @@ which defers the pause until they are repaired.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 
 import msgspec
 from msgspec.structs import replace
 
-from exchange.model.store.namespaces import ASSETS, MARKS
+from exchange.model.store.namespaces import ASSETS, MARKS, ROLLBACKS
 from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.terms import Terms
+from exchange.services.runtime import Shard
 
 FORKS, DEFERRED, DONE = "forks", "forks/", b"paused"
 NAMED_MAX = 20
 
 
 class Forks(msgspec.Struct, frozen=True):
-    """The first event of each shard's newest history, by shard number."""
+    """Each shard's `newest_loss`, by shard number."""
 
     newest: dict[int, int] = {}
+
+
+def newest_loss(shard: Shard) -> int:
+    """The event at which a log last forked, or a service found it rolled back; 0 if never."""
+    found = (record.version for _, record in shard.directory.records.items(ROLLBACKS))
+    return max([0, *found, *(fork.first_seq for fork in shard.forks)])
 
 
 class ForkPause:
     """Once the service answers calls, `enforce` runs inside `Books.exclusively`."""
 
-    def __init__(self, books: Books) -> None:
-        self._books, self._ctx = books, books.ctx
+    def __init__(self, books: Books, on_loss: Callable[[], Awaitable[None]]) -> None:
+        self._books, self._ctx, self._on_loss = books, books.ctx, on_loss
         books.ctx.records.watch(ASSETS, Terms)
 
     async def enforce(self) -> None:
@@ -41,6 +49,7 @@ class ForkPause:
         ctx = self._ctx
         await ctx.sync()
         if self._books.in_use.is_set() and (forks := self._new_forks()):
+            await self._on_loss()
             await self._pause_all(forks)
         while repaired := self._repaired():
             asset, terms = repaired.popitem()
@@ -73,8 +82,9 @@ class ForkPause:
         """Raise or clear the alarm."""
         waiting = self._waiting()
         text = (
-            f"withdrawals of {_named(waiting)} are paused: a restore or promotion may have put "
-            "money that was paid out back into balances. Have each custodian repeat its reports, "
+            f"withdrawals of {_named(waiting)} are paused: a restore, promotion or disk snapshot "
+            "may have put money that was paid out back into balances. "
+            "Have each custodian repeat its reports, "
             "compare `exctl withdrawal list` and `exctl deposit list` with the bank's statement, "
             "and book missing manual withdrawals with `exctl cash adjust`. With shards, run "
             "`exctl shard settle`. Then run `exctl funding set ASSET --withdrawals-open` for each"
@@ -91,7 +101,7 @@ class ForkPause:
 
     def _new_forks(self) -> Forks | None:
         known = (self._ctx.records.decoded_or(MARKS, FORKS, Forks, Forks()) or Forks()).newest
-        now = known | {x.number: x.forks[-1].first_seq for x in self._ctx.shards if x.forks}
+        now = known | {x.number: seq for x in self._ctx.shards if (seq := newest_loss(x))}
         return Forks(now) if now != known else None
 
     def _repaired(self) -> dict[str, Terms]:

@@ -30,7 +30,7 @@ from exchange.services.funding.accounts import (
 )
 from exchange.services.funding.books import Books
 from exchange.services.funding.custody import Custodian, CustodyUnavailable, Outcome, Verb
-from exchange.services.funding.fork_pause import ForkPause
+from exchange.services.funding.fork_pause import ForkPause, newest_loss
 from exchange.services.funding.own_money import OwnMoney
 from exchange.services.funding.payment import (
     APPROVED,
@@ -44,6 +44,7 @@ from exchange.services.funding.payment import (
     Payment,
     save,
 )
+from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
 from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import terms_of
@@ -72,7 +73,8 @@ class Payouts:
     def __init__(self, books: Books, custodians: dict[str, Custodian]) -> None:
         self.books, self.custodians = books, custodians
         self._ctx, self._store = books.ctx, books.store
-        self.pause, self.own_money = ForkPause(books), OwnMoney(books)
+        self.pause, self.own_money = ForkPause(books, self._doubt_lost_claims), OwnMoney(books)
+        self.unconfirmed = Unconfirmed(books.ctx)
 
     async def recover(self) -> None:
         """At the start, deal with the withdrawals that a restore has left in doubt."""
@@ -87,7 +89,7 @@ class Payouts:
     async def _doubt_lost_claims(self) -> None:
         """A fork loses claims. Release 0.3.0 logged only that there was one, under HANDOVER."""
         ctx, store = self._ctx, self._store
-        history = max((fork.first_seq for fork in ctx.home.forks), default=0)
+        history = newest_loss(ctx.home)
         version, known = ctx.records.version(MARKS, HANDOVER), store.marks.get(HANDOVER, 0)
         has_forked = history != store.marks.get(HISTORY, 0)
         if version == known and not has_forked:
@@ -128,7 +130,7 @@ class Payouts:
             raise block
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
-        if payment.custodian in self.custodians and is_short(records, payment.asset):
+        if payment.custodian in self.custodians and self._awaits_reconciliation(payment):
             raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
         if terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
@@ -180,7 +182,7 @@ class Payouts:
             asked_at = {key: at for key, at in asked_at.items() if at > time.monotonic() - poll_s}
             problems = {one.id: problems[one.id] for one in due if one.id in problems}
             for one in due:
-                is_held = self._is_stopped(one) or is_short(self._ctx.records, one.asset)
+                is_held = self._is_stopped(one) or self._awaits_reconciliation(one)
                 if (one.id, one.updated_ns, is_held) not in asked_at:
                     asked_at[one.id, one.updated_ns, is_held] = time.monotonic()
                     try:
@@ -210,7 +212,7 @@ class Payouts:
                 raise block
 
     def _account_block(self, one: Payment) -> ClientFault | None:
-        """Why no custodian may be told to pay out of this account now."""
+        """Why no custodian may be sent a payout instruction for this account now."""
         try:
             require_open(self._ctx, one.owner)
             require_no_kill_switch(self._ctx, one.owner)
@@ -218,6 +220,9 @@ class Payouts:
         except ClientFault as block:
             return block
         return None
+
+    def _awaits_reconciliation(self, one: Payment) -> bool:
+        return is_short(self._ctx.records, one.asset) or self.unconfirmed.holds(one)
 
     def _is_stopped(self, one: Payment) -> bool:
         records = self._ctx.records

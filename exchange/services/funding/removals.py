@@ -12,7 +12,7 @@ import sqlalchemy as sa
 
 from exchange.model.money.payments import WITHDRAWAL
 from exchange.services.funding.payment import OPEN, from_row
-from exchange.services.funding.schema import ADDRESSES, PAYMENTS
+from exchange.services.funding.schema import ADDRESSES, PAYMENTS, PROPOSALS
 
 NEWEST = "newest"
 """The key of the record to which all removals are written."""
@@ -37,6 +37,8 @@ class Removal(msgspec.Struct, frozen=True):
                 db.execute(PAYMENTS.update().filter_by(id=one.id).values(is_address_removed=True))
         if not self.prefix:
             db.execute(PAYMENTS.update().where(own).values(address="", memo="", note=""))
+            keys = sa.select(PAYMENTS.c.id).where(own)
+            db.execute(PROPOSALS.delete().where(PROPOSALS.c.payment.in_(keys)))
         return False
 
 

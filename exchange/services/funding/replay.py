@@ -38,7 +38,7 @@ from exchange.services.funding.schema import BOOKINGS, PAYMENTS
 from exchange.services.funding.terms import Terms
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.lookups import account_names
-from exchange.services.runtime.state.rewinding import Rewind
+from exchange.services.runtime.state.rewinding import OtherLog, Rewind
 from exchange.services.runtime.state.store_rewind import Rewound
 
 ENTRIES = "payments"
@@ -80,6 +80,12 @@ def store_steps(steps: list[Step], db: sa.Connection) -> int:
 
 def forget_lost(db: sa.Connection, rewind: Rewind) -> Rewound:
     """Payments are facts outside the log, so they stay. Only their lost bookings and entries go."""
+    fork, held = rewind.forks.get(0), rewind.held[0]
+    if fork and fork.fork_seq == rewind.kept[0] and 0 < held.ts_ns < fork.fork_ts_ns:
+        raise OtherLog(  # a lost event is older than a kept one, so some kept numbers were reused
+            "the log had gone back to a copy or disk snapshot before it was restored. Restore it "
+            "with --to-time of that snapshot, or move the state of funding aside and keep it"
+        )
     is_lost = BOOKINGS.c.seq > rewind.kept[0]
     lost = db.execute(BOOKINGS.select().where(is_lost)).all()
     for row in lost:

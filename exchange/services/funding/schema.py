@@ -78,6 +78,16 @@ RECONCILIATIONS = sa.Table(
 )
 """The newest Reconciliation message under ASSET/CUSTODIAN/SOURCE."""
 
+PROPOSALS = sa.Table(
+    "funding_proposals",
+    TABLES,
+    sa.Column("tag", sa.Text, primary_key=True),
+    sa.Column("payment", sa.Text, index=True),
+    sa.Column("reference", PersonalText),
+    sa.Column("note", PersonalText),
+)
+"""The texts of settlements that were held for a second approver."""
+
 KEYS = sa.Table(
     "funding_keys",
     TABLES,
@@ -218,6 +228,13 @@ def _v3(op: Operations) -> None:
         "funding_reconciliations",
         sa.Column("key", sa.Text, primary_key=True),
         sa.Column("result", sa.LargeBinary),
+    )
+    op.create_table(
+        "funding_proposals",
+        sa.Column("tag", sa.Text, primary_key=True),
+        sa.Column("payment", sa.Text, index=True),
+        sa.Column("reference", sa.Text),
+        sa.Column("note", sa.Text),
     )
 
 

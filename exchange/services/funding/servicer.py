@@ -17,7 +17,7 @@ from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.call import Call
 from exchange.rpc.held_requests import waits
-from exchange.services.funding import decisions, stops
+from exchange.services.funding import decisions, proposals, stops
 from exchange.services.funding.accounts import member_of, owner_of, refused
 from exchange.services.funding.callbacks import apply_callback
 from exchange.services.funding.config import MANUAL
@@ -55,7 +55,7 @@ class Servicer(CustomerDesk):
     def __init__(self, payouts: Payouts, publisher: Publisher) -> None:
         super().__init__(payouts)
         self._publisher, self._custodians = publisher, [MANUAL, *payouts.custodians]
-        self.reconciler = Reconciler(payouts.books, payouts.custodians)
+        self.reconciler = Reconciler(payouts.books, payouts.custodians, payouts.unconfirmed)
 
     async def SetFundingAsset(
         self, request: pb.SetFundingAssetRequest, call: Call
@@ -105,6 +105,7 @@ class Servicer(CustomerDesk):
 
     async def SettlePayment(self, request: Any, call: Call) -> pb.SettlePaymentResponse:
         """Record an outcome."""
+        request = await proposals.reveal(self._books, request)
         work = partial(decisions.settle, self._payouts, request, call.principal.name)
         return pb.SettlePaymentResponse(
             payment=self._done(await self._books.exclusively(work), call)
@@ -186,6 +187,12 @@ class Servicer(CustomerDesk):
         new = checked_terms(request.terms, self._custodians)
         return new.only_pauses(self._ctx.records.decoded(ASSETS, new.asset, Terms))
 
+    async def conceal(self, request: Any) -> Any:
+        """A request as it waits in the log."""
+        if not isinstance(request, pb.SettlePaymentRequest):
+            return request
+        return await self._books.exclusively(partial(proposals.conceal, self._books, request))
+
     async def summarize(self, request: Any) -> str:
         """What a second approver reads of a request. An invalid one is refused at once."""
         if isinstance(request, pb.SetFundingAssetRequest):
@@ -203,7 +210,9 @@ class Servicer(CustomerDesk):
                 raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")
             reasons = " and ".join(stop.reason for stop in found)
             return f"Resume the payouts of {found[0].target}, although {reasons}."
-        outcome, reference, note = decisions.checked_outcome(request)
+        outcome, _, _ = decisions.checked_outcome(await proposals.reveal(self._books, request))
+        tag = proposals.tag_of(request)
+        see = tag and f" Its reference and note are proposal {tag} in the list of payments."
         one = await self._books.exclusively(partial(self._books.get, request.id))
         terms = terms_of(self._ctx.records, one.asset)
         amount = terms.amount(request.amount, 0, one.fee) if request.amount else one.amount
@@ -211,12 +220,12 @@ class Servicer(CustomerDesk):
         if outcome == COMPLETED:
             verb = "Credit" if one.kind == DEPOSIT else "Mark as paid"
             other = f" It was announced as {terms.text(one.amount)}." * (amount != one.amount)
-            return f"{verb} {what}, reference {reference}.{other}"
+            return f"{verb} {what}.{other}{see}"
         if outcome == REVERSED:
-            return f"Reverse {what}, which may overdraw the account. Reason: {note}"
+            return f"Reverse {what}, which may overdraw the account.{see}"
         if outcome == FAILED:
-            return f"{'Drop' if one.kind == DEPOSIT else 'Refund'} {what}. Reason: {note}"
-        return f"Return {what} to review, as not paid."
+            return f"{'Drop' if one.kind == DEPOSIT else 'Refund'} {what}.{see}"
+        return f"Return {what} to review, as not paid.{see}"
 
     async def _page(self, kind: str, request: Any, call: Call) -> dict[str, Any]:
         (size, before), period = lookups.page(request), lookups.period(request)
@@ -250,7 +259,10 @@ class Servicer(CustomerDesk):
         if before is not None:
             query = query.where(column.number < sa.literal(before, sa.BigInteger))
         rows = await self._store.rows(query.limit(size + 1))
+        payments = [from_row(row).message(for_staff=is_staff) for row in rows[:size]]
+        if is_staff:
+            await proposals.annotate(self._books, payments)
         return {
-            "payments": [from_row(row).message(for_staff=is_staff) for row in rows[:size]],
+            "payments": payments,
             "next_page_token": str(rows[size - 1].number) if rows[size:] else "",
         }

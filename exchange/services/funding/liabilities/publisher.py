@@ -114,6 +114,11 @@ class Publisher:
             for owner in own:
                 del owed[owner]
         number = await self._next_number()
+        if number > 1 and not await self._store.rows(sa.select(KEYS.c.public_key)):
+            await ctx.notice(
+                f"the store has no earlier key, so proof of liabilities {number} is signed with a "
+                "new one. Publish it, or restore the store from a backup"
+            )
         return await self._store.write(partial(self._save, number, balances, events))
 
     async def _next_number(self) -> int:

@@ -37,6 +37,7 @@ from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.config import MANUAL, SANDBOX
 from exchange.services.funding.custody import Custodian, CustodyUnavailable
 from exchange.services.funding.reconciliation.in_flight import CUSTODY, flights_now, flights_on
+from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
 from exchange.services.funding.reconciliation.verdict import (
     EXPLAINED,
     MATCHED,
@@ -80,13 +81,24 @@ class _Run(NamedTuple):
 class Reconciler:
     """One run at a time."""
 
-    def __init__(self, books: Books, custodians: dict[str, Custodian]) -> None:
-        self._books, self._ctx = books, books.ctx
+    def __init__(
+        self, books: Books, custodians: dict[str, Custodian], unconfirmed: Unconfirmed
+    ) -> None:
+        self._books, self._ctx, self._unconfirmed = books, books.ctx, unconfirmed
         self._custodians = {ledger_name(name): one for name, one in custodians.items()}
         self._running = asyncio.Lock()
         self._costs: dict[str, int] = {}
         self._problems: dict[str, str] = {}
         self._unclear: dict[str, int] = {}
+
+    async def start(self) -> None:
+        """Hold the payouts of each custodian that has reported a balance before."""
+        holdings = await self._holdings()
+        for row in await self.results() if self._ctx.config.reconcile else ():
+            place = row.asset, row.custodian
+            if row.source == LIVE and row.custodian in self._custodians and place in holdings:
+                self._unconfirmed.former[place] = row
+        self.report()
 
     async def results(self) -> list[pb.Reconciliation]:
         """The newest of each asset, custodian and source. The log's shortfalls override them."""
@@ -162,11 +174,14 @@ class Reconciler:
     async def keep_reconciling(self) -> None:
         """Follow the schedule until cancelled."""
         ctx, last, is_well = self._ctx, time.monotonic(), False
+        began = last
         while True:
             self.report()
             period_s = ctx.config.reconcile_s
             if not is_well or "shortfall" in ctx.alarms:
                 period_s = min(period_s, SOON_S)
+            if self._unconfirmed.former:  # soon, and then at doubling intervals
+                period_s = min(period_s, max(last - began, RETRY_S / 10))
             if not ctx.config.reconcile:
                 ctx.alarm("reconciliation", "")
             elif time.monotonic() >= last + period_s:
@@ -174,7 +189,13 @@ class Reconciler:
                     keys = map(_key, await self.ask(by_staff=False))
                     problem = next(filter(None, map(self._problems.get, keys)), "")
                 except (ClientError, ClientFault) as error:
-                    problem = error.message
+                    is_early = self._unconfirmed.former and time.monotonic() < began + LEDGER_S
+                    problem = "" if is_early else error.message  # clearing may be starting too
+                if problem and (held := {asset for asset, _ in self._unconfirmed.former}):
+                    problem += (
+                        f". Automatic payouts of {some_of(held)} wait until it is, or until "
+                        "staff accept that with `exctl funding reconcile`"
+                    )
                 ctx.alarm("reconciliation", problem and f"custody is not reconciled: {problem}")
                 last, is_well = time.monotonic(), not problem
             await asyncio.sleep(min(RETRY_S, period_s))
@@ -281,7 +302,14 @@ class Reconciler:
         if network is not None and (held := await self._balance(row, network)) is not None:
             row.held = cash_text(held)
             await self._compare(row, since_ns)
+            if not by_staff and self._unconfirmed.is_suspect(row):  # the former result must stay
+                self._problems[key] = (
+                    f"{row.custodian} differs by {row.difference} {row.asset} since the start, as "
+                    "after going back to a disk snapshot; have it repeat its reports"
+                )
+                return
             await self._keep(row, _Run(by_staff))
+            self._unconfirmed.confirm(row)
             self._unclear[key] = self._unclear.get(key, 0) + 1 if row.result == UNCLEAR else 0
             if self._unclear[key] >= UNCLEAR_RUNS:
                 self._problems[key] = (
@@ -289,6 +317,8 @@ class Reconciler:
                     "unclear; settle the payments in `exctl funding reconciliations`"
                 )
             return
+        if by_staff:
+            self._unconfirmed.confirm(row)
         if row.custodian in self._custodians and row.custodian != SANDBOX:
             self._problems[key] = await self._silence(row)
         row.result, row.note = UNAVAILABLE, row.note or "it reports no balance; import a statement"

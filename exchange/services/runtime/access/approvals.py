@@ -36,7 +36,8 @@ class ServiceApprovals:
     A servicer with such RPCs has `async summarize(request)`. It refuses an invalid request, and
     returns a sentence for the approver, or "" if the request says it all. One that it calls
     `is_urgent(request)`, if it has that method, never waits. A request that declares a `credential`
-    waits only if the servicer finds that it `concerns_customer(request)`.
+    waits only if the servicer finds that it `concerns_customer(request)`. If it has
+    `async conceal(request)`, the result of that is what is logged, summarized and carried out.
     """
 
     def __init__(self, home: Shard, is_open: Callable[[], bool] = bool) -> None:
@@ -56,6 +57,7 @@ class ServiceApprovals:
         if describe(method).rules.approval_case == "private":
             held = partial(held, fingerprint=servicer.fingerprint)
         is_urgent = getattr(servicer, "is_urgent", lambda _: False)
+        conceal = getattr(servicer, "conceal", None)
         is_always = describe(method).rules.approval_case == "always"
 
         async def guarded(request: Any, call: Call) -> Any:
@@ -66,7 +68,7 @@ class ServiceApprovals:
                     is_due = credential_waits(self._home.directory, kind, call.principal)
                     is_held = is_due and servicer.concerns_customer(request)
                 if is_held or (is_always and not self._is_open()):
-                    await held(request, call.principal)
+                    await held(await conceal(request) if conceal else request, call.principal)
             return await handler(request, call)
 
         return guarded

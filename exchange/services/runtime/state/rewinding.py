@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 import msgspec
 
-from exchange.client import NotFoundError
+from exchange.client import ClientError, NotFoundError
 from exchange.client.feeds.events import Position
 from exchange.errors import OperatorFault
 from exchange.model.store.histories import Fork
-from exchange.model.store.namespaces import REBUILDS
+from exchange.model.store.namespaces import REBUILDS, ROLLBACKS
 from exchange.services.runtime.definition import Service
 from exchange.services.runtime.ipc.directory_lock import directory_id
 from exchange.services.runtime.shard import Shard
@@ -140,9 +140,10 @@ class Rewinds:
                 continue
             cause = (
                 f"the stored state does not match this market's log{_of(shard)} at event "
-                f"{position.seq}: it is another market's, or the log went back under rules "
-                "version 8 or 9, which record no fork"
+                f"{position.seq}: it is another market's, or the log went back without a fork, "
+                "from copies or disk snapshots or under rules version 8 or 9"
             )
+            await self._record_rollback(f"{self._name}/{number}/{position.seq}")
             if not without_fork:
                 raise OtherLog(f"{cause}. Check the endpoints, or {self.remedy}")
             kept[number], tag = 0, tag or int(time.time())
@@ -157,6 +158,17 @@ class Rewinds:
                 await self._home.client.delete_record(REBUILDS, key)
         if rewind.requests:
             await self._home.sync()
+
+    async def _record_rollback(self, key: str) -> None:
+        """Keep the evidence in the log, where funding sees it and a rebuild does not remove it."""
+        if not self._home.directory.records.version(ROLLBACKS, key):
+            try:
+                await self._home.client.put_record(ROLLBACKS, key, b"")
+            except ClientError as error:
+                await self._notice(
+                    f"the log went back, and recording that failed: {error.message}. "
+                    "Pause all withdrawals with `exctl funding set ASSET --withdrawals-paused`"
+                )
 
     async def _rebuild(self, held: Mapping[int, Position]) -> Rewind | None:
         """The holder of a lease takes the requests to all copies, since they share their state."""

@@ -241,6 +241,8 @@ async def test_an_emptied_store_raises_the_alarm_and_gets_its_payments_back(tmp_
     async with funded(tmp_path) as d:
         await d.report(incoming("a", "3"))
         await d.reaches(paid := await d.withdraw("2"), "completed")
+        await d.wire("7", "wire 1")
+        await d.staff("PublishLiabilities")
         await d.v.stop("funding")
         (d.v.context("funding").data_dir / "store.sqlite").unlink()
         await d.v.restart("funding")
@@ -248,3 +250,6 @@ async def test_an_emptied_store_raises_the_alarm_and_gets_its_payments_back(tmp_
         await d.reaches(paid, "completed")
         await d.report(incoming("a", "3"))
         assert (await d.cash(), d.wallet.paid()) == ("1", ["1.9"])
+        assert await refusal(d.wire("7", "wire 1")) == "ALREADY_EXISTS"
+        await d.staff("PublishLiabilities")
+        assert "signed with a new one" in str(d.v.context("funding").notices.current())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.api.v1.risk_service_pb2 import AccountLimits
-from exchange.client import ClientError
+from exchange.client import ClientError, RefusedError
 from exchange.services.funding import customer_desk
 from exchange.services.identity.schema import LOGINS
 from tests.customer_rig import enrolled
@@ -215,7 +215,7 @@ async def test_staff_return_a_doubtful_withdrawal_to_review(d):
     assert await d.booked("USD") == "90"
 
 
-async def test_details_enter_the_log_only_with_a_request_for_approval(d):
+async def test_no_details_enter_the_log_even_with_a_request_for_approval(d):
     private = {"asset": "USD", "address": "Private 1", "memo": "Private 2"}
     await d.staff("AddWithdrawalAddress", label="Private 3", **private, **ANN)
     await d.review(key := await d.withdraw("10", **private), "approve", note="Private 4")
@@ -224,5 +224,39 @@ async def test_details_enter_the_log_only_with_a_request_for_approval(d):
     assert key in (logged := str(await postings(d)))
     assert "Private" not in logged
     await d.admin.require_approval(["cash"])
-    assert await refusal(d.settle(key, "completed", reference="Private 6")) == "APPROVAL_REQUIRED"
-    assert "Private 6" in (await d.admin.list_approvals()).approvals[0].summary
+    second = d.v.client(token=await d.v.user_token("second", "risk"))
+
+    async def propose(key, outcome, **texts):
+        for _ in range(2):
+            settling = d.staff("SettlePayment", id=key, outcome=outcome, request_id=key, **texts)
+            assert await refusal(settling) == "APPROVAL_REQUIRED"
+        (held,) = (await d.admin.list_approvals()).approvals
+        return held.id
+
+    async def approve(held):
+        async def decided():
+            try:
+                return (await second.decide_approval(held, approve=True)).state == "done" and "done"
+            except RefusedError as error:
+                return error.message
+
+        return await eventually(decided)
+
+    held = await propose(key, "completed", reference="Private 6", note="Private 7")
+    assert (
+        "'Private 6', note 'Private 7'" in (await call(second, "ListWithdrawals")).payments[0].note
+    )
+    assert not (await call(d.ann, "ListWithdrawals")).payments[0].note
+    await d.v.restart("funding")
+    assert await approve(held) == "done"
+    paid = await d.reaches(key, "completed")
+    assert (paid.reference, paid.note) == ("Private 6", "")
+
+    wire = (await d.staff("ListDeposits")).payments[0].id
+    twin = (await call(d.ann, "CreateDeposit", asset="USD", amount="5")).payment.id
+    assert "was credited" in await approve(await propose(twin, "completed", reference="Private 5"))
+    await call(d.ann, "CancelDeposit", id=twin)
+    held = await propose(wire, "reversed", note="Private 8")
+    await d.staff("ErasePaymentDetails", **ANN)
+    assert "erased" in await approve(held)
+    assert "Private" not in str(await d.admin.list_approvals(decided=True))

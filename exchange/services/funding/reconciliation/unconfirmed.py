@@ -1,0 +1,38 @@
+"""Holds automatic payouts at each start, until their custodian's balance has been compared.
+
+If log and stores all come from disk snapshots, only the custodians know of later payouts. Later
+deposits can outweigh those, so a surplus that has changed is as suspect as a shortfall.
+"""
+
+from __future__ import annotations
+
+from exchange.api.v1 import funding_service_pb2 as pb
+from exchange.model.money.payments import ledger_name
+from exchange.services.funding.config import Config
+from exchange.services.funding.payment import Payment
+from exchange.services.funding.reconciliation.verdict import EXPLAINED, MATCHED, SHORTFALL, SURPLUS
+from exchange.services.runtime import Context
+
+
+class Unconfirmed:
+    """`former` has the last result before this start, by asset and custodian, until confirmed."""
+
+    def __init__(self, ctx: Context[Config]) -> None:
+        self._ctx = ctx
+        self.former: dict[tuple[str, str], pb.Reconciliation] = {}
+
+    def holds(self, payment: Payment) -> bool:
+        """Whether a withdrawal must wait."""
+        place = payment.asset, ledger_name(payment.custodian)
+        return self._ctx.config.reconcile and place in self.former
+
+    def is_suspect(self, row: pb.Reconciliation) -> bool:
+        """Whether a result leaves the hold in place. A shortfall has a stop of its own."""
+        former = self.former.get((row.asset, row.custodian))
+        if not former or row.result in {MATCHED, EXPLAINED, SHORTFALL}:
+            return False
+        return (row.result, row.unexplained) != (SURPLUS, former.unexplained)
+
+    def confirm(self, row: pb.Reconciliation) -> None:
+        """End a hold."""
+        self.former.pop((row.asset, row.custodian), None)

@@ -1,0 +1,114 @@
+"""The nodes start from a disk snapshot, so the log goes back without a fork."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+from msgspec.structs import replace
+
+from exchange.services.runtime.state.rewinding import OtherLog
+from tests.exchange.services.funding.rig import call, funded, incoming
+from tests.service_rig import refusal
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.slow
+
+
+async def reboot(d, *rolled_back):
+    """Put folders back as the snapshot has them. The first reboot takes it."""
+    v, snapshot = d.v, d.v.path / "snapshot"
+    await v.host.stop()
+    point = v.fork_point()
+    await v.stop_node()
+    if not snapshot.exists():
+        d.point = point
+        for name in ("node", "services"):
+            shutil.copytree(v.path / name, snapshot / name)
+    for name in rolled_back:
+        shutil.rmtree(v.path / name)
+        shutil.copytree(snapshot / name, v.path / name)
+    await v.start_node(replace(v.node.config, listen=v.endpoint))
+    own = {"custodians": [d.wallet.settings], "poll_s": 0.05, "hold_hours": 0}
+    v.host = await v.start_services(*v.host.runners, config={"funding": own})
+
+
+async def pay_after_a_snapshot(d):
+    await d.report(incoming("a", "3"))
+    await reboot(d)
+    await d.reaches(await d.withdraw("2"), "completed")
+
+
+def alarms(d):
+    return " ".join(d.v.context("funding").alarms.values())
+
+
+async def test_withdrawals_stay_paused_if_the_surviving_store_is_moved_aside(tmp_path):
+    async with funded(tmp_path) as d:
+        await pay_after_a_snapshot(d)
+        await reboot(d, "node")
+        assert isinstance(error := d.v.host.runners["funding"].error, OtherLog)
+        await d.v.stop("funding")
+        (tmp_path / "services/funding").rename(tmp_path / "aside")
+        await d.v.restart("funding")
+        await d.staff(
+            "AddWithdrawalAddress", asset="BTC", address="home", member="alice", account="ann"
+        )
+        assert await refusal(d.withdraw("2")) == "FAILED_PRECONDITION"
+        assert "BTC, USD are paused" in alarms(d)
+        assert "disk snapshots" in str(error)
+
+
+async def test_only_a_restore_to_the_snapshot_rebooks_from_the_surviving_store(tmp_path):
+    async with funded(tmp_path) as d:
+        await pay_after_a_snapshot(d)
+        await reboot(d, "node")
+        for point, is_refused in ((d.v.fork_point(), True), (d.point, False)):
+            await d.v.stop("funding")
+            await d.v.fork(point)
+            await d.v.host.shared.reference.sync()
+            await d.v.restart("funding")
+            assert isinstance(d.v.host.runners["funding"].error, OtherLog) == is_refused
+        assert (await d.booked(), d.wallet.paid()) == ("1", ["1.9"])
+
+
+async def test_another_services_store_pauses_withdrawals_once(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.wire("100")
+        await d.review(key := await d.withdraw("60", asset="USD"), "approve")
+        await reboot(d)
+        await d.review(key, "claim")
+        await d.staff("GetClearingStatus")
+        await reboot(d, "node", "services/funding")
+        await refusal(d.review(key, "claim"))
+        assert await refusal(call(d.ann, "CancelWithdrawal", id=key)) == "CONFLICT"
+        await eventually(lambda: "BTC, USD are paused" in alarms(d))
+        await d.terms()
+        await reboot(d)
+        assert "of USD are paused" in alarms(d)
+        await d.v.stop("clearing")
+        del d.v.host.runners["clearing"]
+
+
+@pytest.mark.parametrize(("deposited", "alarm"), [(0, "lacks 1.9 BTC"), (5, "payouts of BTC wait")])
+async def test_the_custodians_balance_is_checked_before_the_first_payout(
+    tmp_path, deposited, alarm
+):
+    async with funded(tmp_path, "clearing") as d:
+        d.wallet.received = 0
+        await d.staff("ReconcileCustody")
+        d.wallet.received = 3
+        await pay_after_a_snapshot(d)
+        d.wallet.received += deposited
+        await reboot(d, "node", "services")
+        key = await d.withdraw("2")
+        for _ in range(2):
+            await eventually(lambda: alarm in alarms(d) or d.wallet.sends > 1)
+            assert d.wallet.paid() == ["1.9"]
+            await reboot(d)
+        await d.reaches(key, "approved")
+        if deposited:  # staff accept the surplus, and it holds nothing at the next start
+            await d.staff("ReconcileCustody")
+            await d.reaches(key, "completed")
+            await reboot(d)
+            await d.reaches(await d.withdraw("1"), "completed")
