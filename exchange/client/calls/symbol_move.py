@@ -10,6 +10,7 @@ compare-and-set. So any number of callers may run this at once, or crash partway
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable
 from contextlib import suppress
 from typing import TypeVar
@@ -18,6 +19,7 @@ import msgspec
 from msgspec.structs import replace
 
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
+from exchange.api.v1.clearing_service_pb2 import GetClearingRulesRequest
 from exchange.api.v1.cluster_service_pb2 import GetStatusRequest
 from exchange.api.v1.record_service_pb2 import Record
 from exchange.api.v1.reference_data_service_pb2 import GetInstrumentRequest
@@ -33,14 +35,25 @@ from exchange.client.errors import (
     ignoring,
 )
 from exchange.client.orders.commands import new_id
+from exchange.model.money.clearing_holds import HELD_THROUGH
 from exchange.model.store import shard_moves as model
-from exchange.model.store.namespaces import CONTROLS, INDICES, MOVES, PARCELS, STEPS, SYMBOLS
+from exchange.model.store.index_members import IndexMembers
+from exchange.model.store.namespaces import (
+    CLEARING_PROGRESS,
+    CONTROLS,
+    INDICES,
+    MOVES,
+    PARCELS,
+    STEPS,
+    SYMBOLS,
+)
 from exchange.model.store.shard_moves import Move, Step
 from exchange.model.store.shards import HALTS, Control, Placement
 from exchange.model.venue.findings import some_of
 from exchange.model.versions.rules_version import RULES_11
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 
+CLEARING_S = 5.0
 T = TypeVar("T")
 
 AT_ONCE = 48
@@ -58,10 +71,6 @@ async def finish_move(client: Client, symbol: str) -> None:
         with ignoring("VERSION_MISMATCH"):  # else another caller took that step
             if ended := await _Mover(symbol, move, home, *shards).advance():
                 await _put(home, MOVES, symbol, ended, record.version)
-
-
-class _Index(msgspec.Struct):
-    shares: dict[int, object]
 
 
 class _Mover:
@@ -123,10 +132,24 @@ class _Mover:
         shards = self._source, self._target
         if await _rules_version(self._source) >= RULES_11 and (
             why := await credit_problem(self._symbol, *shards, self._move.to_shard)
+            or await self._clearing_problem()
         ):
             await self._refuse(self._source, version, why)
             return
         await self._or_refuse(self._source, version, self._export_unless_in_index(version))
+
+    async def _clearing_problem(self) -> str:
+        """Proceeds that clearing has not seen would be withdrawable on the new shard (R12.4)."""
+        if await self._source.get_record(CLEARING_PROGRESS, HELD_THROUGH):
+            try:
+                async with asyncio.timeout(CLEARING_S):
+                    await self._home.call(GetClearingRulesRequest())  # answers when it is current
+            except (UnavailableError, TimeoutError):
+                return (
+                    "clearing must hold unsettled proceeds first, and is down or behind; "
+                    "see `exctl status`"
+                )
+        return ""
 
     async def _export_unless_in_index(self, version: int) -> None:
         """An index sees only its own shard's trades, so the symbol's price would freeze in it."""
@@ -190,7 +213,7 @@ async def _indices_with(shard: Client, symbol: str) -> list[str]:
         return []
     request = GetInstrumentRequest(symbol=symbol)
     number = (await shard.call(request)).instrument.instrument_id
-    return [one.key for one in records if number in _decoded(one, _Index).shares]
+    return [one.key for one in records if number in _decoded(one, IndexMembers).shares]
 
 
 async def _rules_version(shard: Client) -> int:

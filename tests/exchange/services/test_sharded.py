@@ -290,6 +290,19 @@ async def test_a_rest_retry_after_a_move_returns_the_filled_order(tmp_path):
         assert (await trades.next())["q"] == "3.00000000"
 
 
+async def test_a_move_takes_no_proceeds_that_clearing_has_not_seen(tmp_path):
+    async with both(tmp_path, "clearing") as v:
+        desk = Desk(tmp_path, v.admin, v.client)
+        await desk.configure(hold_unsettled=True)
+        records = v.context("clearing").records
+        await eventually(lambda: records.get("clearing.progress", "held_through"))
+        await v.stop("clearing")
+        with pytest.raises(RefusedError, match="clearing must hold unsettled proceeds"):
+            await v.admin.move_symbol("ABC", "s2")
+        await v.restart("clearing")
+        await v.admin.move_symbol("ABC", "s2")
+
+
 async def test_clearing_keeps_one_book_of_both_shards(tmp_path):
     async with both(tmp_path, "clearing") as v:
         desk = Desk(tmp_path, v.admin, v.client)

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from functools import partial
 
-import msgspec
-
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.model.notation.spelling import one_of
+from exchange.model.store.index_members import IndexMembers
 from exchange.model.store.namespaces import INDICES
 from exchange.model.venue.editions import default_of
 from exchange.model.venue.findings import some_of
@@ -16,10 +15,6 @@ from exchange.services.clearing.assets import announcements, options
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.runtime import Shard
-
-
-class _Index(msgspec.Struct):
-    shares: dict[int, object]
 
 
 async def merger_warning(keeper: Bookkeeper, request: pb.AnnounceCorporateActionRequest) -> str:
@@ -60,6 +55,6 @@ def _indices_with(shard: Shard, symbol: str) -> list[str]:
     return [
         name
         for name, _ in records.items(INDICES)
-        if (index := records.decoded_or(INDICES, name, _Index, None))
+        if (index := records.decoded_or(INDICES, name, IndexMembers, None))
         and symbol in map(shard.directory.symbol, index.shares)
     ]
