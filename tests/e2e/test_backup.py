@@ -84,6 +84,13 @@ async def test_a_restore_before_at_and_after_the_snapshot_trades_on(saved, tmp_p
         assert node.core.last_seq > seq
 
 
+def test_a_seq_is_found_although_the_event_index_lacks_it(saved, monkeypatch):
+    backup = Backup(saved.backup)
+    monkeypatch.setattr(backup, "events", list)
+    for digest, seq in saved.points:
+        assert restore_point(backup, seq=seq) == digest.log_index
+
+
 def test_a_time_selects_the_last_entry_up_to_it(saved):
     backup, time_ns = Backup(saved.backup), decode_entry_head(entries(saved.data, 5, 5)[0]).ts_ns
     assert [restore_point(backup, time_ns=time_ns + step) for step in (-1, 0)] == [4, 5]

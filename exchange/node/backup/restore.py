@@ -7,6 +7,7 @@ recovered here exactly as a node would recover it, which proves that it starts.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 
@@ -113,14 +114,22 @@ def _load_perpetuals(data: DataDirectory, history: History[EventBatchRecord], la
 
 
 def _entry_of(backup: Backup, seq: int) -> int:
-    low = high = 0
+    """The event index is pruned, and lags the log of a running node, so a replay may be needed."""
     for batch in backup.events():
-        low, high = low or batch.first_seq, batch.last_seq
-        if low <= seq <= high:
+        if batch.first_seq <= seq <= batch.last_seq:
             return batch.log_index
+    engine = build_engine(AUTO)
+    if earlier := [info.log_index for info in backup.snapshots if info.next_event_seq <= seq]:
+        engine.restore(b"".join(islice(backup.records(f"{SNAPSHOTS}/{max(earlier)}"), 1, None)))
+    why = "the backup begins after it"
+    if backup.oldest_index <= engine.applied_index + 1:
+        for index, entry, _ in backup.entries(engine.applied_index + 1, backup.manifest.last_index):
+            count = EventBatch(engine.apply(entry)).head.event_count
+            if engine.next_event_seq - count <= seq < engine.next_event_seq:
+                return index
+        why = f"the backup has no such event, and ends at seq {engine.next_event_seq - 1}"
     raise BackupError(
-        f"cannot restore to seq {seq}: the backup indexes seq {low} to {high}; "
-        "choose one of these, or use --to-index or --to-time"
+        f"cannot restore to seq {seq}: {why}; choose another, or use --to-index or --to-time"
     )
 
 
