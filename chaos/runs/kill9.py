@@ -260,22 +260,23 @@ class Kill9:
         if index < known:
             self._checker.found("I7", f"the log had {known} entries, the node shows {index}")
             return
-        await asyncio.to_thread(self._take_entries, self._checker, index)
+        await self._take_entries(self._checker, index)
         self._checker.check_digest(index, digest.state_digest, digest.events_digest)
         commands = self.history.since(self._checked)[: acknowledged - self._checked]
         self._checker.check_acknowledged(commands)
         self._checked = acknowledged
 
-    def _take_entries(self, checker: Checker, last: int) -> None:
-        checker.replay(entries(self._node.data_dir, checker.log_index + 1, last))
-
-    async def _replay_from_genesis(self) -> Checker:
-        fresh = Checker()
-        # Orders sent now would meet no kill and lengthen the next replay, exponentially.
+    # Orders sent meanwhile would meet no kill, and lengthen each next replay on a busy machine.
+    async def _take_entries(self, checker: Checker, last: int) -> None:
+        path, first = self._node.data_dir, checker.log_index + 1
         with ExitStack() as pauses:
             for trader in self._traders.values():
                 pauses.enter_context(trader.paused())
-            await asyncio.to_thread(self._take_entries, fresh, self._checker.log_index)
+            await asyncio.to_thread(lambda: checker.replay(entries(path, first, last)))
+
+    async def _replay_from_genesis(self) -> Checker:
+        fresh = Checker()
+        await self._take_entries(fresh, self._checker.log_index)
         own = self._checker.engine
         fresh.check_digest(own.applied_index, own.digest().hex(), own.events_digest().hex())
         self.summary.full_replays += 1

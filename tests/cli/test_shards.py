@@ -108,7 +108,8 @@ def test_a_shared_setting_is_refused_by_another_shard_and_outlasts_its_restart(v
     exctl("fairness", "set", "--speed-bump")
     assert exchange("down", "--data", str(venue.data / "shards" / "s2")).returncode == 0
     assert "shard s2 had stopped and runs again" in up(venue.data).stdout
-    exctl("fairness", "set", "--exempt-cancels")  # returns once the mirror has compared s2 again
+    change = "--endpoints", venue.endpoint, "fairness", "set", "--exempt-cancels"
+    until(lambda: run(*change).exit_code == 0)  # unconfirmed until the mirror has reached s2 again
 
     assert exctl.json("--shard", "s2", "fairness", "report")["settings"]["speed_bump_us"] == 350
     exctl("fairness", "set", "--no-speed-bump")

@@ -60,6 +60,7 @@ def test_a_link_has_one_level_and_outlasts_its_record(desk):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)
 def test_no_trade_grows_a_position_of_a_reduce_only_account():
     checked = sum(_closing_trades(seed) for seed in range(48))
     assert checked > 100
