@@ -38,6 +38,12 @@ def test_engines_agree_on_random_commands(run: int, seed: int) -> None:
         assert not found.difference, f"{found.difference}; make fuzz SEED={one} makes it short"
 
 
+@pytest.mark.slow
+def test_a_future_without_a_reference_price_is_doubted_at_its_held_price():
+    """R19.5: entry prices are compared with the settlement price after it is held to its range."""
+    assert not run_course(1798693434662, 5000).difference
+
+
 def opened(seed: int) -> tuple[Twins, Course]:
     """Twins whose market is open."""
     twins = Twins()

@@ -55,8 +55,9 @@ struct Settlement {
   int64_t price = final_price(l), index = l.supplied.mark.index_price;
   if (s.rules_version < kRules11 || l.guard.is_stated) return {price};
   if (l.supplied.mark.mark_price) return {l.supplied.mark.mark_price};
-  int64_t anchor = index ? index : v.price && v.low == v.high ? v.price : l.instrument.reference_price;
-  if (!anchor && price) anchor = far_entry(s, l, price);
+  int64_t known = index ? index : v.price && v.low == v.high ? v.price : l.instrument.reference_price;
+  auto anchor_for = [&](int64_t at) { return known || !at ? known : far_entry(s, l, at); };
+  int64_t anchor = anchor_for(price);
   auto is_far = [&] { return std::abs(price - anchor) > l.width_at(anchor); };
   bool may_lag = !v.price && !l.session.auction_close && !l.session.late.empty();
   if (price == held_by(v, price) && !may_lag && !v.is_stale && !is_far()) return {price};  // spares the walk over all accounts
@@ -64,6 +65,7 @@ struct Settlement {
   for (auto& row : l.session.late) volume += Int256(row.qty);
   bool is_thin = times(volume, kThinVolume) < interest;
   if (is_thin || !l.session.auction_close) price = held_by(v, price);
+  anchor = anchor_for(price);
   bool is_doubted = v.is_stale || (is_far() && (index || v.price || is_thin));
   if (interest && !is_doubted && may_lag) return {price, outdated_by(l, price, interest)};
   return {price, price && interest && is_doubted ? anchor : 0};
