@@ -244,8 +244,10 @@ def test_a_follower_defers_applying_until_it_has_readers_or_loses_the_primary(
     primary = cluster.primary()
     cluster.until_in_sync("n1", "n2")
     other = cluster.nodes["n2" if primary.name == "n1" else "n1"]
+    until(lambda: other.role == "standby")
     told: list[int] = []
-    other.log.listen(lambda: told.append(other.log.committed_index))
+    # The notification of its new role may still be on its way, with nothing committed.
+    other.log.listen(lambda: (index := other.log.committed_index) and told.append(index))
     assert primary.append(b"one")
     assert primary.append(b"two")
     until(lambda: other.log.committed_index == 2, "two entries to be committed")
