@@ -205,7 +205,11 @@ def scan_all(
         kept = journal.first_index
         for low, high, path in archived(directory):
             if low < min(kept, stop) and high >= start:
-                for index, entry in read_segment(path, journal.cipher).entries:
+                try:
+                    segment = read_segment(path, journal.cipher)
+                except FileNotFoundError:
+                    continue  # the node moved it to S3 or expired it meanwhile
+                for index, entry in segment.entries:
                     if start <= index < min(kept, stop):
                         yield index, entry
                         start = index + 1

@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Sequence
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 from typing import IO, NamedTuple
 
@@ -120,6 +120,11 @@ class _Source(NamedTuple):
     read: Callable[[], Segment]
 
 
+def _local_sources(directory: Path, cipher: Cipher | None) -> Iterator[_Source]:
+    for first, last, path in archived(directory):
+        yield _Source(first, last, partial(read_segment, path, cipher))
+
+
 def _remote_sources(location: Sequence[str], cipher: Cipher | None) -> Iterator[_Source]:
     remote = RemoteArchive(*location)
 
@@ -138,28 +143,50 @@ def _digest_after(segment: Segment, index: int) -> bytes:
     return digest
 
 
-def _chain(
-    places: Sequence[Callable[[], list[_Source]]], last: int, digest: bytes
-) -> list[_Source]:
-    """The segments that lead from the first entry to `last`, oldest first."""
-    chain = []
-    while last:
+class _Archive:
+    """Reads segments from the first place that has them, while the node moves and expires them."""
+
+    def __init__(self, places: Sequence[Callable[[], Iterable[_Source]]]) -> None:
+        self._places = places
+        self._listings: dict[int, list[_Source]] = {}
+
+    def entries(self, first: int, last: int, digest: bytes) -> Iterator[tuple[int, bytes]]:
+        """The entries from `first` to `last`, of the chain that ends in `digest`."""
+        chain = []
+        while last >= first:
+            source, previous = self._find(last, digest)
+            chain.append((source, max(first, source.first), last, digest))
+            last, digest = source.first - 1, previous
+        for source, low, high, ending in reversed(chain):
+            try:
+                yield from source.read().entries[low - source.first : high - source.first + 1]
+            except FileNotFoundError:  # moved since; another node's copy may have other bounds
+                yield from self.entries(low, high, ending)
+
+    def _find(self, last: int, digest: bytes, *, may_relist: bool = True) -> tuple[_Source, bytes]:
+        """A segment that has this digest at `last`, and the digest before that segment."""
         problem: Exception = _Missing(f"entries up to {last} are missing; put their segments back")
-        for source in (one for place in places for one in place() if one.first <= last <= one.last):
+        is_stale = False
+        for source in self._holding(last):
             try:
                 segment = source.read()
             except EncryptionError:  # another node's
                 continue
             except (StorageError, OSError) as error:
-                problem = error
+                problem, is_stale = error, is_stale or isinstance(error, FileNotFoundError)
                 continue
             if _digest_after(segment, last) == digest:
-                chain.append(source._replace(last=last))
-                last, digest = source.first - 1, segment.previous_chain_digest
-                break
-        else:
-            raise problem
-    return chain[::-1]
+                return source, segment.previous_chain_digest
+        if is_stale and may_relist:  # once is enough: a file is on S3 before it is deleted
+            self._listings.clear()
+            return self._find(last, digest, may_relist=False)
+        raise problem
+
+    def _holding(self, index: int) -> Iterator[_Source]:
+        for number, place in enumerate(self._places):
+            if number not in self._listings:
+                self._listings[number] = list(place())
+            yield from (one for one in self._listings[number] if one.first <= index <= one.last)
 
 
 def _batches(data: Path, url: str, endpoint: str, region: str) -> Iterator[EventBatch]:
@@ -170,24 +197,19 @@ def _batches(data: Path, url: str, endpoint: str, region: str) -> Iterator[Event
         digest = journal.chain_digest(last)
     finally:
         env.close()
-    local = [
-        _Source(low, high, partial(read_segment, path, cipher))
-        for low, high, path in archived(archive_path(data))
-    ]
-    places = [local.copy]
+    places = [partial(_local_sources, archive_path(data), cipher)]
     if url and (marker := read_marker(data)):
         location = f"{url.rstrip('/')}/{marker.cluster_id}", endpoint, region
-        places.append(cache(lambda: list(_remote_sources(location, cipher))))
+        places.append(partial(_remote_sources, location, cipher))
         # Before a restore the cluster had other ids. The chain's digests pick its own segments.
-        places.append(cache(lambda: list(_remote_sources((url, endpoint, region), cipher))))
+        places.append(partial(_remote_sources, (url, endpoint, region), cipher))
     engine = build_engine(AUTO)
-    for source in _chain(places, last, digest):
-        for index, entry in source.read().entries[: source.last - source.first + 1]:
-            batch = EventBatch(engine.apply(entry))
-            if batch.head.status != BatchStatus.APPLIED:
-                raise _Missing(f"entry {index} is of rules that this program does not have")
-            if batch.head.event_count:
-                yield batch
+    for index, entry in _Archive(places).entries(1, last, digest):
+        batch = EventBatch(engine.apply(entry))
+        if batch.head.status != BatchStatus.APPLIED:
+            raise _Missing(f"entry {index} is of rules that this program does not have")
+        if batch.head.event_count:
+            yield batch
 
 
 def _pages(

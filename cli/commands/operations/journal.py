@@ -112,7 +112,7 @@ def dump(
 
     with journal_of(data) as log:
         stop = min(stop, log.last_index + 1)
-        _write_entries(app, _whole(scan_all(log, archive_path(data), start, stop), start))
+        _write_entries(app, _whole(scan_all(log, archive_path(data), start, stop), start, stop))
 
 
 @journal.command("prune", cls=Verb)
@@ -237,13 +237,20 @@ def _entries_of(files: Sequence[Path], start: int, stop: int) -> Iterator[tuple[
         yield from ((index, raw) for index, raw in entries if start <= index < stop)
 
 
-def _whole(entries: Iterable[tuple[int, bytes]], start: int) -> Iterator[tuple[int, bytes]]:
+def _whole(
+    entries: Iterable[tuple[int, bytes]], start: int, stop: int
+) -> Iterator[tuple[int, bytes]]:
     """The same entries; says where some are missing."""
-    for index, raw in entries:
-        if index != start:
+
+    def warn_of_gap(index: int) -> None:
+        if index > start:
             warn(f"entries {start} to {index - 1} are not here: neither in the log nor its archive")
+
+    for index, raw in entries:
+        warn_of_gap(index)
         yield index, raw
         start = index + 1
+    warn_of_gap(stop)
 
 
 def _write_entries(app: App, entries: Iterable[tuple[int, bytes]]) -> None:

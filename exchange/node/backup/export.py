@@ -9,6 +9,7 @@ import shutil
 import signal
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from exchange.node.backup.create import create_backup
@@ -38,7 +39,10 @@ def _guard_disk(data: Path) -> None:
             )
 
     places = (*environment_paths(data)[:2], archive_path(data))
-    size = sum(file.stat().st_blocks * 512 for place in places for file in place.glob("*"))
+    size = 0
+    for file in (file for place in places for file in place.glob("*")):
+        with suppress(FileNotFoundError):  # renamed, moved to S3 or expired meanwhile
+            size += file.stat().st_blocks * 512
     if shutil.disk_usage(data).free < size:
         look()
         signal.signal(signal.SIGALRM, look)
