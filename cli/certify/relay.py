@@ -17,6 +17,9 @@ SEEN_MAX = 10_000
 class Relay:
     """One client connection at a time.
 
+    A connection counts from its first packet. Port probes send none, and QuickFIX may open one and
+    close it unused right after a cut.
+
     Attributes:
         seen: what no case has looked at yet.
         loses: the next packet of this kind is not passed on; then it is None again.
@@ -29,6 +32,7 @@ class Relay:
         self.is_mute = self.is_logged_in = False
         self._target = parse_address("venue", target)
         self._connection: asyncio.Task[None] | None = None
+        self._tasks: set[asyncio.Task[None]] = set()
 
     async def start(self, port: int) -> str:
         """Listen on loopback; returns the endpoint. Raises OperatorFault."""
@@ -40,9 +44,12 @@ class Relay:
         return f"{LOOPBACK}:{self._server.sockets[0].getsockname()[1]}"
 
     async def stop(self) -> None:
-        """Close the port and the connection."""
+        """Close the port and the connections."""
         self._server.close()
-        await self.cut()
+        for task in self._tasks:
+            task.cancel()
+        if self._tasks:
+            await asyncio.wait(self._tasks)
 
     async def cut(self) -> None:
         """End the connection as a network failure would."""
@@ -51,18 +58,37 @@ class Relay:
             await asyncio.wait([task])
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._tasks.add(task := asyncio.create_task(self._begin(reader, writer)))
+        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: writer.close())
+
+    async def _begin(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        try:
+            first = await self.wire.read(reader)
+        except asyncio.IncompleteReadError as error:
+            if error.partial:
+                self.seen.append(Seen(Kind.ENDED, "the connection ended within its first packet"))
+        except OSError:  # reset before it counted
+            return
+        except (ValueError, asyncio.LimitOverrunError) as error:
+            self.seen.append(Seen(Kind.FAULT, f"unreadable input: {error}"))
+        else:
+            await self._serve(first, reader, writer)
+
+    async def _serve(
+        self, first: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         if self._connection and not self._connection.done():
             self.seen.append(Seen(Kind.FAULT, "a second connection was opened; use one session"))
-            writer.close()
-        else:
-            self.is_mute, self.wire.last_words = False, ""
-            self._connection = asyncio.create_task(self._serve(reader, writer))
-
-    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            return
+        self.is_mute, self.wire.last_words = False, ""
+        self._connection = asyncio.current_task()
         writers = [writer]
         try:
             source, sink = await asyncio.open_connection(*self._target)
             writers.append(sink)
+            if self._admits(first, is_client=True):
+                sink.write(first)
             async with asyncio.TaskGroup() as tasks:
                 requests = tasks.create_task(self._pass(reader, sink, is_client=True))
                 await self._pass(source, writer, is_client=False)

@@ -9,6 +9,7 @@ from itertools import count
 
 import pytest
 
+from cli.certify.relay import Relay
 from cli.certify.run import certify
 from tests.conformance.judges import public_data
 from tests.conformance.test_fix_quickfix import client  # noqa: F401 - a fixture
@@ -75,6 +76,19 @@ class Member:
             self.process.stdin.close()
 
 
+@pytest.fixture
+def late_cut(monkeypatch):
+    """Cut when a reconnect is due: QuickFIX then opens a connection and closes it unused."""
+    cut = Relay.cut
+
+    async def in_the_next_second(relay):
+        await asyncio.sleep(1.02 - time.time() % 1)
+        await cut(relay)
+
+    monkeypatch.setattr(Relay, "cut", in_the_next_second)
+
+
+@pytest.mark.usefixtures("late_cut")
 @pytest.mark.parametrize(
     ("resets", "only", "failures"),
     [("N", (), {}), ("Y", {"reconnect"}, {"reconnect": "resets the sequence numbers"})],

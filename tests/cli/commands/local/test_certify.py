@@ -135,6 +135,31 @@ async def test_a_wrong_password_fails_the_login_and_skips_the_rest():
     assert "wrong username or password" in member.reasons["login"]
 
 
+async def test_a_connection_that_sends_nothing_is_ignored():
+    class Probing(Member):
+        async def login(self, *_, **position):
+            _, probe = await asyncio.open_connection(*self.venue["endpoint"].split(":"))
+            probe.close()
+            await super().login(**position)
+
+    passed, _ = await examine(member := Probing(), only={"reconnect"})
+    assert passed, str(member.reasons)
+
+
+@pytest.mark.parametrize(
+    ("sent", "reason"), [(b"8=FIX.4.4", "this is FIX"), (b"\0\x09L", "within its first packet")]
+)
+async def test_a_bad_first_packet_fails_the_login(sent, reason):
+    class Garbled(Member):
+        async def login(self, *_):
+            _, writer = await asyncio.open_connection(*self.venue["endpoint"].split(":"))
+            writer.write(sent)
+            writer.close()
+
+    await examine(member := Garbled())
+    assert reason in member.reasons["login"]
+
+
 def test_an_unknown_case_is_refused():
     result = CliRunner().invoke(main, ["certify", "ouch", "--case", "gap"])
     assert (result.exit_code, "choose from login, heartbeat" in result.stderr) == (2, True)
