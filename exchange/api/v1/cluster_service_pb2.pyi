@@ -463,16 +463,18 @@ class GetCapacityRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetCapacityResponse(_message.Message):
-    __slots__ = ("header", "window", "resources", "busiest_member")
+    __slots__ = ("header", "window", "resources", "busiest_member", "last_trade_id")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     WINDOW_FIELD_NUMBER: _ClassVar[int]
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
     BUSIEST_MEMBER_FIELD_NUMBER: _ClassVar[int]
+    LAST_TRADE_ID_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     window: IdWindow
     resources: _containers.RepeatedCompositeFieldContainer[ResourceUse]
     busiest_member: str
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., window: _Optional[_Union[IdWindow, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[ResourceUse, _Mapping]]] = ..., busiest_member: _Optional[str] = ...) -> None: ...
+    last_trade_id: int
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., window: _Optional[_Union[IdWindow, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[ResourceUse, _Mapping]]] = ..., busiest_member: _Optional[str] = ..., last_trade_id: _Optional[int] = ...) -> None: ...
 
 class SetIdWindowRequest(_message.Message):
     __slots__ = ("request_id", "window")

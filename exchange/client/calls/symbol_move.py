@@ -19,7 +19,6 @@ import msgspec
 from msgspec.structs import replace
 
 from exchange.api.v1 import shard_transfer_service_pb2 as pb
-from exchange.api.v1.clearing_service_pb2 import GetClearingRulesRequest
 from exchange.api.v1.cluster_service_pb2 import GetStatusRequest
 from exchange.api.v1.record_service_pb2 import Record
 from exchange.api.v1.reference_data_service_pb2 import GetInstrumentRequest
@@ -35,9 +34,9 @@ from exchange.client.errors import (
     ignoring,
 )
 from exchange.client.orders.commands import new_id
-from exchange.model.money.clearing_holds import HELD_THROUGH
+from exchange.model.money.clearing_holds import HELD_THROUGH, number_in
 from exchange.model.store import shard_moves as model
-from exchange.model.store.index_members import IndexMembers
+from exchange.model.store.index_members import IndexMembers, indices_with
 from exchange.model.store.namespaces import (
     CLEARING_PROGRESS,
     CONTROLS,
@@ -54,6 +53,7 @@ from exchange.model.versions.rules_version import RULES_11
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 
 CLEARING_S = 5.0
+CLEARING_POLL_S = 0.02
 T = TypeVar("T")
 
 AT_ONCE = 48
@@ -91,9 +91,7 @@ class _Mover:
             return replace(self._move, state=model.FAILED, problem=left.problem)
         arrived, version = await self._step_on(self._target)
         if not arrived.state:
-            await self._copy()
-            arrival = self._import(self._target, version, left_version)
-            await self._or_refuse(self._target, version, arrival)
+            await self._arrive(version, left_version)
             return None
         if arrived.state == model.REFUSED and left.state == model.EXPORTED:
             await self._import(self._source, left_version, left_version)
@@ -138,22 +136,35 @@ class _Mover:
             return
         await self._or_refuse(self._source, version, self._export_unless_in_index(version))
 
+    async def _arrive(self, version: int, export_version: int) -> None:
+        await self._copy()
+        if why := await self._clearing_problem():  # the symbol traded until its export
+            await self._refuse(self._target, version, why)
+        else:
+            arrival = self._import(self._target, version, export_version)
+            await self._or_refuse(self._target, version, arrival)
+
     async def _clearing_problem(self) -> str:
-        """Proceeds that clearing has not seen would be withdrawable on the new shard (R12.4)."""
-        if await self._source.get_record(CLEARING_PROGRESS, HELD_THROUGH):
-            try:
-                async with asyncio.timeout(CLEARING_S):
-                    await self._home.call(GetClearingRulesRequest())  # answers when it is current
-            except (UnavailableError, TimeoutError):
+        """Wait for holds on the source's trades so far, which R12.4 covers only on that shard."""
+        record = await self._source.get_record(CLEARING_PROGRESS, HELD_THROUGH)
+        last_trade_id = (await self._source.capacity()).last_trade_id if record else 0
+        now = asyncio.get_running_loop().time
+        deadline = now() + CLEARING_S
+        while record and number_in(record.value) < last_trade_id:
+            if now() > deadline:
                 return (
                     "clearing must hold unsettled proceeds first, and is down or behind; "
                     "see `exctl status`"
                 )
+            await asyncio.sleep(CLEARING_POLL_S)
+            record = await self._source.get_record(CLEARING_PROGRESS, HELD_THROUGH)
         return ""
 
     async def _export_unless_in_index(self, version: int) -> None:
         """An index sees only its own shard's trades, so the symbol's price would freeze in it."""
-        if names := await _indices_with(self._source, self._symbol):
+        records = await self._source.list_records(INDICES)
+        indices = {one.key: _decoded(one, IndexMembers) for one in records}
+        if indices and (names := indices_with(indices, await _id_of(self._source, self._symbol))):
             problem = (
                 f"it is a constituent of {some_of(names)}; "
                 "take it out with `exctl index define`, or delete the index"
@@ -208,12 +219,8 @@ class _Mover:
             await _put(shard, SYMBOLS, self._symbol, wanted, version)
 
 
-async def _indices_with(shard: Client, symbol: str) -> list[str]:
-    if not (records := await shard.list_records(INDICES)):
-        return []
-    request = GetInstrumentRequest(symbol=symbol)
-    number = (await shard.call(request)).instrument.instrument_id
-    return [one.key for one in records if number in _decoded(one, IndexMembers).shares]
+async def _id_of(shard: Client, symbol: str) -> int:
+    return int((await shard.call(GetInstrumentRequest(symbol=symbol))).instrument.instrument_id)
 
 
 async def _rules_version(shard: Client) -> int:

@@ -16,9 +16,11 @@ from exchange.api.v1 import identity_service_pb2 as identity
 from exchange.api.v1 import surveillance_service_pb2 as surveillance
 from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
 from exchange.client import ClientError, RefusedError, kill_target
+from exchange.client.calls import symbol_move
 from exchange.client.messages import AccountLimits
 from exchange.config.node_config import ChaosConfig
 from exchange.errors import OperatorFault
+from exchange.services.clearing.agent import Agent
 from exchange.services.runtime.link import cluster_link
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.clearing.rig import Desk, january, lines, set_clock
@@ -297,10 +299,44 @@ async def test_a_move_takes_no_proceeds_that_clearing_has_not_seen(tmp_path):
         records = v.context("clearing").records
         await eventually(lambda: records.get("clearing.progress", "held_through"))
         await v.stop("clearing")
+        await desk.trade("alice bob 10 ABC 100")
         with pytest.raises(RefusedError, match="clearing must hold unsettled proceeds"):
             await v.admin.move_symbol("ABC", "s2")
         await v.restart("clearing")
         await v.admin.move_symbol("ABC", "s2")
+
+
+@pytest.mark.parametrize("before", ["_export", "_export_unless_in_index"])
+async def test_a_move_waits_for_the_holds_of_the_last_trade(tmp_path, before):
+    async with both(tmp_path, "clearing") as v:
+        desk, may_hold = Desk(tmp_path, v.admin, v.client), asyncio.Event()
+        await desk.configure(hold_unsettled=True)
+        records = v.context("clearing").records
+        await eventually(lambda: records.get("clearing.progress", "held_through"))
+        hold, mover = Agent._hold, symbol_move._Mover  # noqa: SLF001
+        step = getattr(mover, before)
+
+        async def hold_late(*arguments):
+            await may_hold.wait()
+            await hold(*arguments)
+
+        async def trade_first(*arguments):
+            await desk.trade("alice bob 10 ABC 100")
+            await step(*arguments)
+
+        with (
+            mock.patch.object(Agent, "_hold", hold_late),
+            mock.patch.object(mover, before, trade_first),
+            pytest.raises(RefusedError, match="clearing must hold unsettled proceeds"),
+        ):
+            await v.admin.move_symbol("ABC", "s2")
+        await desk.trade("alice bob 1 ABC 100")
+        may_hold.set()
+        await v.admin.move_symbol("ABC", "s2")
+        target = await v.admin.shard("s2")
+        await target.adjust_cash("bob", "bob", "USD", "1", reason="deposit")
+        assert (await target.portfolios("bob"))[0].balances[0].withdrawal_hold == "1100"
+        await desk.reconcile()
 
 
 async def test_clearing_keeps_one_book_of_both_shards(tmp_path):

@@ -71,6 +71,7 @@ class MaintenanceServicer(ClusterControlServicer):
                 pb.ResourceUse(name=name, used=used, limit=most) for name, used, most in rows
             ],
             busiest_member=busiest.name if busiest else "",
+            last_trade_id=usage.first_recent_trade_id + usage.trades - 1,
         )
 
     async def SetIdWindow(

@@ -6,7 +6,7 @@ from functools import partial
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.model.notation.spelling import one_of
-from exchange.model.store.index_members import IndexMembers
+from exchange.model.store.index_members import IndexMembers, indices_with
 from exchange.model.store.namespaces import INDICES
 from exchange.model.venue.editions import default_of
 from exchange.model.venue.findings import some_of
@@ -14,7 +14,6 @@ from exchange.services.clearing import fields
 from exchange.services.clearing.assets import announcements, options
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.runtime import Shard
 
 
 async def merger_warning(keeper: Bookkeeper, request: pb.AnnounceCorporateActionRequest) -> str:
@@ -28,7 +27,11 @@ async def merger_warning(keeper: Bookkeeper, request: pb.AnnounceCorporateAction
     target, acquirer, has_options, is_due = await keeper.look(partial(_facts, request))
     shard = ctx.shard_of(target)
     losses = [f"the options on {target} are closed out"] if has_options else []
-    if indices := _indices_with(shard, target):
+    records, listed = shard.directory.records, shard.directory.instrument_by_symbol(target)
+    known = {
+        x: records.decoded_or(INDICES, x, IndexMembers, None) for x, _ in records.items(INDICES)
+    }
+    if listed and (indices := indices_with(known, listed.instrument_id)):
         losses.append(f"{target} leaves {some_of(indices)} without a successor")
     if not (loss := " and ".join(losses)):
         return ""
@@ -48,13 +51,3 @@ def _facts(request: pb.AnnounceCorporateActionRequest, books: Books) -> tuple[st
     target, acquirer = map(books.market.instrument, (terms.symbol, terms.new_symbol))
     is_due = fields.day(terms.ex_date, "ex_date", today) == today
     return target.symbol, acquirer.symbol, bool(options.written_on(books, target)), is_due
-
-
-def _indices_with(shard: Shard, symbol: str) -> list[str]:
-    records = shard.directory.records
-    return [
-        name
-        for name, _ in records.items(INDICES)
-        if (index := records.decoded_or(INDICES, name, IndexMembers, None))
-        and symbol in map(shard.directory.symbol, index.shares)
-    ]
