@@ -188,7 +188,7 @@ class _Command:
         if self._roundings:
             self._book_roundings()
         if self._exercised:
-            exercises.book(self._books, self._exercised)
+            exercises.book(self._books, self._exercised, self._effect)
         if self._is_ours:
             corporate_actions.advance(self._books)
         books = self._books
@@ -302,7 +302,8 @@ class _Command:
         if effect := books.effects.get(key):
             self._is_ours, self._is_booked, self._effect = True, bool(effect.legs), effect
             books.effects.drop(key)
-            exercises.answer(books, effect.number)
+            if "reserve" not in effect.arguments:  # else its release answers
+                exercises.answer(books, effect.number)
         elif sent:
             self._causeless = books.causeless.put(key, Effect(0, "", "", attempt=int(sent[1])))
 

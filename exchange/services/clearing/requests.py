@@ -162,6 +162,7 @@ def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
             exercises.answer(
                 books, effect.number, outcome.reason or "FAILED_PRECONDITION", outcome.error
             )
+            exercises.release(books, effect)
             books.effects.drop(key)
         elif effect and outcome.error:
             books.effects.put(key, effect).error = outcome.error

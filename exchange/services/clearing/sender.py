@@ -60,10 +60,25 @@ class Sender:
         )
 
     async def exercise(
-        self, option: int, underlying: int, account: int, qty: int, *, cash_settled: bool
+        self,
+        option: int,
+        underlying: int,
+        account: int,
+        qty: int,
+        *,
+        cash_settled: bool,
+        reserve: tuple[str, int] | None = None,
     ) -> None:
-        """Exercise an option, if the engine finds that its holder can afford that."""
-        await self._ctx.shard_of(self._symbol(underlying)).client.call(
+        """Exercise an option, if the engine finds that its holder can afford that.
+
+        `reserve` is the name and amount of a payable that the holder gets first.
+        """
+        client = self._ctx.shard_of(self._symbol(underlying)).client
+        if reserve:
+            (name, amount), asset = reserve, self._market.instruments[option].currency
+            payable = AmountOwed(asset=asset, amount=text(-amount), **owner(self._market, account))
+            await client.set_obligations(name, [payable], self._reason, request_id=name)
+        await client.call(
             ApplyExerciseRequest(
                 symbol=self._symbol(option),
                 qty=qty,

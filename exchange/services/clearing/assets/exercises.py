@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
@@ -12,9 +13,10 @@ from exchange.model.enums import AssetClass, InstrumentStatus, OptionType
 from exchange.model.market.corporate_action import OptionExercised
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import AccountType
+from exchange.model.units import NOTIONAL_MAX
 from exchange.services.clearing.amounts import unit_of, unit_size, value_at
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Exercise, Leg
+from exchange.services.clearing.books.records import Effect, Exercise, Leg
 from exchange.services.clearing.books.tables import REQUESTS
 from exchange.services.clearing.calendars import settlement_date
 from exchange.services.clearing.settlement.fails import purchase
@@ -23,9 +25,9 @@ from exchange.services.clearing.settlement.netting import defer
 
 def queue(
     books: Books, request: pb.ExerciseOptionRequest, option: Instrument, account: int, qty: int
-) -> None:
+) -> Effect:
     """Send an exercise to the engine. The request has no outcome until the engine answers."""
-    books.command(
+    effect = books.command(
         "exercise",
         f"exercise of {option.symbol}",
         option=option.instrument_id,
@@ -34,7 +36,41 @@ def queue(
         qty=qty,
         cash_settled=books.rules.of(option).cash_settled,
     )
-    books.exercises.put(request.request_id, Exercise(books.head.last_effect, option.instrument_id))
+    books.exercises.put(request.request_id, Exercise(effect.number, option.instrument_id))
+    return effect
+
+
+def reserve(books: Books, effect: Effect, request_id: str, spot: Fraction) -> None:
+    """Have a queued exercise in cash first reserve what its holder may pay for writers' shares.
+
+    That is the value of all the shares, because the engine sets the price and the writers later.
+    A margin account may borrow for them, and a payable could bring it a margin call.
+    """
+    terms = effect.arguments
+    option, asset = (books.market.instruments[terms[key]] for key in ("option", "underlying"))
+    is_call = option.option.option_type == OptionType.CALL
+    if is_call and spot > 0 and books.has_rules_11(option) and _is_cash(books, terms["account"]):
+        shares = ceil(terms["qty"] * contract_size(option, asset))
+        value = shares * value_at(asset, ceil(spot * 10**asset.price_decimals) + asset.price_offset)
+        name = f"exercise-{hashlib.sha256(request_id.encode()).hexdigest()[:20]}"
+        terms["reserve"] = [name, min(value, NOTIONAL_MAX)]
+
+
+def release(books: Books, effect: Effect) -> None:
+    """End the reserve, if any, after the commands queued so far. The request waits for that."""
+    if "reserve" not in (terms := effect.arguments):
+        return
+    last = books.command(
+        "declare_owed",
+        effect.reason,
+        name=terms["reserve"][0],
+        shard=books.market.traded_on.get(terms["option"], 0),
+        currency=books.market.instruments[terms["option"]].currency,
+        rows=[(terms["account"], 0)],
+    )
+    for request_id, one in list(books.exercises.items()):
+        if one.effect == effect.number:
+            books.exercises.put(request_id, one).effect = last.number
 
 
 def answer(books: Books, effect_number: int, reason: str = "", message: str = "") -> None:
@@ -45,8 +81,8 @@ def answer(books: Books, effect_number: int, reason: str = "", message: str = ""
             books.history.add(REQUESTS, request_id, one.fingerprint, reason, message or one.summary)
 
 
-def book(books: Books, events: Sequence[OptionExercised]) -> None:
-    """Book an exercise that the engine has made, whoever ordered it."""
+def book(books: Books, events: Sequence[OptionExercised], effect: Effect | None) -> None:
+    """Book an exercise that the engine has made, on `effect` or on another's command."""
     option = books.market.instruments[events[0].instrument_id]
     asset = books.market.instruments[option.option.underlying_id]
     bought = {one.account_id: one.underlying_qty for one in events if one.underlying_qty}
@@ -61,6 +97,8 @@ def book(books: Books, events: Sequence[OptionExercised]) -> None:
     books.book("exercise", option.symbol, legs + delivery(asset, bought, strike))
     defer_delivery(books, asset, bought, strike)
     books.post("exercise", option.symbol, sales)
+    if effect:
+        release(books, effect)
     for account, qty in contracts.items():
         if books.shards and payoff and qty < 0 and _is_cash(books, account):
             reason = f"assignment of {option.symbol}"

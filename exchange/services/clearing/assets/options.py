@@ -62,7 +62,9 @@ def exercise(books: Books, request: pb.ExerciseOptionRequest) -> Plan:
             books.abandoned.put((option.instrument_id, account), qty)
             return f"{request.qty} {option.symbol} will lapse at expiry"
         if books.has_risk_model(option):
-            exercises.queue(books, request, option, account, qty)
+            effect = exercises.queue(books, request, option, account, qty)
+            if _pays_cash(books, option) and (spot := spot_of(books, option)):
+                exercises.reserve(books, effect, request.request_id, spot)
         else:
             _exercise(books, option, {account: qty}, spot_of(books, option))
         return f"exercised {request.qty} {option.symbol}"

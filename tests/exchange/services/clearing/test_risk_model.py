@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import json
+from unittest import mock
 
 import pytest
 
 from exchange.client import ClientError
 from exchange.client.messages import AccountLimits, MarginTerms, Mark, RunawayLimits
+from exchange.model.reject import RejectReason
 from exchange.services.clearing.books.tables import NOTICES
 from exchange.services.clearing.notices import Couriers
+from exchange.services.clearing.sender import Sender
 from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.service_rig import refusal
@@ -269,4 +272,45 @@ async def test_an_early_exercise_in_cash_overdraws_no_covered_writer(desk, depos
     await exercise(desk, "alice", "C")
     await desk.idle()
     assert float(await money(desk, "bob", "cash")) >= 0
+    await desk.reconcile()
+
+
+async def covered_call_in_cash(desk):
+    await desk.option("C", "90")
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await account(desk, "alice", "cash", "101")
+    await account(desk, "bob", "cash", "1")
+    await desk.shares("bob", "ABC", 100)
+    await desk.trade("alice bob 1 C 0.01")
+    await desk.trade("mm1 mm2 1 ABC 103")
+
+
+async def test_a_holder_cannot_spend_what_pays_for_the_writers_shares(desk):
+    await covered_call_in_cash(desk)
+    with mock.patch.object(Sender, "transfer", side_effect=asyncio.Event().wait) as transfer:
+        call = asyncio.create_task(exercise(desk, "alice", "C"))
+        await eventually(lambda: transfer.called)
+        call.cancel()
+        await desk.venue.stop("clearing")
+    withdrawal = desk.admin.adjust_cash("alice", "alice", "USD", "-100", reason="withdrawal")
+    assert await refusal(withdrawal) == "INSUFFICIENT_BALANCE"
+    order = await desk.client("alice").submit_order("ABC", "buy", 1, "103")
+    assert order.reject_reason == RejectReason.INSUFFICIENT_CASH
+    await desk.venue.restart("clearing")
+    await desk.idle()
+    assert await money(desk, "alice", "cash withdrawable") == "61 61"
+    await desk.reconcile()
+
+
+async def test_no_cash_stays_reserved_after_an_exercise_or_its_refusal(desk):
+    await covered_call_in_cash(desk)
+    await desk.client("alice").submit_order("C", "sell", 1, "13")
+    assert await refusal(exercise(desk, "alice", "C")) == "INSUFFICIENT_POSITION"
+    await desk.idle()
+    assert await owed(desk) == []
+    await desk.admin.cancel_all("test", symbol="C")
+    await exercise(desk, "alice", "C")
+    assert await money(desk, "alice", "cash withdrawable") == "61 61"
+    await lose_database(desk)
+    assert await owed(desk) == []
     await desk.reconcile()
