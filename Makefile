@@ -61,7 +61,7 @@ test: $(STAMP) ## the quick tests, on JOBS=4 workers; skips are counted by reaso
 	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
 
 test-slow: $(STAMP) ## long repetitions and multi-process runs
-	$(BIN)/python -m pytest -n 2 --dist worksteal -m slow $(ARGS)
+	$(BIN)/python -m pytest -n 3 --dist worksteal -m slow $(ARGS)
 
 check-all: ## every check, for hours; lists what failed or could not run
 	@tests/check-all
@@ -89,10 +89,11 @@ judges: $(UV) ## install the outside clients and servers into .judges
 	tests/conformance/install $(BIN)/python
 
 conformance: $(STAMP) judges ## test with them; LOCKSTEP_TEST_DATA names the public test files
-	$(BIN)/python -m pytest -n 2 -m conformance tests/conformance $(addprefix --ignore=,$(HOSTS) $(IMAGE)) $(ARGS)
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m conformance tests/conformance $(addprefix --ignore=,$(HOSTS) $(IMAGE)) $(ARGS)
 
 conformance-hosts: $(STAMP) judges ## the same for deployment, clocks and the services' databases
-	$(BIN)/python -m pytest -n 2 -m conformance $(HOSTS) tests/compatibility tests/exchange/services $(ARGS)
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m "conformance and (slow or not slow)" \
+	  $(HOSTS) tests/compatibility tests/e2e tests/exchange/services $(ARGS)
 
 image: $(STAMP) ## run the Dockerfile's steps in debootstrap roots; needs root and micromamba, and compiles
 	$(BIN)/python -m pytest -m conformance $(IMAGE) $(ARGS)
@@ -105,8 +106,8 @@ bots: $(STAMP) ## install nautilus_trader and freqtrade into .judges, and test w
 	tests/conformance/install-bots
 	$(BIN)/python -m pytest -m bots tests/conformance/test_bots.py $(ARGS)
 
-e2e-long: $(STAMP) ## the tests that take minutes
-	$(BIN)/python -m pytest -m long $(ARGS)
+e2e-long: $(STAMP) ## the tests that take minutes, except test-day
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m long --ignore=tests/e2e/test_trading_day.py $(ARGS)
 
 bench: $(STAMP) ## measure; prints a table, writes var/bench/latest.json
 	$(BIN)/python -m tests.bench $(ARGS)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shutil
+import sys
 import tomllib
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
@@ -12,13 +13,18 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import tomli_w
 
-from exchange.services.runtime.state.commit_reports import ALARM_S
 from tests.conformance.postgres import postgres
 from tests.conformance.runbook_site import STORES, Site, blocks, desk_and_hosts, poll, quoted
 from tests.released_build import released_python, released_tree
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(2400)]
 WENT_BACK = "What follows from the log is recovered"
+ALARM_S = 180
+"""How long that alarm lasts here. Its real duration would leave the test idle for ten minutes."""
+EXCHANGE = (
+    "from exchange.services.runtime.state import commit_reports; from cli.exchange import main; "
+    f"commit_reports.ALARM_S = {ALARM_S}; main()"
+)
 
 
 class Care:
@@ -28,6 +34,7 @@ class Care:
         self.site, self.stack, self.prod = site, stack, site.folder / "prod"
         self.places = {"n1": "a", "n2": "b", "arbiter": "c"}
         self.exchange = (*released_python("0.3.0"), "-m", "cli.exchange")
+        self.upgraded_services = ()
         self.service_names = ["web", "audit", "backup", *STORES]
         self.inside = site.net.network.command("c")
         self.first = stack.enter_context(ExitStack())
@@ -56,7 +63,7 @@ class Care:
     def start_services(self):
         (config := self.prod / "services/services.toml").write_text(tomli_w.dumps(self.settings))
         run = "service", "run", *self.service_names, "--config", config
-        self.site.start("services", "c", *self.exchange, *run)
+        self.site.start("services", "c", *(self.upgraded_services or self.exchange), *run)
         self.site.wait_healthy(but=WENT_BACK)
 
     def upgrade(self):
@@ -72,6 +79,7 @@ class Care:
             self.start_node(name)
             for start in ("unfence n2 --reason upgrade", "transfer n2 --reason upgrade"):
                 site.shell(quoted("operations.md", f"exctl cluster {start}").replace("n2", name))
+        self.upgraded_services = sys.executable, "-c", EXCHANGE
         self.start_services()
         site.shell("exctl cluster upgrade --yes; exctl edition set 0.4 --yes")
 
@@ -262,7 +270,7 @@ def test_a_released_venue_goes_through_routine_care_under_load(tmp_path):
             poll(lambda: all(WENT_BACK in x["problem"] for x in site.findings()), site.findings)
             return not site.findings()
 
-        poll(is_clean_after_a_failover, site.findings, seconds=ALARM_S)
+        poll(is_clean_after_a_failover, site.findings, seconds=2 * ALARM_S)
         assert site.stop_trading() == []
         assert site.refused == {}
         assert site.exctl("doctor")["findings"] == []

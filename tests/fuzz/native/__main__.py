@@ -64,9 +64,11 @@ def main(arguments: list[str] | None = None) -> int:
     if compiler is None:
         print("make fuzz-native needs clang with libFuzzer: apt install clang libclang-rt-14-dev")
         return 2
+    programs = {target: build(compiler, target) for target in options.targets or SOURCE}
+    if options.build_only:
+        return 0
     broken = []
-    for target in options.targets or SOURCE:
-        program = build(compiler, target)
+    for target, program in programs.items():
         if run(program, target, begin_corpus(target), options.seconds):
             broken.append(target)
     print(f"broken: {', '.join(broken)}" if broken else "nothing was broken")
@@ -207,6 +209,7 @@ _SEEDS: dict[str, Callable[[], Iterator[bytes]]] = {
 def _parse(arguments: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser("python -m tests.fuzz.native", description=__doc__)
     parser.add_argument("--seconds", type=int, default=60, help="of each target (60)")
+    parser.add_argument("--build-only", action="store_true")
     parser.add_argument("targets", nargs="*", default=[], help="all, unless named")
     return parser.parse_args(arguments)
 
