@@ -34,7 +34,7 @@ from exchange.client.errors import (
     ignoring,
 )
 from exchange.client.orders.commands import new_id
-from exchange.model.money.clearing_holds import HELD_THROUGH, number_in
+from exchange.model.money.clearing_holds import HELD_THROUGH, UNHELD_ON, number_in
 from exchange.model.store import shard_moves as model
 from exchange.model.store.index_members import IndexMembers, indices_with
 from exchange.model.store.namespaces import (
@@ -150,15 +150,20 @@ class _Mover:
         last_trade_id = (await self._source.capacity()).last_trade_id if record else 0
         now = asyncio.get_running_loop().time
         deadline = now() + CLEARING_S
-        while record and number_in(record.value) < last_trade_id:
+        while record and (number_in(record.value) < last_trade_id or await self._lacks_holds()):
             if now() > deadline:
                 return (
-                    "clearing must hold unsettled proceeds first, and is down or behind; "
-                    "see `exctl status`"
+                    "clearing must hold unsettled proceeds first, and is down, behind or cut off "
+                    "from the target; see `exctl status`"
                 )
             await asyncio.sleep(CLEARING_POLL_S)
             record = await self._source.get_record(CLEARING_PROGRESS, HELD_THROUGH)
         return ""
+
+    async def _lacks_holds(self) -> bool:
+        """Whether clearing has gone on without the target."""
+        record = await self._source.get_record(CLEARING_PROGRESS, UNHELD_ON)
+        return record is not None and self._move.to_shard.encode() in record.value.split()
 
     async def _export_unless_in_index(self, version: int) -> None:
         """An index sees only its own shard's trades, so the symbol's price would freeze in it."""

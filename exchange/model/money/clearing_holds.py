@@ -6,6 +6,8 @@ from exchange.model.units import NS_PER_S
 
 HELD_THROUGH = "held_through"
 """Key in `clearing.progress`: the id of the last trade that the withdrawal holds cover."""
+UNHELD_ON = "unheld_on"
+"""Key in `clearing.progress`: the unreachable shards that lack those holds, separated by spaces."""
 COLLECTS_INTEREST = "interest"
 """Key in `clearing.progress`: present if clearing debits the accrued interest of bond trades."""
 INTEREST_PREFIX = "interest:"

@@ -154,11 +154,12 @@ class Agent:
         holds = [(up[hold[0]], *hold[1:]) for hold in work.holds if hold[0] in up]
         for start in range(0, len(holds), HOLDS_AT_ONCE):
             await asyncio.gather(*(self._hold(*h) for h in holds[start : start + HOLDS_AT_ONCE]))
+        down = [shard.name for shard in self._ctx.shards if shard.number not in up]
         for shard in up.values():
-            await shard.if_up(self._progress.write(shard, work.progress))
+            await shard.if_up(self._progress.write(shard, work.progress, down))
         for key, effect in work.effects:
             await self._send(key, effect)
-        if len(up) < len(self._ctx.shards):  # a comparison needs them all
+        if down:  # a comparison needs them all
             return RETRY_S
         await keeper.open_ledger()
         if self._verified_date and self._verified_date != work.date:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.model.money.clearing_holds import COLLECTS_INTEREST, HELD_THROUGH
+from exchange.model.money.clearing_holds import COLLECTS_INTEREST, HELD_THROUGH, UNHELD_ON
 from exchange.model.store.namespaces import CLEARING_PROGRESS
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.clearing.bookkeeper import Bookkeeper
@@ -37,26 +37,21 @@ class ProgressWriter:
         self._keeper = keeper
         self._first_ids: dict[int, int] = {}
 
-    async def write(self, shard: Shard, progress: Progress) -> None:
-        """Call it once the withdrawal holds are those of the books at `progress`."""
-        number, records = shard.number, shard.directory.records
+    async def write(self, shard: Shard, progress: Progress, down: list[str]) -> None:
+        """Call it once all shards but those `down` have the holds of the books at `progress`."""
+        number = shard.number
         if number not in progress.last_trade_ids:
             return
-        if progress.has_coupons and not records.get(CLEARING_PROGRESS, COLLECTS_INTEREST):
-            await shard.client.put_record(CLEARING_PROGRESS, COLLECTS_INTEREST, b"1")
-            await shard.sync()
-        known = records.get(CLEARING_PROGRESS, HELD_THROUGH)
+        if progress.has_coupons:
+            await _set(shard, COLLECTS_INTEREST, b"1")
+        await _set(shard, UNHELD_ON, " ".join(down).encode() if progress.holds_unsettled else b"")
         if not progress.holds_unsettled:
-            if known:
-                await shard.client.delete_record(CLEARING_PROGRESS, HELD_THROUGH)
-                await shard.sync()
+            await _set(shard, HELD_THROUGH, b"")
         elif number not in self._first_ids:
             await self._learn_first_id(shard)
         else:
             value = b"%d" % max(self._first_ids[number], progress.last_trade_ids[number])
-            if known is None or known.value != value:
-                await shard.client.put_record(CLEARING_PROGRESS, HELD_THROUGH, value)
-                await shard.sync()
+            await _set(shard, HELD_THROUGH, value)
 
     async def _learn_first_id(self, shard: Shard) -> None:
         """Trade ids jump at a fork and start high on a further shard, so the engine is asked."""
@@ -64,3 +59,15 @@ class ProgressWriter:
         await self._keeper.sync()
         self._first_ids[shard.number] = usage.first_recent_trade_id + usage.trades - 1
         self._keeper.changed.set()  # the next round sets the holds up to there
+
+
+async def _set(shard: Shard, key: str, value: bytes) -> None:
+    """Write a record if it differs. An empty value deletes it."""
+    known = shard.directory.records.get(CLEARING_PROGRESS, key)
+    if value == (known.value if known else b""):
+        return
+    if value:
+        await shard.client.put_record(CLEARING_PROGRESS, key, value)
+    else:
+        await shard.client.delete_record(CLEARING_PROGRESS, key)
+    await shard.sync()

@@ -339,6 +339,24 @@ async def test_a_move_waits_for_the_holds_of_the_last_trade(tmp_path, before):
         await desk.reconcile()
 
 
+async def test_a_move_is_refused_while_clearing_is_cut_off_from_the_target(tmp_path):
+    async with both(tmp_path, "clearing") as v:
+        desk, ctx = Desk(tmp_path, v.admin, v.client), v.context("clearing")
+        await desk.configure(hold_unsettled=True)
+        await eventually(lambda: ctx.records.get("clearing.progress", "held_through"))
+        with mock.patch.object(type(ctx.shards[1]), "is_down", property(lambda s: s.name == "s2")):
+            await desk.trade("alice bob 10 ABC 100")
+            await eventually(
+                lambda: ctx.records.get("clearing.progress", "held_through").value == b"1"
+            )
+            with pytest.raises(RefusedError, match="cut off from the target"):
+                await v.admin.move_symbol("ABC", "s2")
+        await v.admin.move_symbol("ABC", "s2")
+        target = await v.admin.shard("s2")
+        await target.adjust_cash("bob", "bob", "USD", "1", reason="deposit")
+        assert (await target.portfolios("bob"))[0].balances[0].withdrawal_hold == "1000"
+
+
 async def test_clearing_keeps_one_book_of_both_shards(tmp_path):
     async with both(tmp_path, "clearing") as v:
         desk = Desk(tmp_path, v.admin, v.client)
