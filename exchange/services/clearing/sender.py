@@ -28,12 +28,16 @@ class Sender:
         self._ctx, self._client, self._market = ctx, ctx.client, market
         self._id, self._reason, self._legs = f"{key}.{effect.attempt}", effect.reason, effect.legs
 
-    async def transfer(self, settles: str = "", shard: int = 0, *, is_funded: bool = False) -> None:
+    async def transfer(
+        self, settles: str = "", shard: int = 0, *, is_funded: bool = False, option: int = 0
+    ) -> None:
         """Move balances; the outside world takes the other side of what does not net.
 
         A payment that `settles` amounts owed goes to the `shard` that has them. Unless it
-        `is_funded`, debits draw on the other shards.
+        `is_funded`, debits draw on the other shards. A writer's payment in shares or coins goes to
+        the shard of its `option`.
         """
+        shard = self._market.traded_on.get(option, shard)
         outside: Counter[tuple[str, int]] = Counter()
         for leg in self._legs:
             outside[leg.unit, leg.price] -= leg.amount

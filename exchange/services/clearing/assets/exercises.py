@@ -22,6 +22,8 @@ from exchange.services.clearing.calendars import settlement_date
 from exchange.services.clearing.settlement.fails import purchase
 from exchange.services.clearing.settlement.netting import defer
 
+_LEGS_PER_SALE = 4
+
 
 def queue(
     books: Books, request: pb.ExerciseOptionRequest, option: Instrument, account: int, qty: int
@@ -96,13 +98,36 @@ def book(books: Books, events: Sequence[OptionExercised], effect: Effect | None)
         sales = payment_in_shares(books, option, contracts, legs, prices)
     books.book("exercise", option.symbol, legs + delivery(asset, bought, strike))
     defer_delivery(books, asset, bought, strike)
-    books.post("exercise", option.symbol, sales)
+    for start in range(0, len(sales), _LEGS_PER_SALE):
+        sale = books.book("exercise", option.symbol, sales[start : start + _LEGS_PER_SALE])
+        books.transfer(f"exercise {option.symbol}", sale, option=option.instrument_id)
     if effect:
         release(books, effect)
     for account, qty in contracts.items():
         if books.shards and payoff and qty < 0 and _is_cash(books, account):
             reason = f"assignment of {option.symbol}"
             books.command("fund_writer", reason, option=option.instrument_id, account=account)
+
+
+def reverse_short_sale(books: Books, payment: Effect) -> None:
+    """Reverse the part of an applied payment in shares that its writer no longer had.
+
+    The engine frees the shares at the exercise. A writer that has sold them since has the cash.
+    """
+    option = books.market.instruments[payment.arguments["option"]]
+    asset = books.market.instruments[option.option.underlying_id]
+    if not (shares := [leg for leg in payment.legs if leg.unit == unit_of(asset)]):
+        return
+    holder, writer = shares
+    cash, held = _free(books, writer.account, option)
+    qty = min(-held, holder.amount // unit_size(asset), cash // value_at(asset, holder.price))
+    if qty > 0:
+        legs = purchase(asset, {writer.account: qty, holder.account: -qty}, holder.price)
+        books.transfer(
+            f"shares returned after exercise of {option.symbol}",
+            books.book("exercise", option.symbol, legs),
+            shard=books.market.traded_on.get(option.instrument_id, 0),
+        )
 
 
 def has_ended(books: Books, asset: Instrument) -> bool:

@@ -287,7 +287,11 @@ async def covered_call_in_cash(desk):
 
 async def test_a_holder_cannot_spend_what_pays_for_the_writers_shares(desk):
     await covered_call_in_cash(desk)
-    with mock.patch.object(Sender, "transfer", side_effect=asyncio.Event().wait) as transfer:
+
+    async def hang(**_):
+        await asyncio.Event().wait()
+
+    with mock.patch.object(Sender, "transfer", side_effect=hang) as transfer:
         call = asyncio.create_task(exercise(desk, "alice", "C"))
         await eventually(lambda: transfer.called)
         call.cancel()

@@ -1,0 +1,122 @@
+"""Clearing stops between an early exercise in cash and the covered writer's payment in shares."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from contextlib import asynccontextmanager
+from unittest import mock
+
+import pytest
+
+from exchange.client import UnavailableError
+from exchange.client.messages import AccountLimits
+from exchange.services.clearing import sender
+from tests.exchange.services.clearing.rig import Desk, lines
+from tests.exchange.services.clearing.test_recovery import lose_database
+from tests.exchange.services.clearing.test_risk_model import covered_call_in_cash, exercise, money
+from tests.service_rig import refusal
+from tests.shard_rig import sharded
+from tests.waiting import eventually
+
+
+@asynccontextmanager
+async def stopped_before_payment(desk):
+    with mock.patch.object(sender.Sender, "transfer", autospec=True) as transfer:
+
+        async def hang(*_, **__):
+            await asyncio.Event().wait()
+
+        transfer.side_effect = hang
+        call = asyncio.create_task(exercise(desk, "alice", "C"))
+        await eventually(lambda: transfer.called)
+        call.cancel()
+        await desk.venue.stop("clearing")
+    yield
+    await desk.venue.restart("clearing")
+    await desk.idle()
+
+
+@pytest.mark.parametrize(
+    ("sold", "writer", "holder"),
+    [
+        (100, "0 0", {"USD": "1400"}),
+        (95, "515 515", {"USD": "885", "ABC": "5"}),
+        (87, "1339 1339", {"USD": "61", "ABC": "13"}),
+    ],
+)
+async def test_a_writer_pays_in_cash_for_the_shares_it_has_sold(desk, sold, writer, holder):
+    await covered_call_in_cash(desk)
+    await desk.configure(hold_unsettled=False)
+    async with stopped_before_payment(desk):
+        await desk.trade(f"mm1 bob {sold} ABC 105")
+        await desk.cash("bob", f"-{await money(desk, 'bob', 'withdrawable')}")
+    assert await money(desk, "bob") == writer
+    await lose_database(desk)
+    await desk.idle()
+    assert await money(desk, "bob") == writer
+    assert await desk.balances("alice") == holder
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("sold", "cash"), [(0, "0 0"), (100, "500 500")])
+async def test_the_payable_ends_on_the_second_shard(tmp_path, sold, cash):
+    async with sharded(tmp_path, "clearing") as v:
+        desk, shards = Desk(tmp_path, v.admin, v.client), await v.admin.shard_clients()
+        desk.venue, second = v, Desk(tmp_path, shards["s2"], v.client)
+        await desk.option("C", "20", underlying="XYZ")
+        await desk.configure(instruments={"C": {"cash_settled": True}})
+        await desk.shares("bob", "XYZ", 100)
+        await second.cash("alice", "300")
+        await desk.trade("alice bob 1 C 3")
+        await desk.configure(hold_unsettled=False)
+        limits = AccountLimits(account_type="ACCOUNT_TYPE_CASH")
+        for member in ("alice", "bob"):
+            await v.admin.set_account_limits(member, member, limits)
+        await second.cash("bob", "-300")
+        await desk.client("alice").submit_order("C", "sell", 1, "5")
+        assert await refusal(exercise(desk, "alice", "C")) == "INSUFFICIENT_POSITION"
+        await desk.idle()
+        assert not await second.admin.amounts_owed()
+        await v.admin.cancel_all("test", symbol="C")
+
+        failures = [UnavailableError(mock.Mock(message="the link broke after the payable"))]
+        real = sender.ApplyExerciseRequest
+
+        def fail_once(**fields):
+            if failures:
+                raise failures.pop()
+            return real(**fields)
+
+        with mock.patch.object(sender, "ApplyExerciseRequest", fail_once):
+            async with stopped_before_payment(desk):
+                assert lines(await second.admin.amounts_owed(), "member amount") == ["alice -2500"]
+                if sold:
+                    await desk.trade(f"mm1 bob {sold} XYZ 25")
+                shutil.rmtree(next(tmp_path.glob("**/services/clearing")))
+        await v.stop("clearing")
+        shutil.rmtree(next(tmp_path.glob("**/services/clearing")))
+        await v.restart("clearing")
+        await desk.reconcile()
+        assert not any([await one.amounts_owed() for one in shards.values()])
+        assert await money(second, "alice", "cash withdrawable") == cash
+
+
+@pytest.mark.slow
+async def test_a_writer_pays_in_coins_on_the_shard_of_the_option(tmp_path):
+    async with sharded(tmp_path, "clearing") as v:
+        desk, shards = Desk(tmp_path, v.admin, v.client), await v.admin.shard_clients()
+        second = Desk(tmp_path, shards["s2"], v.client)
+        await desk.add("ETH-USD", "crypto", "25", base_asset="ETH")
+        await desk.option("C", "20", underlying="ETH-USD")
+        await desk.configure(instruments={"C": {"cash_settled": True}})
+        await second.cash("bob", "100", "ETH")
+        await second.cash("alice", "300")
+        await desk.trade("alice bob 1 C 3")
+        limits = AccountLimits(account_type="ACCOUNT_TYPE_CASH")
+        for member in ("alice", "bob"):
+            await v.admin.set_account_limits(member, member, limits)
+        await exercise(desk, "alice", "C")
+        await desk.reconcile()
+        (held,) = await second.admin.portfolios("alice")
+        assert lines(held.balances, "currency cash") == ["ETH 8", "USD 300"]
