@@ -138,7 +138,7 @@ def reconcile(app: App, /, file: str | None, asset: str, **reading: Any) -> None
     """Compare the ledger with what custodians hold, or with a CSV or xlsx statement.
 
     FILE has the columns asset and balance, and perhaps custodian and date. A shortfall stops the
-    asset's automatic payouts. Exits with 5 on a shortfall, an unclear difference, or a custodian
+    asset's payouts. Exits with 5 on a shortfall, an unclear difference, or a custodian
     that fails to answer.
 
     \b

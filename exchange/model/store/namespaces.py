@@ -164,7 +164,7 @@ REMOVALS = _add("funding.removal", "funding", SKIPPED, DISK_FULL_PUT)
 ACCOUNT_STOPS = _add("funding.account_stop", "funding", OPAQUE)
 """Under `MEMBER/ACCOUNT` of a main account: the reversed deposit that stops its withdrawals."""
 SHORTFALLS = _add("funding.shortfall", "funding", CLOSED)
-"""Under `ASSET/CUSTODIAN/SOURCE`. If unreadable, the asset's automatic payouts stay stopped."""
+"""Under `ASSET/CUSTODIAN/SOURCE`. If unreadable, the asset's payouts stay stopped."""
 ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
 MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)

@@ -20,6 +20,8 @@ from exchange.services.funding.custody import (
     WithdrawalReport,
 )
 from exchange.services.funding.payment import (
+    APPROVED,
+    CANCELED,
     COMPLETED,
     FAILED,
     OPEN,
@@ -35,6 +37,8 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.reversals import reverse
 from exchange.services.funding.terms import Terms, line, terms_of
+
+NEVER_SENT = frozenset({PENDING, REVIEW, APPROVED, REJECTED, CANCELED})
 
 
 async def apply_callback(payouts: Payouts, request: pb.ApplyCustodyReportRequest) -> Payment:
@@ -112,14 +116,25 @@ async def _withdrawal(payouts: Payouts, name: str, report: WithdrawalReport) -> 
     books = payouts.books
     if report.status == "absent":
         raise invalid("status", "absent only answers withdrawal.status")
-    if report.account and not await books.find(report.id):
+
+    async def suspect_rollback(asset: str) -> None:
+        if report.status != FAILED:
+            await payouts.pause.on_unsent_payout(name, report.id, asset)
+
+    if known := await books.find(report.id):
+        _require_custodian(known.custodian, name, report.id)
+        if known.state in NEVER_SENT:
+            await suspect_rollback(known.asset)
+    elif not report.account:
+        await suspect_rollback("")
+    else:
         lost, fee = _reported(books, name, report.id, report), cash_bound(report.fee, "fee")
         amount = cash_bound(cash_text(lost.amount + fee), "amount")
         state = FAILED if report.status == FAILED else UNKNOWN
+        await suspect_rollback(lost.asset)
         await books.change(lost, kind=WITHDRAWAL, state=state, amount=amount, fee=fee)
         await books.ctx.notice(f"withdrawal {report.id} was restored from a report of {name}")
     one = await books.get(report.id)
-    _require_custodian(one.custodian, name, report.id)
     if (report.status, one.state) == (FAILED, COMPLETED):
         await books.ctx.notice(
             f"{name} reports the completed withdrawal {one.id} as failed. "

@@ -29,6 +29,7 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.reversals import reverse
 from exchange.services.funding.schema import PAYMENTS
+from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import line, terms_of
 
 UNSENT = "unsent"
@@ -91,7 +92,14 @@ async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) ->
         return await _settle_deposit(payouts, one, request, step)
     if request.amount:
         raise invalid("amount", "only a deposit's can change; leave it out")
-    if one.state not in {SENDING, UNKNOWN}:
+    # A statement can show a payment whose claim was rolled back. Its shortfall bars a new claim.
+    is_stated = (
+        (one.state, outcome) == (APPROVED, COMPLETED)
+        and not one.unbooked
+        and one.custodian not in payouts.custodians
+        and is_short(payouts.books.ctx.records, one.asset)
+    )
+    if one.state not in {SENDING, UNKNOWN} and not is_stated:
         raise one.conflict("only one that is sending or unknown can be settled")
     if outcome == COMPLETED:
         return await payouts.apply(Outcome(one.id, "completed", reference), **step)

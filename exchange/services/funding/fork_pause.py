@@ -56,6 +56,25 @@ class ForkPause:
             await self._pause(asset, terms)
             await ctx.put_record(MARKS, DEFERRED + asset, DONE)
 
+    async def on_unsent_payout(self, custodian: str, key: str, asset: str) -> None:
+        """Record a rollback, once per payout, unless staff are still reconciling after one.
+
+        `asset` is empty if it is not known.
+        """
+        ctx, evidence = self._ctx, f"{self._ctx.name}/{key}"
+        if not ctx.config.reconcile:
+            return
+        await self.enforce()
+        is_expected = any(asset in {"", one} for one in self._waiting())
+        if not is_expected and not ctx.records.version(ROLLBACKS, evidence):
+            await ctx.put_record(ROLLBACKS, evidence, b"")
+            await self.enforce()
+            self.report()
+            await ctx.notice(
+                f"{custodian} reports withdrawal {key}, which the venue has no record of sending, "
+                "as after going back to a disk snapshot"
+            )
+
     async def _pause_all(self, forks: Forks) -> None:
         ctx, waiting, closed = self._ctx, set(self._waiting()), []
         for asset in [key for key, _ in ctx.records.items(ASSETS)]:

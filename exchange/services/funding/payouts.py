@@ -130,7 +130,7 @@ class Payouts:
             raise block
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
-        if payment.custodian in self.custodians and self._awaits_reconciliation(payment):
+        if self._awaits_reconciliation(payment):
             raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
         if terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")

@@ -73,7 +73,7 @@ def asset_stops(records: Records) -> Iterator[pb.PayoutStop]:
 
 
 def is_short(records: Records, asset: str) -> bool:
-    """Whether the asset's automatic payouts are stopped."""
+    """Whether the asset's payouts are stopped."""
     return any(stop.target == asset for stop in asset_stops(records))
 
 

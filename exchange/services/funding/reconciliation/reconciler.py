@@ -207,7 +207,7 @@ class Reconciler:
         found = {key: shortfall(records, key) for key, _ in records.items(SHORTFALLS)}
         remedies = {remedy(key, one) for key, one in found.items() if one and not one.is_accepted}
         text = (
-            f"{some_of(reasons)}, so automatic payouts are stopped until "
+            f"{some_of(reasons)}, so payouts are stopped until "
             f"{some_of(sorted(remedies))}. Find missing money or book the loss with "
             "`exctl ledger move`. To pay anyway, run `exctl funding release ASSET`"
         )

@@ -112,3 +112,47 @@ async def test_the_custodians_balance_is_checked_before_the_first_payout(
             await d.reaches(key, "completed")
             await reboot(d)
             await d.reaches(await d.withdraw("1"), "completed")
+
+
+async def test_a_short_statement_stops_the_second_claim_of_a_bank_payment(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.wire("100")
+        await d.review(key := await d.withdraw("60", asset="USD"), "approve")
+        await reboot(d)
+        await d.review(key, "claim")
+        await reboot(d, "node", "services")
+        await d.review(key, "claim")  # nothing at the venue knows of the first claim yet
+        await reboot(d, "node", "services")
+        statement = [{"asset": "USD", "balance": "40"}]
+        await d.staff("ReconcileCustody", statement=statement)
+        assert "manual lacks 60 USD" in alarms(d)
+        assert await refusal(d.review(key, "claim")) == "FAILED_PRECONDITION"
+        await d.settle(key, "completed", reference="on the statement")
+        await d.staff("ReconcileCustody", statement=statement)
+        assert (alarms(d), await d.booked("USD")) == ("", "40")
+
+
+@pytest.mark.parametrize("known", ["by its terms", "by its id", "in review"])
+async def test_a_report_of_a_payout_that_was_never_sent_pauses_withdrawals_once(tmp_path, known):
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "10"))
+        early = await d.withdraw("4") if known == "in review" else ""
+        await reboot(d)
+        await d.review(key := early or await d.withdraw("4"), "approve")
+        await d.reaches(key, "completed")
+        report = d.wallet.orders[key] if known == "by its terms" else {"id": key}
+        report = report | {"type": "withdrawal", "status": "completed"}
+        await d.report(report)
+        assert not alarms(d)
+        await reboot(d, "node", "services")
+
+        async def repeat():
+            await (refusal(d.report(report)) if known == "by its id" else d.report(report))
+
+        await repeat()
+        assert await refusal(d.withdraw("1")) == "FAILED_PRECONDITION"
+        await eventually(lambda: "BTC, USD are paused" in alarms(d))
+        await d.terms(auto_limit="9")
+        await d.terms(asset="USD")
+        await repeat()
+        await d.reaches(await d.withdraw("1"), "completed")

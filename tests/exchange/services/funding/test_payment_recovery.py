@@ -202,7 +202,7 @@ async def test_a_fork_from_before_the_first_asset_pauses_nothing(tmp_path):
 
 
 async def test_an_approved_withdrawal_waits_if_reconciling_reveals_a_debt(tmp_path):
-    async with funded(tmp_path) as d:
+    async with funded(tmp_path, reconcile=False) as d:  # or the report would pause everything
         await d.wire("100")
         await d.review(key := await d.withdraw("100", asset="USD"), "approve")
         await d.report(incoming("lost", "1", type="withdrawal", id="W" + "0" * 24, fee="0"))
