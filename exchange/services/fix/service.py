@@ -99,4 +99,5 @@ SERVICE = Service(
     needs=("sqlalchemy", "alembic"),
     rereads_config=True,
     review=review,
+    store_moves=True,
 )

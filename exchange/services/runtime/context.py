@@ -419,6 +419,7 @@ class Context(Clients, Generic[C]):
             self.cluster_id,
             is_leased=self.home.is_fenced,
             is_derived=service.rebuilds and not service.keeps_originals,
+            store_moves=service.store_moves,
         )
         count = CommitCount(self.name, writer, path)
         self.cleanup.callback(count.close)
@@ -427,8 +428,10 @@ class Context(Clients, Generic[C]):
         if loss := await store.count_commits(count, reported):
             text = commit_reports.NOTICES[loss]
             await self.notice(text.format(url=store.engine.url, service=self.name))
-        if writer.is_leased and reported.keys() - {writer.place}:  # their stores are now stale
-            await commit_reports.report(client, count)
+        if count.moves or (writer.is_leased and reported.keys() - {writer.place}):
+            await commit_reports.report(client, count)  # the other stores are now stale
+        if writer.store_moves:
+            self.spawn(commit_reports.watch_moves(self, store, count))
         if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
             self.cleanup.push_async_callback(commit_reports.report, client, count)
         if store.engine.dialect.name == "postgresql" and not writer.is_derived:

@@ -40,6 +40,7 @@ class Service:
         rereads_config: it keeps running when an edition changes its table; others are restarted.
         review: takes a Context and gives what `exctl doctor` should list about its configuration.
         keeps_originals: although it `rebuilds`, its store also has data that no event gives back.
+        store_moves: although it takes no lease, a copy of its store replaces the original.
     """
 
     run: Callable[[Any], Coroutine[Any, Any, None]]
@@ -57,6 +58,7 @@ class Service:
     rereads_config: bool = False
     review: Callable[[Any], Iterable[Finding]] | None = None
     keeps_originals: bool = False
+    store_moves: bool = False
 
     def missing(self) -> str:
         """How to install what it lacks; "" if nothing."""

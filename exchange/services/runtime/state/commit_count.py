@@ -36,7 +36,8 @@ _INSERT = sa.text("INSERT INTO service_state VALUES (:row, 0, :seq, 0)")
 class Count(msgspec.Struct, frozen=True):
     """One writer's commits. `store` is another for a new database, `cluster` after a restore.
 
-    `leased_at` is a digest of where the database is, or 0 if the writer holds no lease.
+    `leased_at` is a digest of where the database is, or 0 if no copy can replace it.
+    `moves` is how often the store was taken over without a lease.
     """
 
     store: int
@@ -44,6 +45,7 @@ class Count(msgspec.Struct, frozen=True):
     writer: str = ""
     cluster: int = 0
     leased_at: int = 0
+    moves: int = 0
 
 
 class Writer(NamedTuple):
@@ -53,6 +55,8 @@ class Writer(NamedTuple):
         name, place: the data directory's `lock_id` and `place_id`.
         is_leased: all copies of the service must share one database.
         is_derived: the events give back everything in the store.
+        store_moves: whoever opens an existing store without a count file takes it over. A restored
+            directory has no such file, and a cloned one has.
     """
 
     name: str
@@ -60,6 +64,7 @@ class Writer(NamedTuple):
     cluster_id: str
     is_leased: bool
     is_derived: bool
+    store_moves: bool = False
 
 
 class Loss(Enum):
@@ -94,7 +99,8 @@ class CommitCount:
 
     def __init__(self, service: str, writer: Writer, path: Path) -> None:
         self.row, self.key = f"{service}#{writer.name}", f"{service}#{writer.place}"
-        self.store = self.commits = self.original = 0
+        self.store = self.commits = self.original = self.moves = 0
+        self._moves_row = f"{service}#.moves"
         self._service, self._writer = service, writer
         self._cluster = xxh3_64_intdigest(writer.cluster_id.encode()) >> 1
         self._is_lost, self._path, self._leased_at = False, path, 0
@@ -110,7 +116,8 @@ class CommitCount:
     @property
     def report(self) -> Count:
         """What the log keeps under `key`."""
-        return Count(self.store, self.commits, self._writer.name, self._cluster, self._leased_at)
+        name = self._writer.name
+        return Count(self.store, self.commits, name, self._cluster, self._leased_at, self.moves)
 
     def load(self, db: sa.Connection, reported: Mapping[str, Count]) -> Loss | None:
         """Find commits that the file or a place's report knows of, and the database lacks.
@@ -124,7 +131,7 @@ class CommitCount:
             if re.split("[@!#]", row.service)[0] == self._service
         }
         prefix, is_empty = f"{self._service}#", not any(rows.values())
-        if prefix not in rows:
+        if is_new := prefix not in rows:
             _put(db, prefix, rows.setdefault(prefix, secrets.randbits(62)))
         self.store = rows[prefix]
         former, cluster, commits, was_lost = _FILE.unpack_from(self._map)
@@ -135,12 +142,16 @@ class CommitCount:
             stored = (rows.get(f"{prefix}{one.writer}{end}", 0) for end in ("", ".lost"))
             return one.cluster == self._cluster and one.commits > max(stored)
 
-        ahead = [one for one in self._elsewhere(db, reported) if is_lacking(one)]
-        if saved.commits and any(one.store == self.store for one in ahead):
-            raise CannotOpenStore(
-                f"{db.engine.url} is stale: {self._service} has since run elsewhere, on a copy of "
-                f"it. Stop these services. To go on without the later changes, delete {self._path}"
-            )
+        self._locate(db)
+        ahead = [one for one in self._elsewhere(reported) if is_lacking(one)]
+        if self._writer.store_moves and (saved.commits or is_new):
+            self.require_newest(db, reported)
+            ahead = []
+        elif self._writer.store_moves:
+            self.moves = 1 + max([rows.get(self._moves_row, 0), *(x.moves for x in ahead)])
+            _put(db, self._moves_row, self.moves)
+        elif saved.commits and any(one.store == self.store for one in ahead):
+            raise self._stale(db)
         loss = None
         if any(map(is_lacking, known)) or (was_lost and cluster == self._cluster):
             loss = Loss.EMPTIED if is_empty else Loss.WENT_BACK
@@ -162,17 +173,38 @@ class CommitCount:
         _put(db, self.row, self.commits + 1)
         return Loss.REBUILT if loss and is_empty and self._writer.is_derived else loss
 
-    def _elsewhere(self, db: sa.Connection, reported: Mapping[str, Count]) -> list[Count]:
-        """The reports of those who held this writer's lease with a database at another address."""
+    def is_replaced(self, reported: Mapping[str, Count]) -> bool:
+        """Whether a later move of this store is reported from another address."""
+        others = self._elsewhere(reported)
+        return any(one.cluster == self._cluster and one.moves > self.moves for one in others)
+
+    def require_newest(self, db: sa.Connection, reported: Mapping[str, Count]) -> None:
+        """Raise CannotOpenStore if the database lacks a move. A shared one has them all."""
+        self.moves = db.execute(_READ, {"row": self._moves_row}).scalar() or 0
+        if self.is_replaced(reported):
+            raise self._stale(db)
+
+    def _stale(self, db: sa.Connection) -> CannotOpenStore:
+        return CannotOpenStore(
+            f"{db.engine.url} is stale: {self._service} has since run elsewhere, on a copy of "
+            f"it. Stop these services. To go on without the later changes, delete {self._path}"
+        )
+
+    def _locate(self, db: sa.Connection) -> None:
         own, url = self._writer, db.engine.url
-        if not own.is_leased:
-            return []
+        if not (own.is_leased or own.store_moves):
+            return
         host = own.place if db.dialect.name == "sqlite" else url.host or url.query.get("host")
         self._leased_at = xxh3_64_intdigest(f"{host}:{url.port}/{url.database}".encode()) >> 1
+
+    def _elsewhere(self, reported: Mapping[str, Count]) -> list[Count]:
+        """The reports of those who had this writer's lease or store at another address."""
+        own = self._writer
         return [
             one
             for place, one in reported.items()
             if place != own.place and one.leased_at not in {0, self._leased_at}
+            if own.is_leased or (own.store_moves and one.store == self.store)
         ]
 
     def _relevant(

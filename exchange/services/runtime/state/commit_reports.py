@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -13,6 +15,10 @@ from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import COMMITS
 from exchange.services.runtime.link.cluster_link import log
 from exchange.services.runtime.state.commit_count import CommitCount, Count, Loss
+
+if TYPE_CHECKING:
+    from exchange.services.runtime.context import Context
+    from exchange.services.runtime.state.store import Store
 
 PERIOD_S = 30.0
 STEP_COMMITS = 100
@@ -70,6 +76,15 @@ async def keep_reporting(client: AsyncClient, count: CommitCount, logged: Count 
             commits = count.commits
             if await report(client, count):
                 reported = commits
+
+
+async def watch_moves(ctx: Context[Any], store: Store, count: CommitCount) -> None:
+    """Raise CannotOpenStore once a copy has replaced the store, as behind a network partition."""
+    while True:
+        await asyncio.sleep(REPORT_S)
+        reported = reported_counts(ctx.records, ctx.name)
+        if count.is_replaced(reported):
+            await store.read(partial(count.require_newest, reported=reported))
 
 
 async def hold_alarm(alarm: Callable[[str], None], lost_at_s: int) -> None:

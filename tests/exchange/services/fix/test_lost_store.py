@@ -13,6 +13,7 @@ from exchange.services.runtime.hosting import runner
 from tests.exchange.services.fix.rig import Trader, gateway_process
 from tests.exchange.services.runtime.test_lost_commits import has_noticed
 from tests.service_rig import venue
+from tests.waiting import eventually
 
 ORDER = "35=D|55=@|54=1|38=1|40=2|44=1|11="
 
@@ -107,3 +108,41 @@ async def test_a_killed_gateway_goes_on_unless_its_store_is_replaced(tmp_path):
         put_back(tmp_path / "old", data / "fix")
         async with gateway_process(data, v.endpoint, port):
             await must_reset(trader)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kept_running", [False, True])
+async def test_a_lost_sites_gateway_is_refused_once_a_copy_has_taken_over(tmp_path, kept_running):
+    async with venue(tmp_path, "fix", config={"fix": {"listen": f"127.0.0.1:{free_port()}"}}) as v:
+        trader = Trader(v.endpoints["fix"], await v.api_key("alice"))
+        await (await trader.logon()).logout()
+        await v.stop("fix")
+        shutil.copytree(tmp_path / "services/fix", tmp_path / "dr/fix")
+        if kept_running:
+            await v.restart("fix")
+        new = await v.start_services("fix", config={"data_dir": "dr"})
+        if not kept_running:
+            await v.restart("fix")
+        await eventually(lambda: "is stale" in str(v.host.runners["fix"].status().alarms))
+        with pytest.raises(ConnectionRefusedError):
+            await trader.logon()
+        await v.stop("fix")
+        await new.stop()
+        new = await v.start_services("fix", config={"data_dir": "dr"})
+        assert new.runners["fix"].status().healthy
+        await new.stop()
+        (tmp_path / "services/fix.commits").unlink()
+        await v.restart("fix")
+        trader.address = v.endpoints["fix"]
+        await must_reset(trader)
+
+
+@pytest.mark.parametrize("is_clone", [False, True])
+async def test_a_further_gateway_replaces_none(tmp_path, is_clone):
+    async with venue(tmp_path, "fix") as v:
+        await v.stop("fix")
+        if is_clone:
+            shutil.copytree(tmp_path / "services", tmp_path / "second")
+        second = await v.start_services("fix", config={"data_dir": "second"})
+        await v.restart("fix")
+        assert all(host.runners["fix"].status().healthy for host in (v.host, second))
