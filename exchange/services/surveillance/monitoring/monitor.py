@@ -14,7 +14,7 @@ from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch, is_session_checkpoint, raws_of, runs_of
 from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
-from exchange.model.enums import AssetClass, Phase, Side
+from exchange.model.enums import AssetClass, CancelReason, Phase, Side
 from exchange.model.layout import CodecError
 from exchange.model.market.corporate_action import InstrumentSplit
 from exchange.model.market.instrument import Instrument
@@ -132,6 +132,9 @@ class Monitor(Tracker):
             ts_ns = batch.head.ts_ns
             events += ((r.seq, ts_ns, None, r.event) for r in batch.of_kinds(_OF_PERPETUALS))
         self._forced = forced_orders(batches)
+        # Moved orders arrive in one batch with an InstrumentChanged, so never in the native fold.
+        restated = rows(batches, e.Restated, "order.order_id", "reason")
+        self._moved = {order_id for order_id, why in restated if why == CancelReason.MOVED}
         events.sort(key=itemgetter(0))
         handlers = {
             0: self._rare,

@@ -70,6 +70,7 @@ class Tracker:
         self.limits, self.state = limits, state
         self._alerts: list[Alert] = []
         self._forced: dict[int, str] = {}
+        self._moved: set[int] = set()
         self._owners = Owners(state, joins_members=limits.wash_same_member)
         self._relatives = Relatives(state.markets, limits.underlyings)
 
@@ -152,7 +153,8 @@ class Tracker:
             is_shown = not flags & _UNSEEN and ord_type in _SHOWN_TYPES
             is_near = is_shown and market.move_bp(side, price, best) <= limits.bait_distance_bp
             entry = Act("order", seq, ts_ns, account, order_id, side, price, qty)
-            _enter(market, trader, entry, is_near=is_near, is_agency=bool(flags & _AGENCY))
+            enter = _track if kind == _ACCEPTED and order_id in self._moved else _enter
+            enter(market, trader, entry, is_near=is_near, is_agency=bool(flags & _AGENCY))
         if not (kind == _REPLACED or why in _BY_OWNER):
             return
         if old is None:  # pushed out by newer orders, as happens in a burst
@@ -246,13 +248,19 @@ class Tracker:
         return order
 
 
-def _enter(market: Market, trader: Trader, entry: Act, *, is_near: bool, is_agency: bool) -> None:
+def _track(market: Market, trader: Trader, entry: Act, *, is_near: bool, is_agency: bool) -> None:
+    """Follow an order without counting it in the minute or the typical size."""
     qty, orders = entry.qty, trader.orders
     before = trader.volume * exp((trader.volume_ns - entry.ts_ns) / MINUTE_NS)
     trader.volume, trader.volume_ns = before + qty, entry.ts_ns
     orders[entry.order_id] = Order(entry, qty, is_near, exp(market.log_size), before, is_agency)
     if len(orders) > KEPT:
         del orders[next(iter(orders))]
+
+
+def _enter(market: Market, trader: Trader, entry: Act, *, is_near: bool, is_agency: bool) -> None:
+    _track(market, trader, entry, is_near=is_near, is_agency=is_agency)
+    qty = entry.qty
     market.order_count += market.order_count < TYPICAL_ORDERS
     market.log_size += (log(qty) - market.log_size) / market.order_count
     trader.minute[anomaly.ORDERS] += 1
