@@ -93,6 +93,8 @@ def test_the_release_reads_what_this_build_wrote_before_the_rules_are_upgraded(t
         written = {words: v.exctl(words) for words in queries}
         for parent in written["algo list --member alice"]["parents"]:
             parent["filled_value"] = ""  # the release has no such field
+        for review in written["kyc list"]["reviews"]:
+            review["state"] = ""  # nor this one
         exchange(f"down --data {tmp_path}/data")
         # The clearing store alone has a newer version, so the release gets its own one back.
         store = "data/services/clearing"
