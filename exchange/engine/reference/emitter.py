@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.phase_table import CALL_PHASES
-from exchange.engine.reference.state import State
+from exchange.engine.reference.state import State, is_parked
 from exchange.errors import InvariantViolation
 from exchange.model.enums import Phase
 from exchange.model.event import BboChanged, Event, PhaseChanged, Requeued
 from exchange.model.money.risk_event import EmergencyClosed
-from exchange.model.versions.rules_version import RULES_9
+from exchange.model.versions.rules_version import RULES_9, RULES_11
 from exchange.model.wire.codec import encode_event
 
 _CONTINUOUS = Phase.CONTINUOUS.value
@@ -38,6 +38,18 @@ class Emitter:
         """Report a change of queue position that no other event implies."""
         if order.price and self._state.rules_version >= RULES_9:
             self.emit(Requeued(order.instrument_id, order.order_id, int(is_parked)))
+
+    def entered_with(self, order: Order, others: list[Order]) -> None:
+        """Report that an order has just joined the queue of one that was announced with it.
+
+        The other's trigger or trade came after both announcements, and implies the opposite.
+        """
+        state, queue = self._state, (order.instrument_id, order.side, order.price)
+        if state.rules_version < RULES_11 or not order.is_resting:
+            return
+        resting = (one for one in others if one is not order and one.is_resting)
+        if any((one.instrument_id, one.side, one.price) == queue for one in resting):
+            self.requeued(order, is_parked=is_parked(state.listings[order.instrument_id], order))
 
     def emit_last(self, event: PhaseChanged | EmergencyClosed) -> None:
         """Append a phase change or an emergency close after the book events (R11.1)."""

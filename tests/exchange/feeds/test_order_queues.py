@@ -47,6 +47,10 @@ def test_queues_equal_the_engines_after_every_entry(seed):
     compare(seed, 400)
 
 
+def test_a_leg_stays_behind_the_stop_of_its_list_that_was_triggered_at_once():
+    compare(21, 600)
+
+
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_many_more_seeds():

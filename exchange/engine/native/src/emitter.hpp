@@ -57,6 +57,15 @@ class Emitter {
     if (o->price && state_.rules_version >= kRules9)
       emit(Requeued{o->instrument_id, o->order_id, is_parked});
   }
+  // Reports that an order has just joined the queue of one that was announced with it. The other's
+  // trigger or trade came after both announcements, and implies the opposite.
+  [[gnu::cold]] void entered_with(const Order* o, const std::vector<Order*>& others) {
+    if (state_.rules_version < kRules11 || !o->is_resting) return;
+    for (const Order* one : others)
+      if (one != o && one->is_resting && one->instrument_id == o->instrument_id &&
+          one->side == o->side && one->price == o->price)
+        return requeued(o, o->is_parked);
+  }
 
  private:
   // So much room is always left. Made after each write, when no event has to be saved around the call.

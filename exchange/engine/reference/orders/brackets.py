@@ -87,6 +87,7 @@ def follow_brackets(state: State, out: Emitter) -> None:
         # Both exits have their size and their link before either can trade.
         for order, is_new in entering:
             _enter(state, out, order, is_new=is_new)
+            out.entered_with(order, [one for one, _ in entering])
 
 
 def _grow(state: State, out: Emitter, order: Order, row: BracketExit) -> bool:

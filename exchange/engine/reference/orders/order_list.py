@@ -78,6 +78,7 @@ def _place(state: State, out: Emitter, legs: list[_Leg]) -> None:
     for order in orders:
         if order.leaves_qty:  # else the first of an OCO pair has traded
             start_order(state, out, order)
+            out.entered_with(order, orders)
 
 
 def _leg(state: State, one: ListedOrder, session_id: int) -> _Leg:

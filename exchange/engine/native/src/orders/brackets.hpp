@@ -122,7 +122,12 @@ inline void follow_brackets(State& s, Emitter& out) {
     }
     if (kept.empty()) book.exits.erase(parent_id);
     // Both exits have their size and their link before either can trade.
-    for (auto [o, is_new] : entering) enter_exit(s, out, o, is_new);
+    std::vector<Order*> entered;
+    for (auto [o, is_new] : entering) {
+      enter_exit(s, out, o, is_new);
+      out.entered_with(o, entered);
+      entered.push_back(o);
+    }
   }
 }
 

@@ -122,8 +122,11 @@ inline void place(State& s, Emitter& out, const Legs& legs) {
     out.emit(Accepted{o->state()});
     if (o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
   }
-  for (Order* o : orders)
-    if (o->leaves_qty) start_order(s, out, o);  // else the first of an OCO pair has traded
+  for (Order* o : orders) {
+    if (!o->leaves_qty) continue;  // the first of an OCO pair has traded
+    start_order(s, out, o);
+    out.entered_with(o, orders);
+  }
 }
 
 }  // namespace order_list
