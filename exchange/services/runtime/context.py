@@ -431,7 +431,7 @@ class Context(Clients, Generic[C]):
         if count.moves or (writer.is_leased and reported.keys() - {writer.place}):
             await commit_reports.report(client, count)  # the other stores are now stale
         if writer.store_moves:
-            self.spawn(commit_reports.watch_moves(self, store, count))
+            self.spawn(commit_reports.watch_moves(self.records, self.name, store, count))
         if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
             self.cleanup.push_async_callback(commit_reports.report, client, count)
         if store.engine.dialect.name == "postgresql" and not writer.is_derived:

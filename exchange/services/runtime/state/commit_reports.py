@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -17,7 +17,6 @@ from exchange.services.runtime.link.cluster_link import log
 from exchange.services.runtime.state.commit_count import CommitCount, Count, Loss
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.context import Context
     from exchange.services.runtime.state.store import Store
 
 PERIOD_S = 30.0
@@ -78,11 +77,11 @@ async def keep_reporting(client: AsyncClient, count: CommitCount, logged: Count 
                 reported = commits
 
 
-async def watch_moves(ctx: Context[Any], store: Store, count: CommitCount) -> None:
+async def watch_moves(records: Records, service: str, store: Store, count: CommitCount) -> None:
     """Raise CannotOpenStore once a copy has replaced the store, as behind a network partition."""
     while True:
         await asyncio.sleep(REPORT_S)
-        reported = reported_counts(ctx.records, ctx.name)
+        reported = reported_counts(records, service)
         if count.is_replaced(reported):
             await store.read(partial(count.require_newest, reported=reported))
 
