@@ -99,7 +99,7 @@ DEFAULTS: Final = {
     "fix.fill_details": Default(_FROM_04, "FIX fills carry TradeDate, Currency and LastMkt"),
     "fix.margin_news": Default(_FROM_04, "FIX sessions get margin calls and warnings as News"),
     "funding.reconcile": Default(
-        _FROM_04, "custodians' balances are checked, and a shortfall stops automatic payouts"
+        _FROM_04, "custodians' balances are checked, and a shortfall stops payouts"
     ),
     "identity.hold_on_hit": Default(
         _FROM_04,
