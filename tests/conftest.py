@@ -77,12 +77,19 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Skip the tests of each opt-in marker that the ``-m`` expression does not name."""
+    """Skip the tests of each opt-in marker that the ``-m`` expression does not name.
+
+    A thorough run repeats more, so it also gets longer time limits.
+    """
     expression: str = config.getoption("markexpr") or ""
     for item in items:
         for marker, reason in OPT_IN.items():
             if marker not in expression and item.get_closest_marker(marker) is not None:
                 item.add_marker(pytest.mark.skip(reason=f"{marker}: {reason}"))
+        if THOROUGH:
+            usual = pytest.mark.timeout(float(config.getini("timeout"))).mark
+            limit = item.get_closest_marker("timeout", usual)
+            item.add_marker(pytest.mark.timeout(3 * limit.args[0], **limit.kwargs), append=False)
 
 
 def pytest_collection_finish() -> None:
