@@ -416,6 +416,10 @@ async def test_the_venue_withdraws_no_more_than_its_equity(desk):
 
     await call(desk.admin, "ReconcileCustody", statement=[{"asset": "USD", "balance": "990"}])
     assert (await call(desk.admin, "GetBalanceSheet")).sheets[0].shortfall == "80"
+    with pytest.raises(ClientError, match="has reconciled custody"):
+        await call(desk.admin, "ReviewPayment", id=first, decision="claim")
+    [stop] = (await call(desk.admin, "ListPayoutStops")).stops
+    await call(desk.admin, "ReleasePayouts", target="USD", version=stop.version)
     with pytest.raises(ClientError, match="cannot spare 60 USD"):
         await call(desk.admin, "ReviewPayment", id=first, decision="claim")
     with pytest.raises(ClientError, match="can spare 0 USD"):
