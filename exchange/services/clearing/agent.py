@@ -159,6 +159,8 @@ class Agent:
             await shard.if_up(self._progress.write(shard, work.progress, down))
         for key, effect in work.effects:
             await self._send(key, effect)
+            if effect.later_legs:  # they go next, once the books have seen this transfer
+                break
         if down:  # a comparison needs them all
             return RETRY_S
         await keeper.open_ledger()

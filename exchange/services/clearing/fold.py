@@ -189,8 +189,8 @@ class _Command:
             self._book_roundings()
         if self._exercised:
             exercises.book(self._books, self._exercised, self._effect)
-        if self._effect and self._effect.legs and "option" in self._effect.arguments:
-            exercises.reverse_short_sale(self._books, self._effect)
+        if self._effect and self._effect.later_legs:
+            exercises.finish_payment(self._books, self._effect)
         if self._is_ours:
             corporate_actions.advance(self._books)
         books = self._books

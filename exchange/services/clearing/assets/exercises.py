@@ -100,7 +100,10 @@ def book(books: Books, events: Sequence[OptionExercised], effect: Effect | None)
     defer_delivery(books, asset, bought, strike)
     for start in range(0, len(sales), _LEGS_PER_SALE):
         sale = books.book("exercise", option.symbol, sales[start : start + _LEGS_PER_SALE])
-        books.transfer(f"exercise {option.symbol}", sale, option=option.instrument_id)
+        has_shares = len(sale) == _LEGS_PER_SALE  # else it was rounded down to none
+        later = [leg for leg in sale if has_shares and contracts[leg.account] > 0]
+        first, where = [leg for leg in sale if leg not in later], {"option": option.instrument_id}
+        books.queue_transfer(f"exercise {option.symbol}", first, where, later)
     if effect:
         release(books, effect)
     for account, qty in contracts.items():
@@ -109,25 +112,24 @@ def book(books: Books, events: Sequence[OptionExercised], effect: Effect | None)
             books.command("fund_writer", reason, option=option.instrument_id, account=account)
 
 
-def reverse_short_sale(books: Books, payment: Effect) -> None:
-    """Reverse the part of an applied payment in shares that its writer no longer had.
+def finish_payment(books: Books, payment: Effect) -> None:
+    """Queue the holder's side of a payment in shares, now that the writer's has been applied.
 
-    The engine frees the shares at the exercise. A writer that has sold them since has the cash.
+    The engine frees the shares at the exercise. A writer that has sold them since has the cash, so
+    the same transfer reverses that part, and the holder never has shares that it must return.
     """
     option = books.market.instruments[payment.arguments["option"]]
     asset = books.market.instruments[option.option.underlying_id]
-    if not (shares := [leg for leg in payment.legs if leg.unit == unit_of(asset)]):
-        return
-    holder, writer = shares
-    cash, held = _free(books, writer.account, option)
-    qty = min(-held, holder.amount // unit_size(asset), cash // value_at(asset, holder.price))
-    if qty > 0:
-        legs = purchase(asset, {writer.account: qty, holder.account: -qty}, holder.price)
-        books.transfer(
-            f"shares returned after exercise of {option.symbol}",
-            books.book("exercise", option.symbol, legs),
-            shard=books.market.traded_on.get(option.instrument_id, 0),
-        )
+    writer, shares = payment.legs[0].account, payment.later_legs[0]
+    cash, held = _free(books, writer, option)
+    qty = min(-held, shares.amount // unit_size(asset), cash // value_at(asset, shares.price))
+    reversal = purchase(asset, {writer: qty, shares.account: -qty}, shares.price) if qty > 0 else []
+    net: Counter[Leg] = Counter()
+    for leg in payment.later_legs + books.book("exercise", option.symbol, reversal):
+        net[leg._replace(amount=0)] += leg.amount
+    legs = [leg._replace(amount=amount) for leg, amount in net.items() if amount]
+    rest = books.queue_transfer(f"delivery on exercise of {option.symbol}", legs, payment.arguments)
+    rest.number = payment.number  # ahead of the reserve's release, and of a split queued since
 
 
 def has_ended(books: Books, asset: Instrument) -> bool:

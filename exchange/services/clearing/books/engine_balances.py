@@ -28,7 +28,7 @@ def compare(books: Books, engines: Mapping[int, Engine]) -> pb.VerifyClearingRes
     """Every difference from the shards' engines, which must have applied the same events."""
     ours = Counter(books.totals())
     for effect in books.effects.values():
-        for leg in () if effect.error else effect.legs:
+        for leg in () if effect.error else effect.legs + effect.later_legs:
             ours[leg.account, leg.unit] -= leg.amount
     theirs = Counter(books.in_transit)
     for shard, engine in engines.items():

@@ -350,26 +350,31 @@ class Books:
         step = LEGS_MAX // 2  # each may need a balancing leg
         for group in _by_security(legs) if self.shards else [legs]:
             for start in range(0, len(group), step):
-                self._transfer(reason, group[start : start + step], arguments)
+                self.queue_transfer(reason, group[start : start + step], arguments)
 
-    def _transfer(self, reason: str, legs: list[Leg], arguments: dict[str, Any]) -> None:
+    def queue_transfer(
+        self, reason: str, legs: list[Leg], arguments: dict[str, Any], later: Sequence[Leg] = ()
+    ) -> Effect:
+        """As `transfer`, for legs that fit one command. `later` become its `later_legs`."""
         paid = [
             key
             for key, earlier in self.causeless.items()
             if earlier.reason == reason and _moves(earlier.legs) == _moves(legs)
         ][:1]
         key, effect = self._queue("transfer", reason, arguments)
-        effect.legs = legs
+        effect.legs, effect.later_legs = legs, list(later)
         if not paid:
-            return
+            return effect
         if paid[0] in self.causeless:
             self.causeless.drop(paid[0])
         self.rebook(key, effect)
+        return effect
 
     def rebook(self, key: str, effect: Effect) -> None:
         """Count a queued transfer as paid. Its payment is booked as deposits and withdrawals."""
         legs, reason, arguments = effect.legs, effect.reason, effect.arguments
-        if any(self.market.cost(*leg[1:]) is not None for leg in legs):  # it has changed tax lots
+        has_changed_lots = any(self.market.cost(*leg[1:]) is not None for leg in legs)
+        if has_changed_lots or effect.later_legs:
             self.effects.put(key, effect).error = ALREADY_MOVED
             return
         self.effects.drop(key)

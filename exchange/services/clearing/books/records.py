@@ -134,7 +134,10 @@ class Leg(NamedTuple):
 
 
 class Effect(msgspec.Struct):
-    """A command that the engine has yet to apply. `action` names a method of `Sender`."""
+    """A command that the engine has yet to apply. `action` names a method of `Sender`.
+
+    `later_legs` are booked, but go in a second transfer that depends on the result of this one.
+    """
 
     number: int
     action: str
@@ -143,6 +146,7 @@ class Effect(msgspec.Struct):
     legs: list[Leg] = []
     attempt: int = 0
     error: str = ""
+    later_legs: list[Leg] = []
 
 
 class Action(msgspec.Struct):

@@ -12,9 +12,16 @@ import pytest
 from exchange.client import UnavailableError
 from exchange.client.messages import AccountLimits
 from exchange.services.clearing import sender
+from tests.exchange.services.clearing.ledger_checks import check_ledger
 from tests.exchange.services.clearing.rig import Desk, lines
 from tests.exchange.services.clearing.test_recovery import lose_database
-from tests.exchange.services.clearing.test_risk_model import covered_call_in_cash, exercise, money
+from tests.exchange.services.clearing.test_risk_model import (
+    account,
+    covered_call_in_cash,
+    exercise,
+    money,
+    owed,
+)
 from tests.service_rig import refusal
 from tests.shard_rig import sharded
 from tests.waiting import eventually
@@ -35,6 +42,98 @@ async def stopped_before_payment(desk):
     yield
     await desk.venue.restart("clearing")
     await desk.idle()
+
+
+@asynccontextmanager
+async def stepped_payment(desk, qty="1"):
+    """Clearing runs, but waits before each transfer. Yields a function that lets one through."""
+    real, permits, waiting = sender.Sender.transfer, asyncio.Semaphore(0), []
+
+    async def transfer(self, **arguments):
+        waiting.append(self)
+        await permits.acquire()
+        await real(self, **arguments)
+
+    async def step():
+        waiting.clear()
+        permits.release()
+        await eventually(lambda: waiting)
+
+    with mock.patch.object(sender.Sender, "transfer", transfer):
+        call = asyncio.create_task(exercise(desk, "alice", "C", qty))
+        await eventually(lambda: waiting)
+        call.cancel()
+        try:
+            yield step
+        finally:
+            permits.release()
+    await desk.reconcile()
+
+
+async def check_books(desk):
+    assert not (await desk.call("VerifyClearing")).breaks
+    await check_ledger(desk.admin)
+
+
+@pytest.mark.parametrize(
+    ("sold", "holder"), [(100, {"USD": "1400"}), (95, {"USD": "885", "ABC": "5"})]
+)
+async def test_a_holder_cannot_sell_shares_that_go_back_to_the_writer(desk, sold, holder):
+    await covered_call_in_cash(desk)
+    async with stepped_payment(desk) as step:
+        await desk.trade(f"mm1 bob {sold} ABC 105")
+        await step()
+        await desk.trade("mm1 alice 13 ABC 105")
+    assert await desk.balances("alice") == holder
+
+
+@pytest.mark.parametrize("is_rebuilt", [False, True])
+async def test_nothing_leaves_and_the_books_agree_between_the_transfers(desk, is_rebuilt):
+    await covered_call_in_cash(desk)
+    await desk.configure(hold_unsettled=False)
+    async with stepped_payment(desk) as step:
+        await desk.trade("mm1 bob 95 ABC 103")
+        await desk.cash("bob", f"-{await money(desk, 'bob', 'withdrawable')}")
+        await check_books(desk)
+        await step()
+        await (lose_database(desk) if is_rebuilt else desk.venue.restart("clearing"))
+        await check_books(desk)
+        assert await refusal(desk.shares("alice", "ABC", -13)) == "INSUFFICIENT_BALANCE"
+        assert await owed(desk) == ["alice -10300"]
+        assert await money(desk, "bob", "withdrawable") == "515"
+    assert await owed(desk) == []
+    assert await desk.balances("alice") == {"USD": "885", "ABC": "5"}
+
+
+async def test_a_split_does_not_come_between_the_transfers(desk):
+    await covered_call_in_cash(desk)
+    async with stepped_payment(desk):
+        split = {"symbol": "ABC", "kind": "split", "ex_date": "2040-01-09", "ratio": "2:1"}
+        await desk.call("AnnounceCorporateAction", action=split)
+    assert await desk.balances("alice") == {"USD": "61", "ABC": "26"}
+
+
+@pytest.mark.parametrize(("bob", "mm2", "shares"), [(100, 1, 13), (1, 95, 18), (95, 100, 5)])
+async def test_each_of_two_writers_pays_with_the_shares_it_has_left(desk, bob, mm2, shares):
+    await covered_call_in_cash(desk)
+    await desk.shares("mm2", "ABC", 101)
+    await account(desk, "mm2", "cash", "1")
+    await desk.configure(hold_unsettled=False)
+    await desk.trade("alice mm2 1 C 0.01")
+    await desk.cash("mm2", f"-{await money(desk, 'mm2', 'cash')}")
+    async with stepped_payment(desk, "2") as step:
+        await desk.trade(f"mm1 bob {bob} ABC 103")
+        await desk.trade(f"mm1 mm2 {mm2} ABC 103")
+        for _ in range(3):
+            await step()
+            await check_books(desk)
+            assert await owed(desk) == ["alice -20600"]
+    await lose_database(desk)
+    await desk.idle()
+    assert await owed(desk) == []
+    assert await desk.balances("alice") == {"USD": str(2699 - 103 * shares), "ABC": str(shares)}
+    for writer, sold in (("bob", bob), ("mm2", mm2)):
+        assert int((await desk.balances(writer)).get("ABC", 0)) == max(87 - sold, 0)
 
 
 @pytest.mark.parametrize(
@@ -103,7 +202,11 @@ async def test_the_payable_ends_on_the_second_shard(tmp_path, sold, cash):
 
 
 @pytest.mark.slow
-async def test_a_writer_pays_in_coins_on_the_shard_of_the_option(tmp_path):
+@pytest.mark.parametrize(
+    ("sold", "holder"),
+    [(0, ["ETH 8", "USD 300"]), (95, ["ETH 5", "USD 375"]), (100, ["USD 500"])],
+)
+async def test_a_writer_pays_in_coins_on_the_shard_of_the_option(tmp_path, sold, holder):
     async with sharded(tmp_path, "clearing") as v:
         desk, shards = Desk(tmp_path, v.admin, v.client), await v.admin.shard_clients()
         second = Desk(tmp_path, shards["s2"], v.client)
@@ -116,7 +219,16 @@ async def test_a_writer_pays_in_coins_on_the_shard_of_the_option(tmp_path):
         limits = AccountLimits(account_type="ACCOUNT_TYPE_CASH")
         for member in ("alice", "bob"):
             await v.admin.set_account_limits(member, member, limits)
-        await exercise(desk, "alice", "C")
+        async with stepped_payment(desk) as step:
+            if sold:
+                await desk.trade(f"mm1 bob {sold} ETH-USD 25")
+            await step()
+            await check_books(desk)
+            assert await refusal(second.cash("alice", "-8", "ETH")) == "INSUFFICIENT_BALANCE"
+        await v.stop("clearing")
+        shutil.rmtree(next(tmp_path.glob("**/services/clearing")))
+        await v.restart("clearing")
         await desk.reconcile()
         (held,) = await second.admin.portfolios("alice")
-        assert lines(held.balances, "currency cash") == ["ETH 8", "USD 300"]
+        assert lines(held.balances, "currency cash") == holder
+        assert int((await desk.balances("bob")).get("ETH", 0)) == max(92 - sold, 0)
