@@ -61,8 +61,13 @@ async def test_a_market_that_was_closed_leaves_nothing_behind(tmp_path: Path) ->
         markets.append(weakref.ref(node.core))
         async with running(config(tmp_path / "two")) as other:
             markets.append(weakref.ref(other.core))
-    gc.collect()
-    assert [market() for market in markets] == [None, None]
+
+    def are_freed():
+        gc.collect()
+        return [market() for market in markets] == [None, None]
+
+    # The pool thread that stopped a committer holds it until that thread is scheduled again.
+    await eventually(are_freed)
 
 
 async def test_start_trade_stop_and_start_again_gives_the_same_state(tmp_path: Path) -> None:
