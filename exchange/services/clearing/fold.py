@@ -48,6 +48,7 @@ from exchange.services.clearing.assets import (
     exercises,
     fixing,
     option_adjustments,
+    overtaken,
 )
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
 from exchange.services.clearing.books import late_payments, valuation_price
@@ -158,6 +159,7 @@ class _Command:
         self._causeless: Effect | None = None
         self._effect: Effect | None = None
         self._roundings: list[Leg] = []
+        self._overtaken: overtaken.Targets = {}
         self._moved: list[Leg] = []
         self._exercised: list[OptionExercised] = []
 
@@ -187,6 +189,8 @@ class _Command:
             late_payments.match_excess(self._books, self._effect, self._moved)
         if self._roundings:
             self._book_roundings()
+        if self._overtaken and (split := self._books.market.security(self._split_unit)):
+            overtaken.make_up(self._books, split, self._overtaken)
         if self._exercised:
             exercises.book(self._books, self._exercised, self._effect)
         if self._effect and self._effect.later_legs:
@@ -313,10 +317,9 @@ class _Command:
         books, market = self._books, self._books.market
         match event:
             case InstrumentSplit(instrument_id=key):
-                self._split_unit = f"#{key}"
-                corporate_actions.on_split(
-                    books, market.instruments[key], Fraction(event.num, event.den)
-                )
+                self._split_unit, ratio = f"#{key}", Fraction(event.num, event.den)
+                corporate_actions.on_split(books, market.instruments[key], ratio)
+                self._overtaken = overtaken.note_split(books, market.instruments[key], ratio)
                 if key in market.marks:
                     price = max(market.marks[key] * event.den // event.num, 1)
                     market.set_mark(key, price, books.head)
@@ -373,7 +376,8 @@ class _Command:
                 return
             paid = books.rounded(leg.unit, leg.amount)
             books.record("cash in lieu", reason, leg._replace(amount=paid))
-            note_fraction(books, leg.account, self._split_unit, paid)
+            if leg.account not in self._overtaken:
+                note_fraction(books, leg.account, self._split_unit, paid)
             if paid != leg.amount:
                 self._roundings.append(leg._replace(amount=paid - leg.amount))
             return

@@ -122,8 +122,10 @@ def finish_payment(books: Books, payment: Effect) -> None:
     asset = books.market.instruments[option.option.underlying_id]
     writer, shares = payment.legs[0].account, payment.later_legs[0]
     cash, held = _free(books, writer, option)
-    qty = min(-held, shares.amount // unit_size(asset), cash // value_at(asset, shares.price))
-    reversal = purchase(asset, {writer: qty, shares.account: -qty}, shares.price) if qty > 0 else []
+    split = Fraction(*payment.split_since)
+    price = max(round(shares.price / split), 1)
+    qty = min(-held, shares.amount * split // unit_size(asset), cash // value_at(asset, price))
+    reversal = purchase(asset, {writer: qty, shares.account: -qty}, price) if qty > 0 else []
     net: Counter[Leg] = Counter()
     for leg in payment.later_legs + books.book("exercise", option.symbol, reversal):
         net[leg._replace(amount=0)] += leg.amount

@@ -137,6 +137,7 @@ class Effect(msgspec.Struct):
     """A command that the engine has yet to apply. `action` names a method of `Sender`.
 
     `later_legs` are booked, but go in a second transfer that depends on the result of this one.
+    They are in the shares of before `split_since`.
     """
 
     number: int
@@ -147,6 +148,7 @@ class Effect(msgspec.Struct):
     attempt: int = 0
     error: str = ""
     later_legs: list[Leg] = []
+    split_since: tuple[int, int] = (1, 1)
 
 
 class Action(msgspec.Struct):

@@ -113,6 +113,20 @@ async def test_a_split_does_not_come_between_the_transfers(desk):
     assert await desk.balances("alice") == {"USD": "61", "ABC": "26"}
 
 
+@pytest.mark.parametrize(
+    ("sold", "holder"),
+    [(1, {"USD": "61", "ABC": "26"}), (95, {"USD": "885", "ABC": "10"}), (100, {"USD": "1400"})],
+)
+async def test_an_operators_split_overtakes_the_payment(desk, sold, holder):
+    await covered_call_in_cash(desk)
+    async with stepped_payment(desk):
+        await desk.trade(f"mm1 bob {sold} ABC 103")
+        await desk.admin.close_session("ABC")
+        await desk.admin.split_instrument("ABC", 2, 1, "by hand")
+    assert await desk.balances("alice") == holder
+    assert int((await desk.balances("bob")).get("ABC", 0)) == 2 * max(87 - sold, 0)
+
+
 @pytest.mark.parametrize(("bob", "mm2", "shares"), [(100, 1, 13), (1, 95, 18), (95, 100, 5)])
 async def test_each_of_two_writers_pays_with_the_shares_it_has_left(desk, bob, mm2, shares):
     await covered_call_in_cash(desk)

@@ -1,0 +1,50 @@
+"""Deliveries that the books show, but that the engine applies only after a split.
+
+Such a transfer may be on its way already, so it keeps its old quantity. A further transfer brings
+its accounts to what they would have had if it had come first.
+"""
+
+from __future__ import annotations
+
+from fractions import Fraction
+
+from exchange.model.market.instrument import Instrument
+from exchange.services.clearing.amounts import unit_of, value_at
+from exchange.services.clearing.books.ledger import ALREADY_MOVED, Books
+from exchange.services.clearing.books.lots import note_fraction
+from exchange.services.clearing.books.records import Leg
+
+Targets = dict[int, tuple[int, int]]
+"""The shares and the cash that each account must have after a split."""
+
+
+def note_split(books: Books, instrument: Instrument, ratio: Fraction) -> Targets:
+    """Call it once the lots are converted, and before the positions and the mark are."""
+    if not books.has_rules_11(instrument):
+        return {}
+    unit, currency, accounts = unit_of(instrument), instrument.currency, set[int]()
+    for key, effect in list(books.effects.items()):
+        parties = {leg.account for leg in effect.legs + effect.later_legs if leg.unit == unit}
+        if parties and effect.error != ALREADY_MOVED:
+            accounts |= parties
+            since = Fraction(*effect.split_since) * ratio
+            books.effects.put(key, effect).split_since = since.as_integer_ratio()
+    value, targets = value_at(instrument, books.market.mark(instrument)) / ratio, {}
+    for account in sorted(accounts):
+        exact = books.total(account, unit) * ratio
+        in_lieu = books.rounded(currency, (exact - int(exact)) * value)
+        if exact != int(exact):
+            note_fraction(books, account, unit, in_lieu)
+        targets[account] = int(exact), books.total(account, currency) + in_lieu
+    return targets
+
+
+def make_up(books: Books, instrument: Instrument, targets: Targets) -> None:
+    """Book and queue what the engine's split has left out."""
+    unit, currency = unit_of(instrument), instrument.currency
+    detail = f"{instrument.symbol} in delivery"
+    shares = [Leg(key, unit, qty - books.total(key, unit)) for key, (qty, _) in targets.items()]
+    cash = [Leg(key, currency, to - books.total(key, currency)) for key, (_, to) in targets.items()]
+    legs = books.book("split", detail, shares, at_cost=False)
+    legs += books.book("cash in lieu", detail, cash, at_cost=False)
+    books.transfer(f"split of {detail}", legs)
