@@ -18,7 +18,9 @@ from exchange.services.clearing.assets import (
     distributions,
     ex_date_holds,
     expiry,
+    fixing,
     options,
+    precedence,
 )
 from exchange.services.clearing.assets.option_adjustments import Exchange, adjust, lower_strike
 from exchange.services.clearing.books import valuation_price
@@ -32,7 +34,7 @@ from exchange.services.clearing.settlement.netting import transform
 def advance(books: Books) -> None:
     """Apply the ex-dates and pay dates that have come, one action per instrument at a time."""
     today = books.head.date
-    for action in books.actions.ordered():
+    for action in sorted(books.actions.values(), key=lambda one: precedence.rank(books, one)):
         instrument = books.market.instruments[action.instrument]
         if action.status == "announced" and action.ex_date <= today and not _is_busy(books, action):
             _go_ex(books, books.actions.put(action.id, action), instrument)
@@ -132,7 +134,7 @@ def on_split(books: Books, instrument: Instrument, ratio: Fraction) -> None:
     transform(books, instrument, instrument, ratio)
     for option in options.written_on(books, instrument):
         price = options.spot_of(books, option) or Fraction(0)
-        adjust(books, option, instrument, Exchange(price, ratio))
+        adjust(books, precedence.as_adjusted(books, option), instrument, Exchange(price, ratio))
     for action in books.actions.ordered():
         if action.instrument == instrument.instrument_id and action.status == "ex":
             since = Fraction(*action.split_since) * ratio
@@ -175,6 +177,7 @@ def on_retired(books: Books, target: Instrument) -> None:
             change = Exchange(deal * shown, Fraction(*action.ratio), cash * shown)
             adjust(books, option, acquirer, change)
         else:
+            fixing.confirm(books, option)
             expiry.expire(books, option, None if deal else Fraction(0))
     if cash:
         action.status, action.entitled = "ex", holders
@@ -193,9 +196,9 @@ def _label(action: Action) -> str:
 
 
 def _is_busy(books: Books, action: Action) -> bool:
-    """Whether the engine has yet to apply a change to the instrument or its options."""
+    """Whether an earlier change to the instrument or its options is still to be applied."""
     own = {action.instrument, action.acquirer if action.kind in distributions.KINDS else 0}
-    return not own.isdisjoint(ex_date_holds.being_changed(books))
+    return bool(own & ex_date_holds.being_changed(books)) or precedence.action_waits(books, action)
 
 
 def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:

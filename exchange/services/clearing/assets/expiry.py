@@ -11,7 +11,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
-from exchange.services.clearing.assets import bonds, options
+from exchange.services.clearing.assets import bonds, options, precedence
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.calendars import add_days, date_at, end_ns
@@ -20,8 +20,11 @@ from exchange.services.clearing.settlement.netting import open_in, settle
 
 
 def due_times(books: Books) -> dict[int, int]:
-    """When each live instrument is finally settled. An option waits for exercises and its price."""
-    waiting = {one.option for one in books.exercises.values()}
+    """When each live instrument is finally settled.
+
+    An option waits for exercises, for its price, and for earlier corporate actions.
+    """
+    waiting = {one.option for one in books.exercises.values()} | precedence.held_expiries(books)
     waiting.update(key for kind, key in books.price_waits if kind == "expiry")
     delay_ns = _delay_ns(books)
     return {key: at_ns + delay_ns for key, at_ns in books.expiries.items() if key not in waiting}
@@ -30,11 +33,13 @@ def due_times(books: Books) -> dict[int, int]:
 def fixing_times(books: Books) -> dict[int, int]:
     """When the price is fixed that decides each option: at expiry, not after the delay."""
     instruments = books.market.instruments
+    again = {key for key, source in books.fixing_sources.items() if source.is_provisional}
+    again -= precedence.held_expiries(books)
     return {
         key: at_ns
         for key, at_ns in books.expiries.items()
         if instruments[key].option.underlying_id
-        and key not in books.fixings
+        and (key not in books.fixings or key in again)
         and books.has_risk_model(instruments[key])
     }
 

@@ -9,6 +9,7 @@ from exchange.model.enums import ClosingPriceSource, InstrumentStatus, Phase
 from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.services.clearing.assets import precedence
 from exchange.services.clearing.assets.exercises import contract_size
 from exchange.services.clearing.assets.options import displayed, given_price, is_right
 from exchange.services.clearing.books import valuation_price
@@ -19,6 +20,26 @@ from exchange.services.clearing.books.standing_price import standing_price, stat
 
 def fix(books: Books, option: Instrument) -> None:
     """Fix an option's expiry price at the underlying's current price."""
+    if option.instrument_id in books.fixings:
+        confirm(books, option)
+    else:
+        _fix(books, option, is_provisional=precedence.expiry_waits(books, option))
+
+
+def confirm(books: Books, option: Instrument) -> None:
+    """Replace a provisional price with the adjusted one, unless the market has moved on since."""
+    source = books.fixing_sources.get(option.instrument_id)
+    if not (source and source.is_provisional):
+        return
+    traded = books.history.last_price(source.underlying, source.last_trade, books.head.last_trade)
+    if traded or given_price(books, source.underlying):
+        books.fixing_sources.put(option.instrument_id, source).is_provisional = False
+    else:
+        _fix(books, option, is_provisional=False)
+
+
+def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
+    option = precedence.as_adjusted(books, option)
     market, key = books.market, option.option.underlying_id
     given = given_price(books, key)
     source = FixingSource(
@@ -29,6 +50,7 @@ def fix(books: Books, option: Instrument) -> None:
         last_trade=books.head.last_trade,
         stated=None if given else stated_price(books, key, books.head.date),
         was_closed=market.phases.get(key) in {Phase.POST_CLOSE, Phase.CLOSED},
+        is_provisional=is_provisional,
     )
     is_live = market.instruments[key].status == InstrumentStatus.ACTIVE
     if books.has_rules_11(option) and is_live and not given:
@@ -58,7 +80,7 @@ def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None
     is_auction = event.source == ClosingPriceSource.CLOSING_AUCTION
     last_price = cache(partial(books.history.last_price, event.instrument_id))
     for key, source in sorted(books.fixing_sources.items()):
-        option = books.market.instruments[key]
+        option = precedence.as_adjusted(books, books.market.instruments[key])
         is_own = is_auction and option.option.underlying_id == event.instrument_id
         if is_own and _takes_auction(books, option, source, event.price):
             books.price_waits.drop(("expiry", key))

@@ -47,4 +47,12 @@ def make_up(books: Books, instrument: Instrument, targets: Targets) -> None:
     cash = [Leg(key, currency, to - books.total(key, currency)) for key, (_, to) in targets.items()]
     legs = books.book("split", detail, shares, at_cost=False)
     legs += books.book("cash in lieu", detail, cash, at_cost=False)
+    is_behind_refusal = any(
+        one.error not in {"", ALREADY_MOVED} and any(leg.unit == unit for leg in one.legs)
+        for one in books.effects.values()
+    )
+    before = books.head.last_effect
     books.transfer(f"split of {detail}", legs)
+    for key, effect in list(books.effects.items()) if is_behind_refusal else ():
+        if effect.number > before:
+            books.effects.put(key, effect).error = "it follows a refused delivery; retry both"

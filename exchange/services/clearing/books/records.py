@@ -59,6 +59,7 @@ class FixingSource(msgspec.Struct):
         auction: the price of a closing auction since, which takes precedence.
         valuation, anchor: what `price` is held to and checked against; None if it is not.
         guard_path: the guard prices up to expiry, which show whether they lagged the trades.
+        is_provisional: an earlier corporate action had not been applied at expiry.
     """
 
     underlying: int
@@ -72,6 +73,7 @@ class FixingSource(msgspec.Struct):
     valuation: ValuationChanged | None = None
     anchor: StatedPrice | None = None
     guard_path: tuple[StatedPrice, ...] = ()
+    is_provisional: bool = False
 
 
 class Obligation(msgspec.Struct, omit_defaults=True, gc=False):

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
 
+from exchange.services.clearing.sender import Sender
 from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_recovery import lose_database
+from tests.waiting import eventually
 
 
 async def call_in_the_money(desk):
@@ -44,12 +48,20 @@ async def test_a_split_by_hand_converts_what_expired_in_an_outage(
         assert await desk.lots("alice", "qty") == lots
 
 
-async def test_an_outage_spans_an_ex_date_and_an_expiry(desk):
+async def test_the_conversion_waits_for_a_refused_delivery(desk):
+    async def refused(count):
+        return len((await desk.call("GetClearingStatus")).refused_commands) == count
+
     await call_in_the_money(desk)
-    await desk.announce("ABC", "split", 19, ratio="2:1")
-    await desk.go(20)  # the books see both before they send anything
-    assert await desk.balances("alice") == {"ABC": "202", "USD": "-9300"}
-    assert await desk.balances("bob") == {"ABC": "200", "USD": "9300"}
+    with mock.patch.object(Sender, "transfer", side_effect=ValueError("out of range")):
+        set_clock(desk.path, january(20))
+        await desk.admin.close_session("ABC")
+        await eventually(lambda: refused(1))
+    await desk.admin.split_instrument("ABC", 1, 3, "by hand")
+    await eventually(lambda: refused(2))
+    assert all(one.qty >= 0 for one in await desk.client("alice").positions())
+    await desk.do("RetryClearingCommands")
+    assert await desk.balances("alice") == {"ABC": "33", "USD": "-9096"}
 
 
 async def test_an_acquirer_splits_on_the_day_of_the_merger(desk):

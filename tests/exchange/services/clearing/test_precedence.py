@@ -1,0 +1,94 @@
+"""Actions and expiries that fall due together, as after an outage, give the on-time result."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.exchange.services.clearing.rig import january, set_clock
+from tests.exchange.services.clearing.test_overtaken import call_in_the_money
+from tests.exchange.services.clearing.test_recovery import lose_database
+
+SPLIT, DIVIDEND = {"kind": "split", "ratio": "2:1"}, {"kind": "cash_dividend", "amount": "1"}
+SPECIAL = {"kind": "special_dividend", "amount": "20"}
+MERGER = {"symbol": "XYZ", "kind": "merger", "ratio": "1:4", "new_symbol": "ABC"}
+ON_TIME_OR_LATE = [pytest.param(False, marks=pytest.mark.slow), True]
+
+
+async def catch_up(desk):
+    """Returns alice's balances. The test's clock does not wake clearing, so time moves twice."""
+    await desk.go(27)
+    await desk.go(30)
+    balances = await desk.balances("alice")
+    await lose_database(desk)
+    await desk.idle()
+    assert await desk.balances("alice") == balances
+    return balances
+
+
+async def run(desk, actions, is_late):
+    for day, terms in actions:
+        await desk.announce(**{"symbol": "ABC", **terms}, ex=day)
+    for day in () if is_late else sorted({day for day, _ in actions}):
+        await desk.go(day)
+    return await catch_up(desk)
+
+
+@pytest.mark.parametrize("is_late", ON_TIME_OR_LATE)
+@pytest.mark.parametrize(
+    ("actions", "holder"),
+    [
+        ([(19, SPLIT)], {"ABC": "202", "USD": "-9300"}),
+        ([(18, SPECIAL)], {"ABC": "101", "USD": "-7280"}),
+        ([(18, {"kind": "write_off"})], {"USD": "-300"}),
+        ([(18, {"kind": "merger", "amount": "120"})], {"USD": "2820"}),
+        (
+            [(18, {"kind": "merger", "ratio": "4", "new_symbol": "XYZ"})],
+            {"XYZ": "404", "USD": "-9300"},
+        ),
+        ([(18, SPLIT), (18, DIVIDEND)], {"ABC": "202", "USD": "-9298"}),
+        ([(18, SPLIT), (23, DIVIDEND)], {"ABC": "202", "USD": "-9098"}),
+    ],
+)
+async def test_an_expiry_keeps_its_place_among_actions(desk, actions, holder, is_late):
+    await call_in_the_money(desk)  # it expires on the 19th
+    assert await run(desk, actions, is_late) == holder
+
+
+@pytest.mark.parametrize("is_late", ON_TIME_OR_LATE)
+@pytest.mark.parametrize(
+    ("actions", "cash"), [([(18, SPECIAL)], "920"), ([(18, SPLIT), (18, DIVIDEND)], "702")]
+)
+async def test_cash_is_paid_by_the_adjusted_price(desk, actions, cash, is_late):
+    await call_in_the_money(desk)
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    assert (await run(desk, actions, is_late))["USD"] == cash
+
+
+@pytest.mark.parametrize(("ratios", "price"), [([(1, 2)], "210"), ([(2, 1), (2, 1)], "26")])
+async def test_trades_after_a_late_expiry_do_not_change_its_price(desk, ratios, price):
+    await call_in_the_money(desk)
+    await desk.shares("alice", "ABC", -1)
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await desk.venue.stop("clearing")
+    await desk.admin.close_session("ABC")
+    for ratio in ratios:
+        await desk.admin.split_instrument("ABC", *ratio, "by hand")
+    set_clock(desk.path, january(20))
+    await desk.admin.open_session("ABC")
+    await desk.trade(f"mm1 mm2 1 ABC {price}")
+    await desk.venue.restart("clearing")
+    assert await catch_up(desk) == {"USD": "900"}
+
+
+@pytest.mark.parametrize("is_late", ON_TIME_OR_LATE)
+@pytest.mark.parametrize(
+    ("actions", "holder"),
+    [
+        ([(11, MERGER), (10, DIVIDEND), (10, SPLIT)], {"ABC": "25"}),
+        ([(10, DIVIDEND), (10, SPLIT), (10, MERGER)], {"ABC": "25"}),
+        ([(10, MERGER), (11, DIVIDEND)], {"ABC": "25", "USD": "25"}),
+    ],
+)
+async def test_a_merger_keeps_its_place_among_the_acquirers_actions(desk, actions, holder, is_late):
+    await desk.shares("alice", "XYZ", 100)
+    assert await run(desk, actions, is_late) == holder
