@@ -132,9 +132,9 @@ def on_split(books: Books, instrument: Instrument, ratio: Fraction) -> None:
     for account in books.holders(instrument):
         note_conversion(books, account, (unit, unit), ratio)
     transform(books, instrument, instrument, ratio)
-    for option in options.written_on(books, instrument):
+    for option in precedence.as_adjusted(books, options.written_on(books, instrument)):
         price = options.spot_of(books, option) or Fraction(0)
-        adjust(books, precedence.as_adjusted(books, option), instrument, Exchange(price, ratio))
+        adjust(books, option, instrument, Exchange(price, ratio))
     for action in books.actions.ordered():
         if action.instrument == instrument.instrument_id and action.status == "ex":
             since = Fraction(*action.split_since) * ratio

@@ -23,7 +23,7 @@ def fix(books: Books, option: Instrument) -> None:
     if option.instrument_id in books.fixings:
         confirm(books, option)
     else:
-        _fix(books, option, is_provisional=precedence.expiry_waits(books, option))
+        _fix(books, option, is_provisional=bool(precedence.waiting(books, [option])))
 
 
 def confirm(books: Books, option: Instrument) -> None:
@@ -31,15 +31,19 @@ def confirm(books: Books, option: Instrument) -> None:
     source = books.fixing_sources.get(option.instrument_id)
     if not (source and source.is_provisional):
         return
-    traded = books.history.last_price(source.underlying, source.last_trade, books.head.last_trade)
-    if traded or given_price(books, source.underlying):
-        books.fixing_sources.put(option.instrument_id, source).is_provisional = False
-    else:
+    key, since = option.option.underlying_id, (source.last_trade, books.head.last_trade)
+    if not (books.history.last_price(key, *since) or given_price(books, key)):
         _fix(books, option, is_provisional=False)
+    elif key != source.underlying and source.acquirer_price:
+        terms = option.option.strike_price, option.contract_multiplier, source.acquirer_price
+        merged = FixingSource(key, *terms, source.last_trade, stated=None, was_closed=False)
+        _store(books, option.instrument_id, merged)
+    else:
+        books.fixing_sources.put(option.instrument_id, source).is_provisional = False
 
 
 def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
-    option = precedence.as_adjusted(books, option)
+    (option,) = precedence.as_adjusted(books, [option])
     market, key = books.market, option.option.underlying_id
     given = given_price(books, key)
     source = FixingSource(
@@ -52,6 +56,8 @@ def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
         was_closed=market.phases.get(key) in {Phase.POST_CLOSE, Phase.CLOSED},
         is_provisional=is_provisional,
     )
+    if is_provisional and (acquirer := precedence.acquirer_of(books, key)):
+        source.acquirer_price = valuation_price.price_of(books, acquirer)
     is_live = market.instruments[key].status == InstrumentStatus.ACTIVE
     if books.has_rules_11(option) and is_live and not given:
         source.valuation = valuation_price.valuation_of(books, key)
@@ -79,8 +85,9 @@ def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None
     """Follow a closing auction during the delay, or a close that a bust or correction changed."""
     is_auction = event.source == ClosingPriceSource.CLOSING_AUCTION
     last_price = cache(partial(books.history.last_price, event.instrument_id))
-    for key, source in sorted(books.fixing_sources.items()):
-        option = precedence.as_adjusted(books, books.market.instruments[key])
+    expired = [books.market.instruments[key] for key in sorted(books.fixing_sources)]
+    for option in precedence.as_adjusted(books, expired):
+        source = books.fixing_sources[key := option.instrument_id]
         is_own = is_auction and option.option.underlying_id == event.instrument_id
         if is_own and _takes_auction(books, option, source, event.price):
             books.price_waits.drop(("expiry", key))

@@ -28,46 +28,53 @@ def action_waits(books: Books, action: Action) -> bool:
         rank(books, other) < rank(books, action) and own & {other.instrument, other.acquirer}
         for other in _unapplied(books)
     ) or any(
-        as_adjusted(books, option).option.underlying_id in own
-        and _last_day(books, option) < action.ex_date
-        and ("expiry", option.instrument_id) not in books.price_waits
-        for option in _late_options(books)
+        option.option.underlying_id in own and _last_day(books, option) < action.ex_date
+        for option in as_adjusted(books, _late_options(books))
     )
 
 
-def expiry_waits(books: Books, option: Instrument) -> bool:
-    """Whether an action that precedes an option's expiry has yet to change its terms or price."""
-    if not books.has_rules_11(option):
-        return False
-    key, last_day = option.option.underlying_id, _last_day(books, option)
-    return (
-        any(one.instrument == key and one.ex_date <= last_day for one in _unapplied(books))
-        or as_adjusted(books, option) is not option
-        or any(
-            one.action == "reprice_unless_stale" and one.arguments["instrument"] == key
-            for one in books.effects.values()
-            if not one.error
-        )
-    )
+def waiting(books: Books, options: list[Instrument]) -> set[int]:
+    """Those whose terms or price an action that precedes their expiry has yet to change."""
+    if not options:
+        return set()
+    latest_first = sorted(_unapplied(books), key=lambda one: one.ex_date, reverse=True)
+    ex_dates = {one.instrument: one.ex_date for one in latest_first}
+    changing = {
+        one.arguments["instrument"]
+        for one in books.effects.values()
+        if one.action in {"adjust_option", "reprice_unless_stale"}
+    }
+
+    def waits(option: Instrument) -> bool:
+        key = option.option.underlying_id
+        if changing & {key, option.instrument_id}:
+            return True
+        return key in ex_dates and ex_dates[key] <= _last_day(books, option)
+
+    return {one.instrument_id for one in options if waits(one) and books.has_rules_11(one)}
 
 
 def held_expiries(books: Books) -> set[int]:
     """The options that had to wait at their expiry, and still do."""
-    return {one.instrument_id for one in _late_options(books) if expiry_waits(books, one)}
+    return waiting(books, _late_options(books))
 
 
-def as_adjusted(books: Books, option: Instrument) -> Instrument:
-    """An option with the terms that its queued adjustments will give it."""
-    queued = [
-        one
-        for one in books.effects.values()
-        if one.action == "adjust_option" and one.arguments["instrument"] == option.instrument_id
-    ]
-    if not (queued and books.has_rules_11(option)):
-        return option
-    new = max(queued, key=lambda one: one.number).arguments
-    terms = replace(option.option, underlying_id=new["underlying"], strike_price=new["strike"])
-    return replace(option, option=terms, contract_multiplier=new["size"])
+def as_adjusted(books: Books, options: list[Instrument]) -> list[Instrument]:
+    """Options with the terms that their queued adjustments will give them."""
+    found = {one.instrument_id: one for one in options}
+    queued = (one for one in books.effects.values() if one.action == "adjust_option")
+    for effect in sorted(queued, key=lambda one: one.number) if found else ():
+        new = effect.arguments
+        if (old := found.get(new["instrument"])) and books.has_rules_11(old):
+            terms = replace(old.option, underlying_id=new["underlying"], strike_price=new["strike"])
+            found[old.instrument_id] = replace(old, option=terms, contract_multiplier=new["size"])
+    return list(found.values())
+
+
+def acquirer_of(books: Books, key: int) -> Instrument | None:
+    """The share into which an announced merger will turn an instrument."""
+    mergers = (one for one in _unapplied(books) if (one.kind, one.instrument) == ("merger", key))
+    return next((books.market.instruments.get(one.acquirer) for one in mergers), None)
 
 
 def _late_options(books: Books) -> list[Instrument]:

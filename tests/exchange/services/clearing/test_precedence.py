@@ -56,12 +56,28 @@ async def test_an_expiry_keeps_its_place_among_actions(desk, actions, holder, is
 
 @pytest.mark.parametrize("is_late", ON_TIME_OR_LATE)
 @pytest.mark.parametrize(
-    ("actions", "cash"), [([(18, SPECIAL)], "920"), ([(18, SPLIT), (18, DIVIDEND)], "702")]
+    ("actions", "cash"),
+    [
+        ([(18, SPECIAL)], "920"),
+        ([(18, SPLIT), (18, DIVIDEND)], "702"),
+        ([(18, {"kind": "spin_off", "ratio": "1", "new_symbol": "XYZ"})], "900.16"),
+    ],
 )
 async def test_cash_is_paid_by_the_adjusted_price(desk, actions, cash, is_late):
     await call_in_the_money(desk)
     await desk.configure(instruments={"C": {"cash_settled": True}})
     assert (await run(desk, actions, is_late))["USD"] == cash
+
+
+async def test_an_option_on_a_merged_share_takes_the_acquirers_price_at_expiry(desk):
+    await call_in_the_money(desk)
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await desk.announce("ABC", "merger", 18, ratio="4", new_symbol="XYZ")
+    await desk.venue.stop("clearing")
+    set_clock(desk.path, january(23))
+    await desk.trade("mm1 mm2 1 XYZ 26")
+    await desk.venue.restart("clearing")
+    assert await catch_up(desk) == {"XYZ": "4", "USD": "700"}  # 400 * 25 - 9,000 - 300
 
 
 @pytest.mark.parametrize(("ratios", "price"), [([(1, 2)], "210"), ([(2, 1), (2, 1)], "26")])
