@@ -31,15 +31,12 @@ def confirm(books: Books, option: Instrument) -> None:
     source = books.fixing_sources.get(option.instrument_id)
     if not (source and source.is_provisional):
         return
-    key, since = option.option.underlying_id, (source.last_trade, books.head.last_trade)
-    if not (books.history.last_price(key, *since) or given_price(books, key)):
-        _fix(books, option, is_provisional=False)
-    elif key != source.underlying and source.acquirer_price:
-        terms = option.option.strike_price, option.contract_multiplier, source.acquirer_price
-        merged = FixingSource(key, *terms, source.last_trade, stated=None, was_closed=False)
-        _store(books, option.instrument_id, merged)
-    else:
+    keys = source.underlying, option.option.underlying_id  # they differ after a merger
+    since = source.last_trade, books.head.last_trade
+    if any(books.history.last_price(key, *since) or given_price(books, key) for key in keys):
         books.fixing_sources.put(option.instrument_id, source).is_provisional = False
+    else:
+        _fix(books, option, is_provisional=False)
 
 
 def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
@@ -56,8 +53,6 @@ def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
         was_closed=market.phases.get(key) in {Phase.POST_CLOSE, Phase.CLOSED},
         is_provisional=is_provisional,
     )
-    if is_provisional and (acquirer := precedence.acquirer_of(books, key)):
-        source.acquirer_price = valuation_price.price_of(books, acquirer)
     is_live = market.instruments[key].status == InstrumentStatus.ACTIVE
     if books.has_rules_11(option) and is_live and not given:
         source.valuation = valuation_price.valuation_of(books, key)

@@ -71,12 +71,6 @@ def as_adjusted(books: Books, options: list[Instrument]) -> list[Instrument]:
     return list(found.values())
 
 
-def acquirer_of(books: Books, key: int) -> Instrument | None:
-    """The share into which an announced merger will turn an instrument."""
-    mergers = (one for one in _unapplied(books) if (one.kind, one.instrument) == ("merger", key))
-    return next((books.market.instruments.get(one.acquirer) for one in mergers), None)
-
-
 def _late_options(books: Books) -> list[Instrument]:
     sources = books.fixing_sources.items()
     return [books.market.instruments[key] for key, one in sources if one.is_provisional]

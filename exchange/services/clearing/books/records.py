@@ -60,7 +60,6 @@ class FixingSource(msgspec.Struct):
         valuation, anchor: what `price` is held to and checked against; None if it is not.
         guard_path: the guard prices up to expiry, which show whether they lagged the trades.
         is_provisional: an earlier corporate action had not been applied at expiry.
-        acquirer_price: if that was a merger, the acquirer's price at expiry.
     """
 
     underlying: int
@@ -75,7 +74,6 @@ class FixingSource(msgspec.Struct):
     anchor: StatedPrice | None = None
     guard_path: tuple[StatedPrice, ...] = ()
     is_provisional: bool = False
-    acquirer_price: int = 0
 
 
 class Obligation(msgspec.Struct, omit_defaults=True, gc=False):
