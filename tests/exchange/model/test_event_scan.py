@@ -6,7 +6,7 @@ import random
 from unittest import mock
 
 import pytest
-from hypothesis import given
+from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from exchange.engine.build import AUTO, build_engine
@@ -20,6 +20,7 @@ from exchange.model.batches.level_notes import (
 )
 from exchange.model.event import Accepted, Event, LevelChanged, Trade
 from exchange.model.layout import CodecError
+from exchange.model.money.risk_event import TradeFees, VariationSettled
 from exchange.model.wire.codec import encode_batch, encode_command, encode_entry, encode_event
 from exchange.model.wire.records import EVENTS
 from tests.exchange.engine.native.whole_market import WholeMarket
@@ -87,6 +88,10 @@ def test_batches_of_random_markets_are_told_alike(run: int, seed: int) -> None:
 @given(st.lists(wild_events(), max_size=6))
 def test_any_event_is_told_alike(events: list[Event]) -> None:
     """Values from the edges of every field; nothing is taken twice or left out."""
+    # The native sums have 256 bits, like the balances that the engine has added these amounts to.
+    assume(sum(abs(one.amount) for one in events if isinstance(one, VariationSettled)) < 1 << 255)
+    fees = (abs(one.buy_fee) + abs(one.sell_fee) for one in events if isinstance(one, TradeFees))
+    assume(sum(fees) < 1 << 255)
     records = [encode_event(event, number) for number, event in enumerate(events)]
     _agree(encode_batch(1, START_NS, 1, records))
 
