@@ -8,7 +8,6 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.model.enums import AssetClass
 from exchange.model.market.instrument import Instrument
-from exchange.model.units import NS_PER_S
 from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.assets import bonds, options, precedence
@@ -26,7 +25,7 @@ def due_times(books: Books) -> dict[int, int]:
     """
     waiting = {one.option for one in books.exercises.values()} | precedence.held_expiries(books)
     waiting.update(key for kind, key in books.price_waits if kind == "expiry")
-    delay_ns = _delay_ns(books)
+    delay_ns = precedence.delay_ns(books)
     return {key: at_ns + delay_ns for key, at_ns in books.expiries.items() if key not in waiting}
 
 
@@ -50,13 +49,9 @@ def fall_due(books: Books, instrument: Instrument) -> None:
     day = bonds.pay_day(books, instrument, maturity) if instrument.bond.face_value else maturity
     if day > max(maturity, books.head.date):
         start_ns = end_ns(add_days(day, -1), books.rules.zone)
-        books.expiries.put(instrument.instrument_id, start_ns - _delay_ns(books))
+        books.expiries.put(instrument.instrument_id, start_ns - precedence.delay_ns(books))
     else:
         expire(books, instrument)
-
-
-def _delay_ns(books: Books) -> int:
-    return books.rules.expiry_delay_minutes * 60 * NS_PER_S
 
 
 def expire(books: Books, instrument: Instrument, spot: Fraction | None = None) -> None:

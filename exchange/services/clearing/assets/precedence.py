@@ -8,6 +8,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from exchange.model.market.instrument import Instrument
+from exchange.model.units import NS_PER_S
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Action
 from exchange.services.clearing.calendars import date_at
@@ -34,7 +35,7 @@ def action_waits(books: Books, action: Action) -> bool:
 
 
 def waiting(books: Books, options: list[Instrument]) -> set[int]:
-    """Those whose terms or price an action that precedes their expiry has yet to change."""
+    """Those whose terms or price an action that precedes their settlement has yet to change."""
     if not options:
         return set()
     latest_first = sorted(_unapplied(books), key=lambda one: one.ex_date, reverse=True)
@@ -55,8 +56,13 @@ def waiting(books: Books, options: list[Instrument]) -> set[int]:
 
 
 def held_expiries(books: Books) -> set[int]:
-    """The options that had to wait at their expiry, and still do."""
-    return waiting(books, _late_options(books))
+    """The expired options that wait. Their share can still be split during the delay."""
+    return waiting(books, [books.market.instruments[key] for key in books.fixing_sources])
+
+
+def delay_ns(books: Books) -> int:
+    """From an expiry to its settlement."""
+    return books.rules.expiry_delay_minutes * 60 * NS_PER_S
 
 
 def as_adjusted(books: Books, options: list[Instrument]) -> list[Instrument]:
@@ -72,8 +78,14 @@ def as_adjusted(books: Books, options: list[Instrument]) -> list[Instrument]:
 
 
 def _late_options(books: Books) -> list[Instrument]:
-    sources = books.fixing_sources.items()
-    return [books.market.instruments[key] for key, one in sources if one.is_provisional]
+    """Those whose price or settlement is overdue, unless only an operator can state the price."""
+    instruments, due_ns = books.market.instruments, books.now_ns - delay_ns(books)
+    return [
+        instruments[key]
+        for key, source in books.fixing_sources.items()
+        if source.is_provisional
+        or (instruments[key].expiry_ts_ns < due_ns and ("expiry", key) not in books.price_waits)
+    ]
 
 
 def _unapplied(books: Books) -> list[Action]:

@@ -69,6 +69,22 @@ async def test_cash_is_paid_by_the_adjusted_price(desk, actions, cash, is_late):
     assert (await run(desk, actions, is_late))["USD"] == cash
 
 
+@pytest.mark.parametrize(
+    ("ratio", "holder"),
+    [((2, 1), {"ABC": "202", "USD": "-9098"}), ((1, 2), {"ABC": "50", "USD": "-9148"})],
+)
+async def test_a_split_within_the_expiry_delay_comes_first_and_a_dividend_last(desk, ratio, holder):
+    await call_in_the_money(desk)
+    await desk.announce("ABC", ex=23, **DIVIDEND)
+    await desk.venue.stop("clearing")
+    set_clock(desk.path, january(19, 21).replace(minute=10))
+    await desk.admin.close_session("ABC")
+    await desk.admin.split_instrument("ABC", *ratio, "by hand")
+    set_clock(desk.path, january(24))
+    await desk.venue.restart("clearing")
+    assert await catch_up(desk) == holder
+
+
 async def test_later_trades_of_an_acquirer_do_not_set_the_price(desk):
     await call_in_the_money(desk)
     await desk.configure(instruments={"C": {"cash_settled": True}})
