@@ -36,6 +36,7 @@ def advance(books: Books, log_ns: int) -> None:
     """Do everything that is due up to a moment of the log, in order."""
     now_ns = log_ns + books.head.ahead_ns
     books.head.date = books.head.date or date_at(now_ns, books.rules.zone)
+    provisional = {key for key, one in books.fixing_sources.items() if one.is_provisional}
     while (due_ns := _next_ns(books)) <= now_ns:
         books.now_ns = due_ns
         for key, at_ns in expiry.fixing_times(books).items():
@@ -51,6 +52,8 @@ def advance(books: Books, log_ns: int) -> None:
             if at_ns <= due_ns:
                 margin.mark_overdue(books, call)
     books.now_ns = now_ns
+    if any(not one.is_provisional for one in map(books.fixing_sources.get, provisional) if one):
+        corporate_actions.advance(books)  # actions have waited for that price
 
 
 def close(books: Books, through: str = "") -> None:

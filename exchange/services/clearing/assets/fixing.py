@@ -31,12 +31,29 @@ def confirm(books: Books, option: Instrument) -> None:
     source = books.fixing_sources.get(option.instrument_id)
     if not (source and source.is_provisional):
         return
-    keys = source.underlying, option.option.underlying_id  # they differ after a merger
-    since = source.last_trade, books.head.last_trade
-    if any(books.history.last_price(key, *since) or given_price(books, key) for key in keys):
+    if is_kept(books, option, option.option.underlying_id):
         books.fixing_sources.put(option.instrument_id, source).is_provisional = False
     else:
         _fix(books, option, is_provisional=False)
+
+
+def is_kept(books: Books, option: Instrument, successor: int) -> bool:
+    """Whether an option keeps its value at expiry through an action that leaves it `successor`."""
+    source = books.fixing_sources.get(option.instrument_id)
+    if source is None:
+        return False
+    since = source.last_trade, books.head.last_trade
+    return not source.is_provisional or any(
+        books.history.last_price(key, *since) or given_price(books, key)
+        for key in (source.underlying, successor)
+    )
+
+
+def _is_final(books: Books, option: Instrument) -> bool:
+    """A settlement that is late takes no later auction or bust, unless it waits for a price."""
+    is_over = option.expiry_ts_ns + precedence.delay_ns(books) <= books.now_ns
+    has_price = ("expiry", option.instrument_id) not in books.price_waits
+    return is_over and has_price and books.has_rules_11(option)
 
 
 def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
@@ -82,6 +99,8 @@ def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None
     last_price = cache(partial(books.history.last_price, event.instrument_id))
     expired = [books.market.instruments[key] for key in sorted(books.fixing_sources)]
     for option in precedence.as_adjusted(books, expired):
+        if _is_final(books, option):
+            continue
         source = books.fixing_sources[key := option.instrument_id]
         is_own = is_auction and option.option.underlying_id == event.instrument_id
         if is_own and _takes_auction(books, option, source, event.price):
@@ -105,7 +124,8 @@ def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:
     standing = cache(partial(standing_price, books, event.instrument_id))
     repeated = cache(partial(books.history.last_price, event.instrument_id, at=wrong))
     for key, source in sorted(books.fixing_sources.items()):
-        if source.underlying != event.instrument_id:
+        option = books.market.instruments[key]
+        if source.underlying != event.instrument_id or _is_final(books, option):
             continue
         if source.stated and source.price == wrong:
             source.price = standing(source.stated, source.last_trade)

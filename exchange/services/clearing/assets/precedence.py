@@ -97,4 +97,7 @@ def _unapplied(books: Books) -> list[Action]:
 
 
 def _last_day(books: Books, option: Instrument) -> str:
-    return date_at(option.expiry_ts_ns, books.rules.zone)
+    """The date of its next step: the fixing of its price, or else its settlement."""
+    source = books.fixing_sources.get(option.instrument_id)
+    delay = delay_ns(books) if source and not source.is_provisional else 0
+    return date_at(option.expiry_ts_ns + delay, books.rules.zone)

@@ -85,6 +85,59 @@ async def test_a_split_within_the_expiry_delay_comes_first_and_a_dividend_last(d
     assert await catch_up(desk) == holder
 
 
+@pytest.mark.parametrize(
+    ("actions", "holder"),
+    [
+        ([(20, {"kind": "write_off"})], {"USD": "-300"}),
+        ([(20, SPLIT), (20, DIVIDEND)], {"ABC": "202", "USD": "-9298"}),
+    ],
+)
+@pytest.mark.parametrize("is_late", ON_TIME_OR_LATE)
+async def test_an_ex_date_within_the_delay_precedes_the_settlement(desk, actions, holder, is_late):
+    await call_in_the_money(desk)
+    await desk.configure(expiry_delay_minutes=1200)
+    assert await run(desk, actions, is_late) == holder
+
+
+async def test_an_action_goes_ex_as_soon_as_the_price_before_it_is_confirmed(desk):
+    await call_in_the_money(desk)
+    await desk.configure(expiry_delay_minutes=1200)
+    await desk.announce("ABC", ex=20, **DIVIDEND)
+    await desk.venue.stop("clearing")
+    await desk.admin.close_session("ABC")
+    await desk.admin.split_instrument("ABC", 2, 1, "by hand")
+    set_clock(desk.path, january(20, 14))
+    await desk.venue.restart("clearing")
+    await desk.go(20)
+    await desk.go(january(20, 16))
+    assert "announced" not in [one.status for one in await desk.rows("ListCorporateActions")]
+
+
+@pytest.mark.parametrize("later", ["auction", "bust"])
+async def test_nothing_after_the_delay_changes_what_cash_is_paid(desk, later):
+    """Nor does a split that rounds the multiplier from 12.5 to 12."""
+    await call_in_the_money(desk)
+    await desk.shares("alice", "ABC", -1)
+    await desk.configure(expiry_delay_minutes=720, instruments={"C": {"cash_settled": True}})
+    if later == "bust":
+        await desk.announce("ABC", ex=20, **DIVIDEND)
+    await desk.venue.stop("clearing")
+    set_clock(desk.path, january(19, 22))
+    await desk.admin.close_session("ABC")
+    if later == "auction":
+        await desk.admin.split_instrument("ABC", 1, 8, "by hand")
+    set_clock(desk.path, january(20))
+    if later == "auction":
+        await desk.admin.open_session("ABC")
+        await desk.admin.set_phase("ABC", "closing_auction")
+        await desk.trade("mm1 mm2 200 ABC 820")
+        await desk.admin.set_phase("ABC", "closed")
+    else:
+        await desk.admin.bust_trade(2, "error")
+    await desk.venue.restart("clearing")
+    assert await catch_up(desk) == {"USD": "900"}
+
+
 async def test_later_trades_of_an_acquirer_do_not_set_the_price(desk):
     await call_in_the_money(desk)
     await desk.configure(instruments={"C": {"cash_settled": True}})
