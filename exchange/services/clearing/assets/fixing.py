@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
 from functools import cache, partial
 from math import ceil
 
-from exchange.model.enums import ClosingPriceSource, InstrumentStatus, Phase
+from exchange.model.enums import ClosingPriceSource, InstrumentStatus, OptionType, Phase
 from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
@@ -31,29 +32,28 @@ def confirm(books: Books, option: Instrument) -> None:
     source = books.fixing_sources.get(option.instrument_id)
     if not (source and source.is_provisional):
         return
-    if is_kept(books, option, option.option.underlying_id):
+    keys = source.underlying, option.option.underlying_id  # they differ after a merger
+    since = source.last_trade, books.head.last_trade
+    if any(books.history.last_price(key, *since) or given_price(books, key) for key in keys):
         books.fixing_sources.put(option.instrument_id, source).is_provisional = False
     else:
         _fix(books, option, is_provisional=False)
 
 
-def is_kept(books: Books, option: Instrument, successor: int) -> bool:
-    """Whether an option keeps its value at expiry through an action that leaves it `successor`."""
-    source = books.fixing_sources.get(option.instrument_id)
-    if source is None:
-        return False
-    since = source.last_trade, books.head.last_trade
-    return not source.is_provisional or any(
-        books.history.last_price(key, *since) or given_price(books, key)
-        for key in (source.underlying, successor)
-    )
+def note_equalisation(books: Books, option: Instrument, per_contract: Fraction) -> None:
+    """A fixed value outlasts an adjustment whole, so writers have now paid a part of it."""
+    source = books.fixing_sources.get(key := option.instrument_id)
+    if source and books.has_rules_11(option) and books.rules.of(option).cash_settled:
+        sign = 1 if option.option.option_type == OptionType.CALL else -1
+        paid = Fraction(*source.equalised) + sign * per_contract
+        books.fixing_sources.put(key, source).equalised = paid.as_integer_ratio()
 
 
 def _is_final(books: Books, option: Instrument) -> bool:
-    """A settlement that is late takes no later auction or bust, unless it waits for a price."""
+    """A settlement that only an action holds up takes no auction or bust after the delay."""
     is_over = option.expiry_ts_ns + precedence.delay_ns(books) <= books.now_ns
     has_price = ("expiry", option.instrument_id) not in books.price_waits
-    return is_over and has_price and books.has_rules_11(option)
+    return is_over and has_price and bool(precedence.waiting(books, [option]))
 
 
 def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
@@ -105,7 +105,8 @@ def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None
         is_own = is_auction and option.option.underlying_id == event.instrument_id
         if is_own and _takes_auction(books, option, source, event.price):
             books.price_waits.drop(("expiry", key))
-            books.fixing_sources.put(key, source).auction = event.price
+            source.auction, source.equalised = event.price, (0, 1)
+            books.fixing_sources.put(key, source)
             spot = displayed(books.market.instruments[event.instrument_id], event.price)
             above = spot - displayed(option, option.option.strike_price)
             books.fixings.put(key, (above * option.contract_multiplier).as_integer_ratio())

@@ -60,9 +60,7 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
     if change.price:
         adjusted = replace(option, option=replace(option.option, strike_price=units))
         lost = max(lost, gain - intrinsic(adjusted, change.price_after) * size)
-    is_cash = books.has_rules_11(option) and books.rules.of(option).cash_settled
-    if is_cash and fixing.is_kept(books, option, underlying.instrument_id):
-        lost = Fraction(0)  # its whole value is fixed already
+    fixing.note_equalisation(books, option, lost)
     _equalise(books, option, per_unit := lost * ONE / 10**option.qty_decimals)
     if per_unit and size == before:  # otherwise the earlier trades become final
         key = option.instrument_id, books.head.last_trade

@@ -104,7 +104,9 @@ def is_right(books: Books, option: Instrument) -> bool:
 
 def fixed_price(books: Books, option: Instrument) -> Fraction:
     """The price that was fixed at expiry, in the option's present terms."""
-    above = Fraction(*books.fixings[option.instrument_id]) / option.contract_multiplier
+    source = books.fixing_sources.get(key := option.instrument_id)
+    paid = Fraction(*source.equalised) if source else 0
+    above = (Fraction(*books.fixings[key]) - paid) / option.contract_multiplier
     return displayed(option, option.option.strike_price) + above
 
 

@@ -60,6 +60,7 @@ class FixingSource(msgspec.Struct):
         valuation, anchor: what `price` is held to and checked against; None if it is not.
         guard_path: the guard prices up to expiry, which show whether they lagged the trades.
         is_provisional: an earlier corporate action had not been applied at expiry.
+        equalised: what writers have paid per contract since, as a ratio; negative for a put.
     """
 
     underlying: int
@@ -74,6 +75,7 @@ class FixingSource(msgspec.Struct):
     anchor: StatedPrice | None = None
     guard_path: tuple[StatedPrice, ...] = ()
     is_provisional: bool = False
+    equalised: tuple[int, int] = (0, 1)
 
 
 class Obligation(msgspec.Struct, omit_defaults=True, gc=False):

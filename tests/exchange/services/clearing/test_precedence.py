@@ -138,6 +138,25 @@ async def test_nothing_after_the_delay_changes_what_cash_is_paid(desk, later):
     assert await catch_up(desk) == {"USD": "900"}
 
 
+@pytest.mark.parametrize("price", ["fixed", "stated", "auction"])
+@pytest.mark.parametrize(("kind", "strike"), [("call", "90"), ("put", "114")])
+async def test_a_rounded_multiplier_is_paid_for_once(desk, kind, strike, price):
+    await desk.option("C", strike, kind)
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await desk.trade("alice bob 1 C 3")
+    await desk.trade("mm1 mm2 1 ABC 102")
+    await desk.go(january(19, 21).replace(minute=10))
+    await desk.announce("ABC", "split", 19, ratio="1:3")
+    if price == "stated":
+        await desk.do("SetFinalPrice", symbol="C", price="306")
+    elif price == "auction":
+        await desk.admin.set_phase("ABC", "closing_auction")
+        await desk.trade("mm1 mm2 200 ABC 306")
+        await desk.admin.set_phase("ABC", "closed")
+    await desk.go(20)
+    assert await desk.balances("alice") == {"USD": "900"}
+
+
 async def test_later_trades_of_an_acquirer_do_not_set_the_price(desk):
     await call_in_the_money(desk)
     await desk.configure(instruments={"C": {"cash_settled": True}})
