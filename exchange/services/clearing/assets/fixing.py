@@ -12,7 +12,13 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.assets import precedence
 from exchange.services.clearing.assets.exercises import contract_size
-from exchange.services.clearing.assets.options import displayed, given_price, is_right
+from exchange.services.clearing.assets.options import (
+    displayed,
+    fixed_price,
+    given_price,
+    intrinsic,
+    is_right,
+)
 from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import FixingSource, StatedPrice
@@ -40,13 +46,17 @@ def confirm(books: Books, option: Instrument) -> None:
         _fix(books, option, is_provisional=False)
 
 
-def note_equalisation(books: Books, option: Instrument, per_contract: Fraction) -> None:
-    """A fixed value outlasts an adjustment whole, so writers have now paid a part of it."""
+def take_equalisation(books: Books, option: Instrument, lost: Fraction) -> Fraction:
+    """What writers pay of a contract's `lost` value. After expiry it comes off the fixed value."""
     source = books.fixing_sources.get(key := option.instrument_id)
-    if source and books.has_rules_11(option) and books.rules.of(option).cash_settled:
-        sign = 1 if option.option.option_type == OptionType.CALL else -1
-        paid = Fraction(*source.equalised) + sign * per_contract
-        books.fixing_sources.put(key, source).equalised = paid.as_integer_ratio()
+    if not (source and books.has_rules_11(option)):
+        return lost
+    if not source.is_provisional and ("expiry", key) not in books.price_waits:
+        lost = min(lost, intrinsic(option, fixed_price(books, option)) * option.contract_multiplier)
+    sign = 1 if option.option.option_type == OptionType.CALL else -1
+    paid = Fraction(*source.equalised) + sign * lost
+    books.fixing_sources.put(key, source).equalised = paid.as_integer_ratio()
+    return lost
 
 
 def _is_final(books: Books, option: Instrument) -> bool:
@@ -105,11 +115,11 @@ def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None
         is_own = is_auction and option.option.underlying_id == event.instrument_id
         if is_own and _takes_auction(books, option, source, event.price):
             books.price_waits.drop(("expiry", key))
-            source.auction, source.equalised = event.price, (0, 1)
-            books.fixing_sources.put(key, source)
+            books.fixing_sources.put(key, source).auction = event.price
             spot = displayed(books.market.instruments[event.instrument_id], event.price)
             above = spot - displayed(option, option.option.strike_price)
-            books.fixings.put(key, (above * option.contract_multiplier).as_integer_ratio())
+            value = above * option.contract_multiplier + Fraction(*source.equalised)
+            books.fixings.put(key, value.as_integer_ratio())
         elif is_revised and source.underlying == event.instrument_id:
             source.auction = 0
             is_at_close = source.was_closed and source.stated

@@ -60,7 +60,7 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
     if change.price:
         adjusted = replace(option, option=replace(option.option, strike_price=units))
         lost = max(lost, gain - intrinsic(adjusted, change.price_after) * size)
-    fixing.note_equalisation(books, option, lost)
+    lost = fixing.take_equalisation(books, option, lost)
     _equalise(books, option, per_unit := lost * ONE / 10**option.qty_decimals)
     if per_unit and size == before:  # otherwise the earlier trades become final
         key = option.instrument_id, books.head.last_trade

@@ -7,6 +7,7 @@ import pytest
 from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_overtaken import call_in_the_money
 from tests.exchange.services.clearing.test_recovery import lose_database
+from tests.exchange.services.clearing.test_risk_model import account
 
 SPLIT, DIVIDEND = {"kind": "split", "ratio": "2:1"}, {"kind": "cash_dividend", "amount": "1"}
 SPECIAL = {"kind": "special_dividend", "amount": "20"}
@@ -138,23 +139,33 @@ async def test_nothing_after_the_delay_changes_what_cash_is_paid(desk, later):
     assert await catch_up(desk) == {"USD": "900"}
 
 
-@pytest.mark.parametrize("price", ["fixed", "stated", "auction"])
-@pytest.mark.parametrize(("kind", "strike"), [("call", "90"), ("put", "114")])
-async def test_a_rounded_multiplier_is_paid_for_once(desk, kind, strike, price):
+@pytest.mark.parametrize("price", ["fixed", "stated", "auction", "busted auction", "unfunded"])
+@pytest.mark.parametrize(
+    ("kind", "strike", "cash"),
+    [
+        ("call", "90", "1300"),
+        pytest.param("put", "114", "1300", marks=pytest.mark.slow),
+        pytest.param("call", "110", "100", marks=pytest.mark.slow),
+    ],
+)
+async def test_a_rounded_multiplier_is_paid_for_once(desk, kind, strike, cash, price):
     await desk.option("C", strike, kind)
-    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await desk.configure(instruments={"C": {"cash_settled": price != "unfunded"}})
+    await account(desk, "alice", "cash", "400")
     await desk.trade("alice bob 1 C 3")
     await desk.trade("mm1 mm2 1 ABC 102")
     await desk.go(january(19, 21).replace(minute=10))
     await desk.announce("ABC", "split", 19, ratio="1:3")
     if price == "stated":
         await desk.do("SetFinalPrice", symbol="C", price="306")
-    elif price == "auction":
+    elif "auction" in price:
         await desk.admin.set_phase("ABC", "closing_auction")
         await desk.trade("mm1 mm2 200 ABC 306")
         await desk.admin.set_phase("ABC", "closed")
+    if "busted" in price:
+        await desk.admin.bust_trade(3, "error")
     await desk.go(20)
-    assert await desk.balances("alice") == {"USD": "900"}
+    assert await desk.balances("alice") == {"USD": cash}
 
 
 async def test_later_trades_of_an_acquirer_do_not_set_the_price(desk):
