@@ -14,10 +14,10 @@ from exchange.services.clearing.assets import precedence
 from exchange.services.clearing.assets.exercises import contract_size
 from exchange.services.clearing.assets.options import (
     displayed,
-    fixed_price,
     given_price,
     intrinsic,
     is_right,
+    spot_of,
 )
 from exchange.services.clearing.books import valuation_price
 from exchange.services.clearing.books.ledger import Books
@@ -46,17 +46,33 @@ def confirm(books: Books, option: Instrument) -> None:
         _fix(books, option, is_provisional=False)
 
 
-def take_equalisation(books: Books, option: Instrument, lost: Fraction) -> Fraction:
-    """What writers pay of a contract's `lost` value. After expiry it comes off the fixed value."""
+def known_value(books: Books, option: Instrument) -> Fraction | None:
+    """What a contract pays at its stated or fixed expiry price; None while that is open."""
     source = books.fixing_sources.get(key := option.instrument_id)
-    if not (source and books.has_rules_11(option)):
-        return lost
-    if not source.is_provisional and ("expiry", key) not in books.price_waits:
-        lost = min(lost, intrinsic(option, fixed_price(books, option)) * option.contract_multiplier)
-    sign = 1 if option.option.option_type == OptionType.CALL else -1
-    paid = Fraction(*source.equalised) + sign * lost
-    books.fixing_sources.put(key, source).equalised = paid.as_integer_ratio()
-    return lost
+    is_fixed = source and not source.is_provisional and ("expiry", key) not in books.price_waits
+    if not (books.has_rules_11(option) and (is_fixed or key in books.final_prices)):
+        return None
+    spot = spot_of(books, option, at_expiry=True)
+    return None if spot is None else intrinsic(option, spot) * option.contract_multiplier
+
+
+def follow_adjustment(
+    books: Books, option: Instrument, underlying: Instrument, terms: tuple[int, int], paid: Fraction
+) -> None:
+    """Keep a contract's expiry value under a new multiplier and strike, less what writers paid."""
+    if not books.has_rules_11(option):
+        return
+    key, (size, strike) = option.instrument_id, terms
+    taken = paid if option.option.option_type == OptionType.CALL else -paid
+    if source := books.fixing_sources.get(key):
+        total = Fraction(*source.equalised) + taken
+        books.fixing_sources.put(key, source).equalised = total.as_integer_ratio()
+    if stated := books.final_prices.get(key):
+        spot = displayed(books.market.instruments[option.option.underlying_id], stated)
+        value = (spot - displayed(option, option.option.strike_price)) * option.contract_multiplier
+        price = displayed(option, strike) + (value - taken) / size
+        units = round(price * 10**underlying.price_decimals) + underlying.price_offset
+        books.final_prices.put(key, max(units, 1))
 
 
 def _is_final(books: Books, option: Instrument) -> bool:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from exchange.model.enums import OptionType
 from exchange.model.market.instrument import MULTIPLIER_MAX, Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.amounts import ONE
@@ -44,7 +45,8 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
         return
     before, mark = option.contract_multiplier, _own_price(books, option)
     gain = intrinsic(option, change.price) * before if change.price else Fraction(0)
-    worth = max(displayed(option, mark) * before, gain)
+    known = fixing.known_value(books, option)
+    worth = max(displayed(option, mark) * before, gain) if known is None else known
     if terms := _changed_deliverable(books, option, change):
         (size, strike), lost = terms, Fraction(0)
         ratio = Fraction(size, before)
@@ -57,10 +59,14 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
         _close_out(books, option, worth / before)
         return
     units = _rounded_strike(books, option, strike)
-    if change.price:
+    if known is not None:
+        sign = 1 if option.option.option_type == OptionType.CALL else -1
+        rounding = sign * (displayed(option, units) - strike) * size
+        lost = min(max(lost, lost + rounding), known)
+    elif change.price:
         adjusted = replace(option, option=replace(option.option, strike_price=units))
         lost = max(lost, gain - intrinsic(adjusted, change.price_after) * size)
-    lost = fixing.take_equalisation(books, option, lost)
+    fixing.follow_adjustment(books, option, underlying, (size, units), lost)
     _equalise(books, option, per_unit := lost * ONE / 10**option.qty_decimals)
     if per_unit and size == before:  # otherwise the earlier trades become final
         key = option.instrument_id, books.head.last_trade
@@ -96,7 +102,9 @@ def lower_strike(books: Books, option: Instrument, dividend: int) -> bool:
     if strike < 1 or not books.has_risk_model(option):
         return False
     underlying = books.market.instruments[option.option.underlying_id]
-    _send(books, option, underlying, (option.contract_multiplier, strike), Fraction(0))
+    terms = option.contract_multiplier, strike
+    fixing.follow_adjustment(books, option, underlying, terms, Fraction(0))
+    _send(books, option, underlying, terms, Fraction(0))
     return True
 
 

@@ -207,3 +207,50 @@ async def test_trades_after_a_late_expiry_do_not_change_its_price(desk, ratios, 
 async def test_a_merger_keeps_its_place_among_the_acquirers_actions(desk, actions, holder, is_late):
     await desk.shares("alice", "XYZ", 100)
     assert await run(desk, actions, is_late) == holder
+
+
+@pytest.mark.parametrize(
+    "actions",
+    [
+        [{"kind": "split", "ratio": "1:3"}],
+        *(
+            pytest.param(actions, marks=pytest.mark.slow)
+            for actions in (
+                [SPLIT, SPECIAL],
+                [{"kind": "split", "ratio": "1:200"}],
+                [SPECIAL],
+                [DIVIDEND],
+                [{"kind": "merger", "ratio": "2:1", "new_symbol": "XYZ"}],
+            )
+        ),
+    ],
+)
+@pytest.mark.parametrize(
+    ("kind", "strike", "cash"),
+    [
+        ("put", "114", "600"),
+        pytest.param("call", "90", "1200", marks=pytest.mark.slow),
+        pytest.param("put", "103", "-300", marks=pytest.mark.slow),
+    ],
+)
+async def test_a_stated_price_keeps_its_value_through_actions(desk, kind, strike, cash, actions):
+    await desk.option("C", strike, kind)
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await desk.trade("alice bob 1 C 3")
+    await desk.trade("mm1 mm2 1 ABC 102")
+    await desk.go(january(19, 21).replace(minute=10))
+    await desk.do("SetFinalPrice", symbol="C", price="105")
+    assert await run(desk, [(19, terms) for terms in actions], is_late=True) == {"USD": cash}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("strike", "ratio", "holder"),
+    [("100", "1:3", {"ABC": "33", "USD": "-10199.98"}), ("110", "1:200", {"USD": "-300"})],
+)
+async def test_an_expired_option_is_not_adjusted_at_its_last_premium(desk, strike, ratio, holder):
+    await desk.option("C", strike, "call")
+    await desk.trade("alice bob 1 C 3")
+    await desk.trade("mm1 mm2 1 ABC 100.02")
+    await desk.go(january(19, 21).replace(minute=10))
+    assert await run(desk, [(19, {"kind": "split", "ratio": ratio})], is_late=True) == holder
