@@ -47,10 +47,12 @@ def confirm(books: Books, option: Instrument) -> None:
 
 
 def known_value(books: Books, option: Instrument) -> Fraction | None:
-    """What a contract pays at its stated or fixed expiry price; None while that is open."""
+    """What an expired contract pays at its stated or fixed price; None while that is open."""
     source = books.fixing_sources.get(key := option.instrument_id)
-    is_fixed = source and not source.is_provisional and ("expiry", key) not in books.price_waits
-    if not (books.has_rules_11(option) and (is_fixed or key in books.final_prices)):
+    if not (source and books.has_rules_11(option)):
+        return None
+    is_open = source.is_provisional or ("expiry", key) in books.price_waits
+    if is_open and key not in books.final_prices:
         return None
     spot = spot_of(books, option, at_expiry=True)
     return None if spot is None else intrinsic(option, spot) * option.contract_multiplier

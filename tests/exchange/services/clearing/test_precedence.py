@@ -254,3 +254,13 @@ async def test_an_expired_option_is_not_adjusted_at_its_last_premium(desk, strik
     await desk.trade("mm1 mm2 1 ABC 100.02")
     await desk.go(january(19, 21).replace(minute=10))
     assert await run(desk, [(19, {"kind": "split", "ratio": ratio})], is_late=True) == holder
+
+
+@pytest.mark.slow
+async def test_a_live_option_is_closed_out_at_the_market_despite_a_stated_price(desk):
+    await desk.option("C", "100")
+    await desk.trade("alice bob 1 C 3")
+    await desk.trade("mm1 mm2 1 ABC 104")
+    await desk.do("SetFinalPrice", symbol="C", price="99")
+    split = {"kind": "split", "ratio": "1:200"}
+    assert await run(desk, [(18, split)], is_late=False) == {"USD": "100"}
