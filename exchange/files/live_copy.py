@@ -5,13 +5,18 @@ from __future__ import annotations
 import os
 import sqlite3
 import tempfile
+import time
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import BinaryIO, Final
 
-_LISTINGS_MAX: Final = 20
+_SETTLE_S: Final = 60
+_ATTEMPTS_MIN: Final = 20
+"""One listing of a large store can take most of `_SETTLE_S`."""
+_PAUSE_S: Final = 0.02
 _SQLITE: Final = b"SQLite format 3\0"
 _TRANSIENT: Final = ("-wal", "-shm", "-journal", ".partial", ".tmp", ".lock", ".pid", ".copy")
 _UNREADABLE: Final = ".unreadable"
@@ -50,12 +55,17 @@ def unreadable_files(root: Path) -> Iterator[Path]:
 
 def _settled_files(root: Path) -> list[Path]:
     """The files of one moment: a single listing could show a new file and miss an earlier one."""
-    found = _files(root)
-    for _ in range(_LISTINGS_MAX):
-        before, found = found, _files(root)
-        if found == before:
+    deadline = time.monotonic() + _SETTLE_S
+    for attempt in count(1):
+        if (found := _files(root)) == _files(root):
             return found
-    raise StoreError(f"files appear in {root} faster than it can be listed; try again")
+        if attempt >= _ATTEMPTS_MIN and time.monotonic() > deadline:
+            break
+        time.sleep(_PAUSE_S)
+    raise StoreError(
+        f"files kept appearing in {root} for {_SETTLE_S} s; "
+        "try again when its service has caught up"
+    )
 
 
 def _files(root: Path) -> list[Path]:
