@@ -39,6 +39,8 @@ FLUSH_THREADS = 3
 GAPS = "gaps"
 """Beside the tables: a file for each snapshot that the history had to skip to."""
 
+_AMENDED = ("open", "high", "low", "close", "trade_count", "volume", "notional")
+
 
 def _newest_gap(store: Store, archive: Archive) -> int:
     """Earlier releases left no file in GAPS, but an image that came before its time."""
@@ -122,6 +124,7 @@ class HistoryWriter:
         self._applied, self.stored_seq = amendments, self.market.seq
 
     def _amend_earlier(self, amendments: tables.Amendments, before_seq: int) -> None:
+        stored = set(self._store.names("candles"))
         for name in reversed(self._store.names("trades")):
             if seq_of(name) >= before_seq:
                 continue
@@ -130,6 +133,11 @@ class HistoryWriter:
             if changed != trades:  # candles first: unchanged trades make a retry write both
                 self._write("candles", start, tables.candles_table(changed))
                 self._write("trades", start, changed)
+            elif (candles := file_name("candles", *start)) in stored:
+                # A backup can have copied the candles before an amendment, and the trades after it.
+                right, found = tables.candles_table(trades), read_table(self._store, candles)
+                if any(right[column] != found[column] for column in _AMENDED):
+                    self._write("candles", start, right)
             if trades.num_rows and trades["trade_id"][0].as_py() <= min(amendments):
                 return
 

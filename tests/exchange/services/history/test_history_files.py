@@ -7,6 +7,7 @@ import random
 from decimal import Decimal
 
 import pytest
+from msgspec.structs import replace
 
 from exchange.engine.build import build_engine
 from exchange.errors import OperatorFault
@@ -24,7 +25,7 @@ from exchange.services.history.writer import HistoryWriter
 from exchange.services.marketdata.products import Products, ProductState
 from exchange.services.marketdata.tape import SCHEMA, Tape
 from exchange.services.runtime.folding.local_cache import LocalCache
-from exchange.services.runtime.history.archive import Archive, NotStored
+from exchange.services.runtime.history.archive import Archive, NotStored, read_table
 from exchange.services.runtime.history.event_planes import to_planes, to_planes_plain
 from exchange.services.runtime.history.files import LocalFiles
 from tests.exchange.feeds.random_market import random_batches
@@ -173,3 +174,20 @@ def test_a_damaged_file_is_named(run, tmp_path):
     (tmp_path / name).write_bytes(b"PAR1")
     with pytest.raises(OperatorFault, match=f"{name} is damaged"):
         HistoryWriter(LocalFiles(tmp_path))
+
+
+def test_candles_that_a_backup_copied_before_a_bust_are_amended(tmp_path):
+    run, files = Recorder(), LocalFiles(tmp_path)
+    run.open_market(replace(ABC, reference_price=0))
+    run.send(sell(1, "s", 30, 10**9), buy(2, "a", 10, 10**9), buy(2, "b", 20, 10**9))
+    run.ts_ns += 20 * MINUTE
+    run.send(BustTrade(1, "bust", "op", "error"))
+    writer = HistoryWriter(files)
+    writer.add(list(map(EventBatch, run.batches)))
+    (name,) = files.names("candles")
+    copied = files.read(name)
+    writer.flush()
+    files.write(name, copied)
+    assert read_table(files, name)["volume"].to_pylist() == [30]
+    HistoryWriter(files).flush()
+    assert read_table(files, name)["volume"].to_pylist() == [20]
