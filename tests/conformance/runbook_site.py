@@ -139,11 +139,11 @@ class Site:
             [name for name in acknowledged if name in kept and name.startswith(kind)]
             for kind in ("rest", "buy", "sell")
         )
-        # A sell whose buy was lost takes the oldest resting order.
-        live = {name: kept[name] for name in [*buys, *rests][len(sells) :]}
-        assert len(report["live"]) == len(live)
-        assert len(buys) != len(sells) or dict(report["live"]) == live
-        assert re.search(rf"alice +ABC +{len(sells)}\b", self.shell("exctl positions").stdout)
+        # If half of a pair was lost, the newest order of the other side rests at 100.
+        pairs = min(len(buys), len(sells))
+        live = [[name, kept[name]] for name in (*rests, *buys[pairs:], *sells[pairs:])]
+        assert sorted(report["live"]) == sorted(live), (report["live"], live)
+        assert re.search(rf"alice +ABC +{pairs}\b", self.shell("exctl positions").stdout)
         return [name for name in acknowledged if name not in kept]
 
 
