@@ -23,6 +23,7 @@ from exchange.gateway.session.pending import RESPONSE_BYTES_MAX, HeldEvents, Pen
 from exchange.gateway.session.session_machine import SessionMachine
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
+from exchange.rpc.request_stream import HEAR_S
 from exchange.rpc.translate.header import response_header
 from exchange.rpc.translate.order_codec import OrderCodec, SessionMessage
 
@@ -81,6 +82,8 @@ class OrderSession:
             tasks.append(first)
             await asyncio.wait((first, stopping), return_when=asyncio.FIRST_COMPLETED)
             if stopping.done():
+                # As `RequestStream.hear_first`, which cannot take over a read that has begun.
+                await asyncio.wait((first,), timeout=HEAR_S)
                 raise stopping.result()
             raw = first.result()
             if raw is None:

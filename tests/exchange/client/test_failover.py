@@ -56,7 +56,8 @@ class Standby:
             await self._refuse(context)
             return b""
 
-        async def session(_: Any, context: Any) -> AsyncIterator[bytes]:
+        async def session(requests: Any, context: Any) -> AsyncIterator[bytes]:
+            await anext(requests)  # as a node does: gRPC loses a status that overtakes a write
             await self._refuse(context)
             yield b""
 

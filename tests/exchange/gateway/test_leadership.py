@@ -49,6 +49,15 @@ async def test_commands_are_refused_with_not_leader_and_reads_go_on(venue: Venue
     assert found.order.cl_ord_id == "kept"
 
 
+@pytest.mark.usefixtures("loop_clock")
+async def test_a_late_logon_hears_who_leads(venue: Venue) -> None:
+    depose(venue)
+    stream = venue.orders.OrderSession(metadata=M1)
+    await asyncio.sleep(0.1)
+    await stream.write(pb.OrderSessionRequest(logon=pb.Logon()))
+    assert (await refused(stream)).reason == "NOT_LEADER"
+
+
 async def test_an_open_session_ends_with_not_leader(venue: Venue) -> None:
     stream = venue.orders.OrderSession(metadata=M1)
     await stream.write(pb.OrderSessionRequest(logon=pb.Logon()))
