@@ -75,8 +75,13 @@ inline Uncross find_uncross(const BookSide& bids, const BookSide& asks, int64_t 
   int64_t best_bid = 0, best_ask = 0;
   each_quote(bids, [&](int64_t p, i128) { best_bid = p; return false; });
   each_quote(asks, [&](int64_t p, i128) { best_ask = p; return false; });
-  Quotes buys = reach(bids, best_ask != 0, best_ask, bids.unbounded_qty(), asks.market_qty);
-  Quotes sells = reach(asks, best_bid != 0, best_bid, asks.unbounded_qty(), bids.market_qty);
+  // Market orders that count at a side's best limit count at all its others. Before version 11 this
+  // engine alone ignored the band here, which a replay of its logs must repeat.
+  auto at_every_limit = [&](const BookSide& side, int64_t best_limit) {
+    return rules_version >= kRules11 ? market(side, best_limit) : side.unbounded_qty();
+  };
+  Quotes buys = reach(bids, best_ask != 0, best_ask, at_every_limit(bids, best_bid), asks.market_qty);
+  Quotes sells = reach(asks, best_bid != 0, best_bid, at_every_limit(asks, best_ask), bids.market_qty);
   std::vector<Candidate> found;
   i128 demand = 0, supply = 0;
   for (auto& q : buys) demand += q.qty;
