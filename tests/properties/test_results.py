@@ -20,6 +20,7 @@ from exchange.model.event import Event, InstrumentChanged, Trade, TradingDayChan
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_command import AdjustPosition, BustTrade, CorrectTrade
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected, VariationSettled
+from exchange.model.money.valuation import ValuationChanged
 from tests.effort import often
 from tests.properties.risk_audit import RiskAudit
 from tests.properties.test_risk_long_runs import COIN, FUTURE, WIDE, RiskTrader
@@ -27,6 +28,8 @@ from tests.risk_desk import RiskDesk
 
 Key = tuple[int, int]
 SECOND = 10**9
+FIXED_SEEDS = {0: 0, 1: 9399453590890092041}
+"""By run. The first shows that enough is traded, and the second withholds a settlement price."""
 
 
 class Results:
@@ -41,11 +44,14 @@ class Results:
         self.realised: defaultdict[Key, Fraction] = defaultdict(Fraction)
         self.closings: defaultdict[Key, int] = defaultdict(int)
         self.traded_today: set[int] = set()
+        self.guards: dict[int, ValuationChanged] = {}
 
     def fold(self, event: Event) -> None:
         match event:
             case InstrumentChanged(instrument=instrument):
                 self.instruments[instrument.instrument_id] = instrument
+            case ValuationChanged(instrument_id=number):
+                self.guards[number] = event
             case TradingDayChanged():
                 self.traded_today.clear()
             case Trade(price=price, qty=qty, instrument_id=number):
@@ -121,17 +127,16 @@ def holdings(desk: RiskDesk, results: Results) -> list[tuple[Key, HoldingView]]:
     return found
 
 
-@pytest.mark.parametrize("run", range(often(1, thorough=3)))
+@pytest.mark.parametrize("run", range(often(1, thorough=4)))
 def test_results_are_what_the_position_is_worth_less_what_was_paid_for_it(
     run: int, seed: int
 ) -> None:
     """Exact, also after busts and corrections.
 
     The mark is the last price of today, else the reference price, or from there on the way into the
-    displayed market.
-    The first run is the same every time: it shows that enough is traded.
+    displayed market. It is held near a guard price (R19.1).
     """
-    desk, results = traded(random.Random(seed if run else 0), 600, revised=True)
+    desk, results = traded(random.Random(FIXED_SEEDS.get(run, seed)), 600, revised=True)
     marks: dict[int, tuple[int, int]] = {}
     for row in desk.engine.instruments():
         number, reference = row.instrument.instrument_id, row.instrument.reference_price
@@ -141,6 +146,8 @@ def test_results_are_what_the_position_is_worth_less_what_was_paid_for_it(
         assert depth is not None
         if mark and row.phase == Phase.CONTINUOUS and depth.bids and depth.asks:
             nearest = sorted((depth.bids[0].price, mark, depth.asks[0].price))[1]
+        if (guard := results.guards.get(number)) and guard.price:
+            mark, nearest = (sorted((guard.low, price, guard.high))[1] for price in (mark, nearest))
         marks[number] = min(mark, nearest), max(mark, nearest)
     found = holdings(desk, results)
     assert run or len(found) > 6
