@@ -15,7 +15,7 @@ from cli.local.demo_setup import set_up
 from exchange.client import AsyncClient, ClientError
 from exchange.config.node_config import AuthConfig, NodeConfig
 from exchange.errors import ClientFault, OperatorFault
-from exchange.model.venue.editions import NEWEST_EDITION
+from exchange.model.venue.editions import NEWEST_EDITION, edition_under
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node
 from exchange.node.composition import Node
@@ -30,6 +30,11 @@ from tests.waiting import TIMEOUT_S, eventually
 
 TOKENS = {"root": "operator", **dict.fromkeys(("alice", "bob", "mm1", "mm2"), "member")}
 """With `secure`, the token of NAME is "NAME-token"."""
+
+
+async def select_edition(admin, edition):
+    """Set the edition, or the newest before it that a market on older rules can have."""
+    await admin.set_edition(edition_under(await admin.rules_version(), edition))
 
 
 async def refusal(call):
@@ -183,7 +188,7 @@ async def venue(
         if demo:
             await set_up(rig.admin)
         if edition:
-            await rig.admin.set_edition(edition)
+            await select_edition(rig.admin, edition)
         rig.host = await rig.start_services(*names, config=config, **defined)
         _raise_failures(rig.host)
         yield rig

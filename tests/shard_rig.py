@@ -17,7 +17,7 @@ from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node
 from exchange.rpc.access.sealed_secrets import create_key_file
 from exchange.services.mirror.copier import run_mirror
-from tests.service_rig import Venue, _raise_failures, _token_auth
+from tests.service_rig import Venue, _raise_failures, _token_auth, select_edition
 
 
 class ShardedVenue(Venue):
@@ -106,7 +106,7 @@ async def sharded(
         if demo:
             await set_up(rig.admin)
         if edition:
-            await rig.admin.set_edition(edition)
+            await select_edition(rig.admin, edition)
         rig.host = await rig.start_services(*names, config=config, **defined)
         _raise_failures(rig.host)
         yield rig

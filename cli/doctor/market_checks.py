@@ -23,7 +23,7 @@ BOUNDS = ("account_type", "credit_limit", "max_position", "max_position_raw")
 
 
 async def edition(client: AsyncClient) -> AsyncIterator[Finding]:
-    """The venue has the newest defaults."""
+    """The venue's edition has every safeguard."""
     answer = await client.get_edition()
     if (name := answer.edition) in EDITIONS[:-1]:
         off = [
@@ -32,12 +32,13 @@ async def edition(client: AsyncClient) -> AsyncIterator[Finding]:
             if row.is_safeguard and default_of(name, key) != row.values[-1]
         ]
         state = f"the edition is {name}" if answer.is_named else "no edition is set"
-        yield Finding(
-            "edition",
-            f"{state}, so these safeguards are off unless set one by one: {some_of(off)}",
-            f"exctl edition set {NEWEST_EDITION}; --dry-run shows what it changes",
-            serious=True,
-        )
+        if off:
+            yield Finding(
+                "edition",
+                f"{state}, so these safeguards are off unless set one by one: {some_of(off)}",
+                f"exctl edition set {NEWEST_EDITION}; --dry-run shows what it changes",
+                serious=True,
+            )
     for finding in turned_off(answer.overrides, "set it to true in the venue file, and apply that"):
         yield finding
 

@@ -4,15 +4,33 @@ from __future__ import annotations
 
 import importlib.util
 import os
+from pathlib import Path
 
 import click
+
+_CHECKOUT_FILE = Path(__file__).parents[2] / "requirements.lock"
+
+
+def _has_native_engine() -> bool:
+    return importlib.util.find_spec("exchange.engine.native._core") is not None
+
+
+def describe_single_demo() -> None:
+    """Print the engine of a one-node demo and, in a checkout, how to start the native cluster."""
+    if not _CHECKOUT_FILE.exists():
+        warn_without_native_engine()
+        return
+    engine = "the native engine" if _has_native_engine() else "the slower Python engine"
+    click.echo(
+        f"demo: one node with {engine}; `make run ARGS=--demo` starts the native cluster", err=True
+    )
 
 
 def warn_without_native_engine(*, wants_path: bool = True) -> None:
     """Print one line on stderr if the native engine or path is missing. Loads neither engine."""
     from exchange.native.loop import why_unavailable
 
-    if importlib.util.find_spec("exchange.engine.native._core") is None:
+    if not _has_native_engine():
         click.echo(
             "exchange: the native engine is not built, so the much slower Python engine runs; "
             "install a C++20 compiler and Python's headers, then rebuild and reinstall Lockstep",

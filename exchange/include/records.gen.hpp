@@ -28,7 +28,8 @@ inline constexpr uint32_t kRules8 = 8;
 inline constexpr uint32_t kRules9 = 9;
 inline constexpr uint32_t kRules10 = 10;
 inline constexpr uint32_t kRules11 = 11;
-inline constexpr uint32_t kNewestRules = 11;
+inline constexpr uint32_t kRules12 = 12;
+inline constexpr uint32_t kNewestRules = 12;
 inline constexpr uint32_t kRecordsMax = 1000000;
 inline constexpr uint32_t kRecordBytesMax = 268435456;
 inline constexpr uint32_t kRecordsFactor = 8;
@@ -84,8 +85,8 @@ inline constexpr std::string_view kCurrenciesByDecimals[] = {
 
 inline constexpr std::string_view kExDates = "clearing.ex_date", kClearingProgress = "clearing.progress", kHeldThrough = "held_through", kCollectsInterest = "interest", kInterestPrefix = "interest:";
 inline constexpr std::string_view kPolicies = "auth.policy", kEditionKey = "edition";
-inline constexpr std::string_view kProtectingEditions[] = {R"("0.4")"};
-inline constexpr std::string_view kDividingEditions[] = {R"("0.4")"};
+inline constexpr std::string_view kProtectingEditions[] = {R"("0.4")", R"("0.5")"};
+inline constexpr std::string_view kDividingEditions[] = {R"("0.4")", R"("0.5")"};
 inline constexpr std::string_view kShardMap = "shard.map", kSubAccounts = "auth.sub_accounts", kInherited = "auth.inherited_stops";
 
 namespace Side {

@@ -81,7 +81,7 @@ class Care:
                 site.shell(quoted("operations.md", f"exctl cluster {start}").replace("n2", name))
         self.upgraded_services = sys.executable, "-c", EXCHANGE
         self.start_services()
-        site.shell("exctl cluster upgrade --yes; exctl edition set 0.4 --yes")
+        site.shell("exctl cluster upgrade --yes; exctl edition set 0.5 --yes")
 
     def shown(self, port):
         command = f"openssl s_client -connect c:{port} </dev/null | openssl x509"

@@ -27,8 +27,8 @@ member.add_command(import_members)
 def add(app: App, name: str, lei: str, request_id: str | None) -> None:
     """Add a member with one account of the same name.
 
-    It is a cash account under edition 0.4 or `exctl account require-cash`. Otherwise it has no
-    limits until `exctl limits set`.
+    It is a cash account from edition 0.4 on, or after `exctl account require-cash`. Otherwise it
+    has no limits until `exctl limits set`.
 
     \b
     Example:

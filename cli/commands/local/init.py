@@ -69,7 +69,7 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="Lines such as AWS_ACCESS_KEY_ID=..., for the data nodes and the services.",
 )
-@click.option("--edition", type=EDITION, help="Defaults of the venue; 0.4 is recommended.")
+@click.option("--edition", type=EDITION, help="Defaults of the venue; 0.5 is recommended.")
 @click.option("--context", help="Name of the exctl context. Default: that of DIRECTORY.")
 @click.option(
     "--shard-of",
@@ -100,8 +100,8 @@ def init_command(
 
     \b
     Examples:
-      exchange init prod --edition 0.4 --hosts a.example.com,b.example.com,c.example.com
-      exchange init prod --edition 0.4 --hosts a,b,c --services c
+      exchange init prod --edition 0.5 --hosts a.example.com,b.example.com,c.example.com
+      exchange init prod --edition 0.5 --hosts a,b,c --services c
       exchange init prod --kubernetes trading --s3 s3://venue/prod --s3-credentials aws.env
       exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """

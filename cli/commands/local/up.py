@@ -20,7 +20,11 @@ from cli.local.own_clients import TOKEN
 from cli.local.paper_venue import PaperVenue
 from cli.local.ports import FREE_PORTS_FILE
 from cli.local.service_process import services_notice
-from cli.local.start_notices import warn_of_other_context, warn_without_native_engine
+from cli.local.start_notices import (
+    describe_single_demo,
+    warn_of_other_context,
+    warn_without_native_engine,
+)
 from exchange.model.store.shard_transfer import SHARDS_MAX
 from storage.marker import MARKER_FILE
 
@@ -52,7 +56,7 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
 @click.option(
     "--edition",
     type=EDITION,
-    help="Defaults of a venue that names no edition yet; 0.4 is recommended, and a new demo's.",
+    help="Defaults of a venue that names no edition yet; 0.5 is recommended, and a new demo's.",
 )
 @click.option(
     "--auth",
@@ -99,7 +103,7 @@ def up_command(
 
     \b
     Examples:
-      exchange up --edition 0.4
+      exchange up --edition 0.5
       exchange up --detach --port 0 --data /tmp/exchange
       exchange up --demo
       exchange up --auth --demo
@@ -122,7 +126,10 @@ def up_command(
         paper.check(data, is_new=is_new, is_plain=not (demo or shards))
     if auth and not has_auth(data):
         _refuse_open_survivors(data)
-    warn_without_native_engine()
+    if demo and single and not shards:
+        describe_single_demo()
+    else:
+        warn_without_native_engine()
     warn_of_other_context(port)
     if detach:
         options = ["--single"] if single else []

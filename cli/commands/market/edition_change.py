@@ -12,7 +12,7 @@ import click
 from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.verb import App
-from exchange.model.venue.editions import DEFAULTS
+from exchange.model.venue.editions import DEFAULTS, EDITIONS
 from exchange.model.venue.findings import some_of
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ async def confirm_edition(app: App, changes: Changes, *, is_file: bool, yes: boo
     if change is None or change.before is None:
         return
     name = change.after["edition"]
-    if old := await _old_processes(app, changes.client):
+    if old := await _old_processes(app, changes.client, name):
         raise click.ClickException(
             f"nothing was changed: {some_of(old)} would not follow edition {name}; "
             "restart them on this release first"
@@ -49,7 +49,8 @@ async def confirm_edition(app: App, changes: Changes, *, is_file: bool, yes: boo
         confirm(f"edition {name} changes how members' programs are served", name, yes=yes)
 
 
-async def _old_processes(app: App, client: AsyncClient) -> set[str]:
+async def _old_processes(app: App, client: AsyncClient, edition: str) -> set[str]:
+    """The nodes and services whose release does not know the edition."""
     from cli.inspection.cluster_view import ask_all, ask_shards
 
     found: set[tuple[str, str]] = set()
@@ -63,4 +64,6 @@ async def _old_processes(app: App, client: AsyncClient) -> set[str]:
                 warn(f"warning: {node.name} does not answer; start it only on this release")
     for shard in (await client.shard_clients()).values():
         found |= {(one.name, one.version) for one in await shard.services() if one.state != "lost"}
-    return {f"{name} ({version})" for name, version in found if version.startswith(BEFORE_EDITIONS)}
+    earlier = EDITIONS[: EDITIONS.index(edition)]
+    too_old = BEFORE_EDITIONS + tuple(f"{release}." for release in earlier)
+    return {f"{name} ({version})" for name, version in found if version.startswith(too_old)}

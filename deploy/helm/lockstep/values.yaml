@@ -1,4 +1,4 @@
-image: lockstep:0.4.0
+image: lockstep:0.5.0
 # Such as [{name: registry}].
 imagePullSecrets: []
 # An existing ServiceAccount for all pods, for example one with a role for S3.
@@ -8,7 +8,7 @@ storageClass: ""
 # No two nodes share a value of this label. topology.kubernetes.io/zone spreads them over zones.
 topologyKey: kubernetes.io/hostname
 # The defaults of a new venue. An existing one keeps its edition until `exctl edition set`.
-edition: "0.4"
+edition: "0.5"
 # Files by Secret, without the release's name. Empty expects the Secrets to exist.
 secrets: {}
 # A kubernetes.io/tls Secret for web and FIX, such as one from cert-manager.

@@ -14,11 +14,13 @@ from exchange.gateway.ouch.wire_transport import HANDSHAKE_S, WireTransport
 from exchange.gateway.session.lane import Lane
 from exchange.link import frames
 from exchange.link.commands import message_of, read_commands
+from exchange.model.orders.term_table import ALL_TERMS, FLAGS
 from exchange.model.units import NS_PER_S
-from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.rpc.access.access_log import Origin
 from exchange.rpc.translate.field_checks import check_size
 
+NATIVE_LANE_RULES = max([term.since for term in ALL_TERMS] + [flag.since for flag in FLAGS])
+"""The loop does not refuse order terms of newer rules, so it needs a version that has them all."""
 PERMIT_NS = NS_PER_S
 """How long the loop trusts a check of credentials while no record changes."""
 
@@ -125,7 +127,7 @@ class Connection(asyncio.Protocol):
     def permit(self, lane: Lane) -> None:
         """Let the loop take a lane's commands, if its caller may still send any."""
         core = self._hub.core
-        rights = lane.rights() if core.directory.rules_version == NEWEST_RULES else None
+        rights = lane.rights() if core.directory.rules_version >= NATIVE_LANE_RULES else None
         key, origin = self._keys.get(lane.number, (0, None))
         if rights is None or lane.origin is None:
             self.revoke(lane.number)

@@ -8,10 +8,16 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_9, RULES_10, RULES_12
 
-EDITIONS: Final = ("0.2", "0.3", "0.4")
+EDITIONS: Final = ("0.2", "0.3", "0.4", "0.5")
 NEWEST_EDITION: Final = EDITIONS[-1]
+OLDEST_RULES: Final = {"0.2": RULES_9, "0.3": RULES_9, "0.4": RULES_10, "0.5": RULES_12}
+"""The rules version that a venue needs before it can name an edition.
+
+From version 11 the engine reads the edition's name. A name must therefore stay out of every log
+that a release which does not know it may still apply.
+"""
 
 Value = bool | str
 
@@ -25,12 +31,19 @@ class Default(NamedTuple):
         is_safeguard: another value can cost money or break a law, so `exctl doctor` fails on it.
     """
 
-    values: tuple[Value, Value, Value]
+    values: tuple[Value, ...]
     effect: str
     is_safeguard: bool = False
 
 
-_FROM_03, _FROM_04 = (False, True, True), (False, False, True)
+def _since(edition: str, *, before: Value = False, after: Value = True) -> tuple[Value, ...]:
+    """The values of a default that changed once, with `edition`."""
+    older = EDITIONS.index(edition)
+    return (before,) * older + (after,) * (len(EDITIONS) - older)
+
+
+_FROM_03 = _since("0.3")
+_FROM_04 = _since("0.4")
 
 DEFAULTS: Final = {
     "cash_accounts": Default(
@@ -80,7 +93,9 @@ DEFAULTS: Final = {
     "fix_order_source": Default(
         _FROM_03, "a FIX order records its session, so only that can retry it"
     ),
-    "fix.id_scope": Default(("member", "session", "session"), "a ClOrdID belongs to its session"),
+    "fix.id_scope": Default(
+        _since("0.3", before="member", after="session"), "a ClOrdID belongs to its session"
+    ),
     "fix.keep_parties": Default(_FROM_03, "FIX reports carry the order's parties"),
     "fix.reject_long_parties": Default(
         _FROM_04, "a FIX order whose parties do not all fit is rejected"
@@ -109,16 +124,19 @@ DEFAULTS: Final = {
     "itch_skips_unfit": Default(
         _FROM_04, "without itch.symbols, an instrument that ITCH cannot hold is a notice, no alarm"
     ),
-    "itch.messages": Default(("basic", "basic", "full"), "ITCH has day events, pauses and IPOs"),
+    "itch.messages": Default(
+        _since("0.4", before="basic", after="full"), "ITCH has day events, pauses and IPOs"
+    ),
     "itch.references": Default(
-        ("anonymous", "anonymous", "order_id"), "ITCH numbers orders as the other protocols do"
+        _since("0.4", before="anonymous", after="order_id"),
+        "ITCH numbers orders as the other protocols do",
     ),
     "ouch.strict": Default(
         _FROM_04, "an OUCH order with a field that cannot be applied is rejected", is_safeguard=True
     ),
     "ouch.day_events": Default(_FROM_04, "OUCH sends the start and end of each day"),
     "reporting.profile": Default(
-        ("basic", "basic", "regulatory"),
+        _since("0.4", before="basic", after="regulatory"),
         "a regulatory report that breaks a content rule is refused",
         is_safeguard=True,
     ),
@@ -149,6 +167,12 @@ def keys_of_table(table: str) -> dict[str, str]:
 def implied_edition(rules_version: int) -> str:
     """That of a venue which names none. Only 0.2.0 and earlier made venues before rules 10."""
     return "0.2" if rules_version < RULES_10 else "0.3"
+
+
+def edition_under(rules_version: int, wanted: str) -> str:
+    """`wanted`, or the newest edition before it that rules version 9 or later allows."""
+    candidates = EDITIONS[: EDITIONS.index(wanted) + 1]
+    return next(name for name in reversed(candidates) if OLDEST_RULES[name] <= rules_version)
 
 
 def parse_edition(given: object) -> str:

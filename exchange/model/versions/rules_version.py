@@ -21,7 +21,9 @@ RULES_9: Final = 9
 RULES_10: Final = 10
 """The rules of release 0.3.0."""
 RULES_11: Final = 11
-NEWEST_RULES: Final = RULES_11
+"""The rules of release 0.4.0."""
+RULES_12: Final = 12
+NEWEST_RULES: Final = RULES_12
 
 FIRST_KIND_OF_RULES_9: Final = 91
 """Command kinds from this number on are unknown under version 8."""

@@ -11,6 +11,7 @@ from exchange.errors import ClientFault
 from exchange.model.command import Command, CommandKind
 from exchange.model.store.namespaces import POLICIES
 from exchange.model.store.record_store import PutRecord
+from exchange.model.venue.editions import edition_under
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import (
     NEWEST_RULES,
@@ -71,7 +72,7 @@ class ActiveRules:
         version = self.for_new_market()
         commands: list[Command] = [ActivateRules(version, "", "")]
         if self._first_edition and version >= RULES_10:
-            name = msgspec.json.encode(self._first_edition)
+            name = msgspec.json.encode(edition_under(version, self._first_edition))
             commands.append(PutRecord(0, POLICIES, EDITION, name, "first-edition", ""))
         return commands
 

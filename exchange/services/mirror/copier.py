@@ -25,10 +25,14 @@ from exchange.model.store.namespaces import (
     CONTROLS,
     COPIED,
     HISTORIES,
+    POLICIES,
     SHARED_NAMESPACES,
     TAKING_BACK,
 )
 from exchange.model.store.shards import MIRROR, ROWS_MAX, Control, Progress
+from exchange.model.venue.editions import EDITIONS, edition_under
+from exchange.model.venue.venue_settings import EDITION
+from exchange.model.versions.rules_version import RULES_10
 from exchange.services.mirror.trips import new_trips
 
 ROUND_S = 0.5
@@ -38,6 +42,7 @@ CALL_S = 3.0
 REQUEST_BYTES_MAX = 500_000
 REASON = "copied from the home shard"
 DISK_NEARLY_FULL = "DISK_NEARLY_FULL"
+_EDITION_BY_VALUE = {msgspec.json.encode(name): name for name in EDITIONS}
 
 Alarm = Callable[[str, str], None]
 """Sets the text of a named alarm; "" clears it."""
@@ -105,6 +110,8 @@ class Copier:
         self._reported: Progress | None = None
         self._epochs = 0, 0
         self._lacks_space = False
+        self._outdated_rules = 0
+        """The shard's rules version, while that keeps it from the venue's edition."""
 
     @property
     def _home(self) -> AsyncClient:
@@ -138,6 +145,9 @@ class Copier:
             epoch = await self._send(members=state.members, accounts=state.accounts)
             if (changes.header.epoch, epoch) != self._epochs:  # either log may have gone back
                 return
+            if self._outdated_rules and await self._shard.rules_version() != self._outdated_rules:
+                return
+            await self._fit_edition(state.records)
             await self._send_records("records", state.records)
             await self._send_records("deleted", state.deleted)
             if changes.risk_changed:
@@ -154,9 +164,11 @@ class Copier:
         seq, self._epochs = status.shared_seq, (status.header.epoch, epoch)
         if not self._lacks_space:  # a report in every round would use up the reserve
             self._reported = None
+        self._outdated_rules = 0
         for namespace in SHARED_NAMESPACES:  # revocations first
             there = {row.key: row for row in await shard.list_records(namespace)}
             rows = await home.list_records(namespace)
+            await self._fit_edition(rows)
             stale = [row for row in rows if there.pop(row.key, Record()).value != row.value]
             await refusals.defer(self._send_records("records", stale))
             await refusals.defer(self._send_records("deleted", there.values()))
@@ -166,6 +178,17 @@ class Copier:
         refusals.raise_first()
         self._lacks_space = False
         return seq
+
+    async def _fit_edition(self, records: Iterable[Record]) -> None:
+        """Lower the edition among the records to one that all nodes of the shard know."""
+        for record in records:
+            is_edition = record.namespace == POLICIES and record.key == EDITION
+            if is_edition and (wanted := _EDITION_BY_VALUE.get(record.value)):
+                rules = await self._shard.rules_version()
+                # Release 0.4.0 gave its edition to shards with any rules, and they keep it.
+                allowed = edition_under(max(rules, RULES_10), wanted)
+                record.value = msgspec.json.encode(allowed)
+                self._outdated_rules = 0 if allowed == wanted else rules
 
     async def _copy_accounts_and_limits(self) -> None:
         await self._take_back_accounts()

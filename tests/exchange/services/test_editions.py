@@ -39,7 +39,7 @@ def test_ordinary_spellings_name_an_edition(given):
     assert parse_edition(given) == "0.4"
 
 
-@pytest.mark.parametrize("given", ["0.5", "0.40", 4, "latest", True, ["0.4"]])
+@pytest.mark.parametrize("given", ["0.6", "0.40", 4, "latest", True, ["0.4"]])
 def test_an_unknown_edition_is_refused_with_the_known_ones(given):
     with pytest.raises(OperatorFault, match=r"not a known edition; choose 0\.2, 0\.3, 0\.4"):
         check_config(NodeConfig("data", edition=given))
@@ -181,7 +181,7 @@ async def test_an_unreadable_edition_turns_every_safeguard_on(tmp_path):
 
         for value in (b'"9.9"', b"{"):
             await v.admin.put_record("auth.policy", "edition", value)
-            assert await edition_of(v.admin) == ("0.4", False)
+            assert await edition_of(v.admin) == ("0.5", False)
         assert "exctl edition set" in " ".join(await eventually(alarms))
         await exctl(v, "edition", "set", "0.4")
         assert await edition_of(v.admin) == ("0.4", True)
@@ -206,9 +206,37 @@ async def test_every_shard_follows(tmp_path):
 
 
 @pytest.mark.parametrize("module", ["node.market.host", "services.runtime.hosting.runner"])
-async def test_a_change_is_refused_while_an_older_release_runs(tmp_path, monkeypatch, module):
-    monkeypatch.setattr(f"exchange.{module}.__version__", "0.3.0")
+@pytest.mark.parametrize(("release", "edition"), [("0.3.0", "0.4"), ("0.4.0", "0.5")])
+async def test_a_change_is_refused_while_an_older_release_runs(
+    tmp_path, monkeypatch, module, release, edition
+):
+    monkeypatch.setattr(f"exchange.{module}.__version__", release)
     async with venue(tmp_path, "marketdata", edition=None) as v:
-        refused = await exctl(v, "edition", "set", "0.4", "--yes", code=1)
-        assert "(0.3.0) would not follow edition 0.4" in refused
+        refused = await exctl(v, "edition", "set", edition, "--yes", code=1)
+        assert f"({release}) would not follow edition {edition}" in refused
         assert await edition_of(v.admin) == ("0.3", False)
+
+
+async def test_a_log_that_release_0_4_can_apply_never_names_edition_0_5(tmp_path, monkeypatch):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: 11)
+    async with venue(tmp_path, node={"edition": "0.5"}, edition=None) as v:
+        assert await edition_of(v.admin) == ("0.4", True)
+        assert await refusal(v.admin.set_edition("0.5")) == "RULES_VERSION_TOO_OLD"
+        await v.admin.upgrade_rules()
+        await v.admin.set_edition("0.5")
+        assert await edition_of(v.admin) == ("0.5", True)
+
+
+async def test_a_shard_takes_edition_0_5_only_once_its_rules_are_upgraded(tmp_path, monkeypatch):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: 11)
+    async with sharded(tmp_path, edition=None) as v:
+        shard = v.admin.pinned("s2")
+
+        async def has_followed():
+            return await edition_of(shard) == ("0.5", True)
+
+        await v.admin.pinned("s1").upgrade_rules()
+        await v.admin.set_edition("0.5")
+        assert await edition_of(shard) == ("0.4", True)
+        await shard.upgrade_rules()
+        await eventually(has_followed)

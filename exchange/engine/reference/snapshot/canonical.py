@@ -25,10 +25,10 @@ from exchange.engine.reference.snapshot.sections import index_open_orders, secti
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.layout import CodecError
-from exchange.model.versions.rules_version import RULES_8, RULES_9, RULES_10, RULES_11
+from exchange.model.versions.rules_version import RULES_8, RULES_9, RULES_10, RULES_11, RULES_12
 
 MAGIC = b"LSNP"
-SNAPSHOT_FORMATS = {RULES_8: 2, RULES_9: 3, RULES_10: 4, RULES_11: 5}
+SNAPSHOT_FORMATS = {RULES_8: 2, RULES_9: 3, RULES_10: 4, RULES_11: 5, RULES_12: 6}
 HEAD_SIZE = len(MAGIC) + 2
 
 _COUNT = struct.Struct("<Q")

@@ -9,8 +9,8 @@ from exchange.api.v1 import edition_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.gateway.services.admin_desk import AdminDesk
 from exchange.model.store.namespaces import POLICIES
-from exchange.model.venue.editions import default_of, parse_edition
-from exchange.model.venue.venue_settings import CASH_ACCOUNTS, EDITION, OVERRIDES
+from exchange.model.venue.editions import OLDEST_RULES, parse_edition
+from exchange.model.venue.venue_settings import EDITION, OVERRIDES
 from exchange.model.versions.rules_version import RULES_9, RULES_10, ActivateRules
 from exchange.rpc.call import Call
 from exchange.rpc.managed_records import write_record
@@ -46,7 +46,7 @@ class EditionServicer:
         except ValueError as error:
             raise invalid("edition", str(error)) from None
         core.refuse_commands()
-        needed = RULES_10 if default_of(edition, CASH_ACCOUNTS) else RULES_9
+        needed = OLDEST_RULES[edition]
         if core.directory.rules_version < needed:
             raise ClientFault(
                 "RULES_VERSION_TOO_OLD",

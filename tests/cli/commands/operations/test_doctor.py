@@ -29,9 +29,9 @@ async def test_each_fix_removes_its_finding(tmp_path):
         }
         assert found["price-protection"].endswith("ABC, BTC-USD, XYZ")
         assert "bob/bob" in found["account-limits"]
-        assert "fix: exctl edition set 0.4" in await exctl(v, "doctor", code=5)
+        assert "fix: exctl edition set 0.5" in await exctl(v, "doctor", code=5)
         for line in (
-            "edition set 0.4 --yes",
+            "edition set 0.5 --yes",
             "band set ABC --dynamic-bp 500",
             "instrument update XYZ --static-band-bp 1000",
             "matching set BTC-USD --limit-band-bp 500",

@@ -26,10 +26,10 @@ class SnapshotReader {
       format = in_.u16();
     }
     state_ = std::make_unique<State>();
-    for (uint32_t rules : {kRules8, kRules9, kRules10})
+    for (uint32_t rules = kRules8; rules < kNewestRules; ++rules)
       if (format == snapshot_format(rules)) state_->rules_version = rules;
     if (format != snapshot_format(state_->rules_version))
-      throw BadSnapshot("not a snapshot of format 2 or 3 or 4 or 5");
+      throw BadSnapshot("not a snapshot of format 2 or 3 or 4 or 5 or 6");
     try {
       load();
     } catch (const std::exception& e) {
