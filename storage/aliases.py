@@ -1,4 +1,4 @@
-"""Keep the released import paths of all five packages working, from the table in `moved.py`.
+"""Keep the released paths and names of all five packages working, from the tables in `moved.py`.
 
 It is in `storage` because that is the one package which all others may import. Nothing is imported
 from a new place until somebody asks for the old one.
@@ -14,13 +14,35 @@ from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
 from typing import Any, cast
 
-from storage.moved import MOVED
+from storage.moved import MEMBERS, MOVED
+
+
+class MemberAlias:
+    """A released name in a class. `target` is another member, or `module:function`."""
+
+    def __init__(self, target: str) -> None:
+        self.target = target
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        module, _, name = self.target.rpartition(":")
+        if module:
+            function = getattr(import_module(module), name)
+            return function.__get__(instance, owner)
+        return getattr(owner if instance is None else instance, name)
+
+    def __set__(self, instance: object, value: object) -> None:
+        if ":" in self.target:
+            raise AttributeError(f"this method is now the function {self.target}; replace that")
+        setattr(instance, self.target, value)
+
+    def __delete__(self, instance: object) -> None:
+        delattr(instance, self.target)
 
 
 class Aliases:
-    """An import finder and loader for a table like `MOVED`."""
+    """An import finder and loader for tables like `MOVED` and `MEMBERS`."""
 
-    def __init__(self, table: Mapping[str, str]) -> None:
+    def __init__(self, table: Mapping[str, str], members: Mapping[str, str] | None = None) -> None:
         self._modules = {old: new for old, new in table.items() if ":" not in old}
         self._names: dict[str, dict[str, str]] = {}
         for old in table.keys() - self._modules.keys():
@@ -28,6 +50,11 @@ class Aliases:
             moved = self._names.setdefault(self._present(module), {})
             moved.update(dict.fromkeys(names.split(), table[old]))
         self._parents = {old.rpartition(".")[0] for old in (*self._modules, *self._names)}
+        self._members: dict[str, list[tuple[str, str, str]]] = {}
+        for old, target in (members or {}).items():
+            place, _, member = old.rpartition(".")
+            module, class_name = self._present_definition(*place.split(":"))
+            self._members.setdefault(module, []).append((class_name, member, target))
 
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
@@ -35,7 +62,7 @@ class Aliases:
         """The spec of a former path, or of a module that has lost names or submodules."""
         if path is None:  # top-level modules never move
             return None
-        is_listed = name in self._names or name in self._parents
+        is_listed = name in self._names or name in self._parents or name in self._members
         if (present := self._present(name)) != name:
             spec = _spec_of(present)
             if spec is None:
@@ -72,7 +99,7 @@ class Aliases:
         return _spec_of(present).loader.get_code(present) if present != name else None
 
     def extend(self, module: ModuleType) -> None:
-        """Give a module the names and submodules that moved out of it."""
+        """Give a module the names and submodules that moved out of it, and its classes theirs."""
         owner, fallback = module.__name__, vars(module).get("__getattr__")
 
         def find(name: str) -> Any:
@@ -86,6 +113,16 @@ class Aliases:
             raise AttributeError(f"module {owner!r} has no attribute {name!r}")
 
         vars(module)["__getattr__"] = find
+        for class_name, member, target in self._members.get(owner, ()):
+            setattr(getattr(module, class_name), member, MemberAlias(target))
+
+    def _present_definition(self, module: str, name: str) -> tuple[str, str]:
+        """Follow the moves and renames of a definition."""
+        module = self._present(module)
+        if place := self._names.get(module, {}).get(name):
+            home, _, renamed = place.partition(":")
+            return self._present_definition(home, renamed or name)
+        return module, name
 
     def _present(self, name: str) -> str:
         """Follow the moves of a module and of the packages around it."""
@@ -111,7 +148,7 @@ def _spec_of(name: str) -> Any:
     return import_module("importlib.util").find_spec(name)
 
 
-_ALIASES = Aliases(MOVED)
+_ALIASES = Aliases(MOVED, MEMBERS)
 sys.meta_path.insert(0, _ALIASES)
 
 

@@ -10,7 +10,14 @@
     "module:A B": "other.module"         names that left a module, whether or not it still exists
     "module:Old": "other.module:New"     a name that changed
 
-A place that starts with a dot is in the old module's package.
+`MEMBERS` has the methods, properties and attributes that left a class:
+
+    "module:Class.old": "new"            a member that was renamed
+    "module:Class.old": "other:function" a method that is now a function of the instance
+
+An alias serves callers. A subclass that overrides the old name is not called under the new one.
+
+In `MOVED`, a place that starts with a dot is in the old module's package.
 Rows chain, so a second move needs one more row and no edit.
 """
 
@@ -130,6 +137,17 @@ GROUPED = {
     "exchange.services.runtime.state": (
         "bulk checkpoint postgres rebuild_request rebuilding rewinding store store_errors "
         "store_rewind"
+    ),
+}
+
+MEMBERS = {
+    "exchange.engine.reference.state:State.begin_trading_day": (
+        "exchange.engine.reference.retirement.retire:begin_trading_day"
+    ),
+    "exchange.services.fix.store:SessionStore.keep_checkpointing": "maintain",
+    "exchange.services.web.binance.selection:Symbols.markets": "pairs",
+    "exchange.services.web.market.generated:Amendable.term_units": (
+        "exchange.services.web.market.order_requests:amendable_term_units"
     ),
 }
 

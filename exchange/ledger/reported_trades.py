@@ -38,6 +38,11 @@ class ToldTrades:
             self._first_id = self.next_id - KEPT
             del self._prints[:-KEPT]
 
+    def end_day(self) -> None:
+        """Forget the fingerprints of all trades so far."""
+        self._first_id = self.next_id
+        del self._prints[:]
+
     def knows(self, trade_id: int) -> bool:
         """Whether the fingerprint of a trade is kept."""
         return self._first_id <= trade_id < self.next_id

@@ -103,8 +103,8 @@ def document_of(plan: Plan, zone: str, *, with_day_ends: bool = True, **about: s
     return Document(FORMAT, zone, day_ends=ends, steps=steps, **about)
 
 
-def read_document(text: bytes) -> Document:
-    """Parse the content of a TOML or JSON schedule file. Raises ScheduleFault."""
+def read_document(text: bytes, form: str = "") -> Document:  # noqa: ARG001
+    """Parse a TOML or JSON schedule. `form` is ignored: it is detected. Raises ScheduleFault."""
     try:
         return convert(parse(decode(text)), Document)
     except OperatorFault as error:

@@ -75,6 +75,16 @@ class State:
     day_ends: tuple[int, ...] = ()
     protections: dict[str, int] = field(default_factory=dict)
 
+    @property
+    def cash_accounts(self) -> bool:
+        """Whether new accounts are cash accounts."""
+        return bool(self.setting(CASH_ACCOUNTS))
+
+    @property
+    def binance_strict(self) -> bool:
+        """Whether the Binance dialect is strict."""
+        return bool(self.setting(BINANCE_STRICT))
+
     def setting(self, key: str) -> Value:
         """A setting's explicit value, or else the edition's."""
         return self.overrides.get(key, default_of(self.edition, key))

@@ -68,6 +68,10 @@ class Channel:
         self._writer: threading.Thread | None = None
         self.sent_ns = self.received_ns = time.monotonic_ns()
 
+    def fileno(self) -> int:
+        """The socket's descriptor."""
+        return self._sock.fileno()
+
     def handshake(self, seconds: float) -> frozenset[str]:
         """Shake hands within `seconds`; the names in the peer's certificate, empty without TLS.
 

@@ -577,6 +577,11 @@ class State:
         if known.outcome in NAMING:
             self.names.add_scoped(key)
 
+    def order_id_of(self, member_id: int, cl_ord_id: str) -> int:
+        """The order of a recent client order id that has no scope; 0 if there is none."""
+        known = self.remembered_orders.get((member_id, cl_ord_id, 0))
+        return known.order_id if known else 0
+
     def knows_id(self, member_id: int, cl_ord_id: str, scope: int = 0) -> bool:
         """Whether a member has used a client order id, retired or not."""
         key = (member_id, cl_ord_id, scope)

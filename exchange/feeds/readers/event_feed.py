@@ -80,10 +80,13 @@ class EventFeed:
         finally:
             self._readers.discard(reader)
 
-    def notify(self, batches: Sequence[EventBatch]) -> None:
-        """The history has new batches."""
+    def notify(self, batches: Sequence[EventBatch] | None = None) -> None:
+        """The history has new batches. If they are not given, every reader wakes."""
         for reader in self._readers:
-            reader.notify(batches)
+            if batches is None:
+                reader.wake.set()
+            else:
+                reader.notify(batches)
 
     def close(self) -> None:
         """End all open streams."""

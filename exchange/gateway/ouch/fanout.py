@@ -32,6 +32,9 @@ class Fanout:
         self._adopters: set[Receiver] = set()  # some of their orders lack the prefix
         self._is_native = native
 
+    def __len__(self) -> int:
+        return len(self._reports)
+
     def add(self, receiver: Receiver, reports: Reports) -> None:
         """Send a connection the events from now on."""
         self._reports[receiver] = reports

@@ -139,6 +139,10 @@ class AccountLimits(msgspec.Struct, frozen=True, gc=False):
         most = self._base_units(self.max_order_qty, qty_decimals, AccountFlag.DISPLAY_ORDER_QTY)
         return bool(self.max_order_qty) and qty > most
 
+    def is_position_too_large(self, qty: int, qty_decimals: int) -> bool:
+        """Whether a position of `qty` base units exceeds `max_position`."""
+        return self.max_position > 0 and qty > self.position_limit(qty_decimals)
+
     def position_limit(self, qty_decimals: int) -> int:
         """`max_position` in base units."""
         return self._base_units(self.max_position, qty_decimals, AccountFlag.DISPLAY_POSITION)

@@ -40,7 +40,7 @@ def newest_loss(shard: Shard) -> int:
 class ForkPause:
     """Once the service answers calls, `enforce` runs inside `Books.exclusively`."""
 
-    def __init__(self, books: Books, on_loss: Callable[[], Awaitable[None]]) -> None:
+    def __init__(self, books: Books, on_loss: Callable[[], Awaitable[None]] | None = None) -> None:
         self._books, self._ctx, self._on_loss = books, books.ctx, on_loss
         books.ctx.records.watch(ASSETS, Terms)
 
@@ -49,7 +49,8 @@ class ForkPause:
         ctx = self._ctx
         await ctx.sync()
         if self._books.in_use.is_set() and (forks := self._new_forks()):
-            await self._on_loss()
+            if self._on_loss is not None:
+                await self._on_loss()
             await self._pause_all(forks)
         while repaired := self._repaired():
             asset, terms = repaired.popitem()

@@ -138,7 +138,7 @@ class StopIndex:
         found += [self.orders[order_id] for _, order_id in falls.irange((price, 0), None)]
         return found
 
-    def take_triggered_by(self, price: int, source: int) -> list[Order]:
+    def take_triggered_by(self, price: int, source: int = ON_TRADE) -> list[Order]:
         """Stop watching, and return, the stops that a price from one source reaches."""
         found = self.reached_by(price, source)
         for order in found:

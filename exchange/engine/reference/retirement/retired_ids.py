@@ -14,6 +14,7 @@ import msgspec
 from sortedcontainers import SortedDict
 
 from exchange.engine.retirement_views import RetiredId
+from exchange.model.orders.identity import former_id_key, id_key
 
 RUN_MAX: Final = 1024
 
@@ -59,6 +60,11 @@ class RetiredIds:
         self._by_order: SortedDict[int, _Place] = SortedDict()
         self._expired: list[Run] = []
         self.former_keys_before = 0
+
+    def find(self, member_id: int, cl_ord_id: str) -> RetiredId | None:
+        """The record of a client order id that has no scope, under either hash."""
+        record = self.find_key(member_id, id_key(member_id, cl_ord_id))
+        return record or self.find_key(member_id, former_id_key(member_id, cl_ord_id))
 
     def find_key(self, member_id: int, key: int) -> RetiredId | None:
         """The record under an `id_key`."""

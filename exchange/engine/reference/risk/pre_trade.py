@@ -93,6 +93,11 @@ class Ask(NamedTuple):
         """Whether it adds nothing. Where slippage counts, a lower limit of a sale adds risk."""
         if self.change.side != _BUY and _counts_slippage(state, self.account_id, self.listing):
             return False
+        return self.is_less
+
+    @property
+    def is_less(self) -> bool:
+        """Whether it raises neither the quantity nor the value."""
         return self.change.qty <= 0 and self.change.value <= 0
 
 

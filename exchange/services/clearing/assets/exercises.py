@@ -83,7 +83,7 @@ def answer(books: Books, effect_number: int, reason: str = "", message: str = ""
             books.history.add(REQUESTS, request_id, one.fingerprint, reason, message or one.summary)
 
 
-def book(books: Books, events: Sequence[OptionExercised], effect: Effect | None) -> None:
+def book(books: Books, events: Sequence[OptionExercised], effect: Effect | None = None) -> None:
     """Book an exercise that the engine has made, on `effect` or on another's command."""
     option = books.market.instruments[events[0].instrument_id]
     asset = books.market.instruments[option.option.underlying_id]

@@ -52,6 +52,21 @@ class Screening:
         self._lists: dict[str, tuple[Sequence[Listed], NameIndex]] = {}
         self._loaded, self._due = asyncio.Event(), asyncio.Event()
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether no list is loaded."""
+        return not self._lists
+
+    async def load(self) -> None:
+        """Read and index the stored lists."""
+        stored = defaultdict(list)
+        for row in await self._store.rows(SANCTIONS.select()):
+            stored[row.list].append(Listed._make(tuple(row)[1:]))
+        self._lists = {
+            name: (rows, await asyncio.to_thread(_index, rows)) for name, rows in stored.items()
+        }
+        self._loaded.set()
+
     async def lists(self) -> dict[str, Sequence[Listed]]:
         """The names of each list. Waits until they are indexed, as every screening must."""
         await self._loaded.wait()
@@ -121,13 +136,7 @@ class Screening:
         `on_alerts` runs at the start, and after each batch of profiles with an open alert.
         """
         await on_alerts()
-        stored = defaultdict(list)
-        for row in await self._store.rows(SANCTIONS.select()):
-            stored[row.list].append(Listed._make(tuple(row)[1:]))
-        self._lists = {
-            name: (rows, await asyncio.to_thread(_index, rows)) for name, rows in stored.items()
-        }
-        self._loaded.set()
+        await self.load()
         while True:
             self._due.clear()
             flagged = await self._store.write(self._screen_some)

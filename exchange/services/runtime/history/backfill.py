@@ -16,7 +16,7 @@ PAGE_EVENTS = 10_000
 
 
 async def stored_pages(
-    client: AsyncClient, after: Position, kinds: Kinds | None, forks: Sequence[Fork]
+    client: AsyncClient, after: Position, kinds: Kinds | None, forks: Sequence[Fork] = ()
 ) -> AsyncGenerator[Page, None]:
     """Pages after a position, as far as the history has them without a gap or a lost event."""
     try:

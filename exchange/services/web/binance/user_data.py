@@ -75,7 +75,7 @@ async def stop_futures(call: Caller) -> Json:
     return {}
 
 
-def user_source(call: Caller, name: str) -> Source:
+def user_source(call: Caller, name: str = "@userData") -> Source:
     """Order and balance changes of the caller's account."""
     call.admit(Permission.ACCOUNT_READ)
     return Source(

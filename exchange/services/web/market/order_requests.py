@@ -26,6 +26,13 @@ from exchange.services.web.market.generated import Amendable, NewTerms
 from exchange.services.web.market.units import Market, datetime_ns
 
 
+def amendable_term_units(request: Amendable, market: Market) -> dict[str, Any]:
+    """The terms that an amendment can change, including those that are not given."""
+    given = _term_units(request, market)
+    absent = {"stop_price": 0, "trail": 0, "peg_offset": None, "peg_limit": 0, "display_qty": 0}
+    return {name: given.get(name, value) for name, value in absent.items()}
+
+
 def _term_units(request: Amendable, market: Market) -> dict[str, Any]:
     """The terms that are given, by their protobuf names."""
     if request.trail_amount is not None and request.trail_basis_points is not None:

@@ -125,7 +125,7 @@ class Topic:
             if not peer.unsent():
                 self.join(peer, envelope)
 
-    async def run(self, before_retry: Callable[[Topic], None]) -> Problem:
+    async def run(self, before_retry: Callable[[Topic], None] = lambda _: None) -> Problem:
         """Follow the source through outages; return the error that cannot be retried."""
         while True:
             try:

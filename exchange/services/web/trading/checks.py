@@ -98,7 +98,11 @@ async def check_trigger(
 
 
 def require_untriggered(
-    market: Market, order: pb.NewOrder, prices: tuple[int, ...], where: str, field: str
+    market: Market,
+    order: pb.NewOrder,
+    prices: tuple[int, ...],
+    where: str,
+    field: str = "stopPrice",
 ) -> None:
     """Refuse a stop that one of these prices has reached."""
     stop = order.terms.stop_price
