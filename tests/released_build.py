@@ -25,13 +25,17 @@ ROOT = Path(__file__).parents[1]
 class Release(NamedTuple):
     commit: str
     rules: int
+    implied_edition: str  # of its venues that name none
 
 
 RELEASES = {
-    "0.1.0": Release("91856c86a494675c58a24d202c2f469c3938c75a", 8),
-    "0.2.0": Release("44270c765f54457c9ca6bf8be2aff7043bf6f7e7", 9),
-    "0.3.0": Release("76a5a99f6e96a0c27172134f2ed70463eed3503a", 10),
+    "0.1.0": Release("91856c86a494675c58a24d202c2f469c3938c75a", 8, "0.2"),
+    "0.2.0": Release("44270c765f54457c9ca6bf8be2aff7043bf6f7e7", 9, "0.2"),
+    "0.3.0": Release("76a5a99f6e96a0c27172134f2ed70463eed3503a", 10, "0.3"),
+    "0.4.0": Release("bee76df02a27bf84d6258d683025121c45c7368c", 11, "0.3"),
 }
+WITH_EXEMPTIONS = ("0.1.0", "0.2.0", "0.3.0")
+"""Only these releases have Python names that were removed or changed."""
 
 
 def given_tree(release):

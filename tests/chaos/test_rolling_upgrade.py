@@ -50,13 +50,13 @@ async def lead_from(cluster, name):
 
 
 async def trade_beside_the_old_n1(bent, role):
-    """Watch n2 take 300 entries without leaving its path. A release reports no path."""
-    expected = "", "python" if why_unavailable() else "native", role
+    """Watch n2 take 300 entries without leaving its path."""
+    expected = True, "python" if why_unavailable() else "native", role
     since = (await wait_native(bent.cluster)).nodes["n2"].durable_seq
     async with asyncio.timeout(WAIT_S):
         while True:
             old, new = map((await bent.cluster.wait_whole()).nodes.get, ("n1", "n2"))
-            if (old.order_path, new.order_path, new.role) != expected:
+            if (old.version in RELEASES, new.order_path, new.role) != expected:
                 since = new.durable_seq
             elif new.durable_seq > since + 300:
                 return
@@ -89,7 +89,7 @@ async def upgrade_the_rest_and_activate(release, bent):
         await restart(bent.cluster, name, SERVE)
     async with bent.cluster.operator(WAIT_S) as operator:
         assert (await operator.status()).nodes[0].rules_version == RELEASES[release].rules
-        edition = "0.3" if release == "0.3.0" else "0.2"
+        edition = RELEASES[release].implied_edition
         assert (await operator.get_edition()).edition == edition
         assert (await operator.upgrade_rules()).changed == has_older_rules(release)
         assert (await operator.get_edition()).edition == edition
@@ -107,7 +107,7 @@ async def keep_the_old_build_out(release, bent):
     shutil.rmtree(dr.data_dir)
     dr.start()
     async with asyncio.timeout(WAIT_S):
-        old = "engine version 8"  # what either release announces with an empty directory
+        old = "engine version 8"  # what every release announces with an empty directory
         while old not in str((await bent.cluster.look()).nodes):  # noqa: ASYNC110
             await asyncio.sleep(0.1)
     await restart(bent.cluster, "dr", SERVE)

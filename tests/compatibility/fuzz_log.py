@@ -17,9 +17,14 @@ from tests.fuzz import course
 from tests.fuzz.steps import Entry
 
 SNAPSHOT_EVERY = 100
-RECORDED_SEEDS = {9: (0, 1, 2, 3, 5, 11), 10: (3, 4, 5, 8, 10, 23)}
+RECORDED_SEEDS = {
+    9: (0, 1, 2, 3, 5, 11),
+    10: (3, 4, 5, 8, 10, 23),
+    11: (9, 4, 5, 11, 14, 15, 16),
+}
 """By rules version. Between them: assets, retirement, moves of symbols and an upgrade with orders
-open; from version 10 also forks, id scopes, margin and perpetuals."""
+open; from version 10 also forks, id scopes, margin and perpetuals; from 11 also order lists and
+sub-accounts."""
 
 
 def rows(rules, seed, commands):

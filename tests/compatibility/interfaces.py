@@ -16,6 +16,7 @@ from exchange.config import NodeConfig
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.settings import Settings
 from exchange.venue.document import Venue
+from storage.moved import MOVED
 
 MODULES = """
 client engine.build engine.port scenario.venue model.command model.event model.enums
@@ -28,10 +29,17 @@ services.itch.decode:decode services.itch.receiver:Line,Receiver,FeedLost
 services.algos.execution.parent:Parent services.algos.execution.simulation:Simulation
 services.algos.execution.terms:parse_terms services.algos.learning.environment:QuotingEnv
 services.algos.learning.model:avellaneda_stoikov,interval,rewards,train
-backtest backtest.agents model.batch:having
+backtest backtest.agents model.batch:having testing
 """
 """What the docs and examples offer under `exchange`: whole modules, or MODULE:NAMES."""
 SIMPLE = (str, int, float, type(None))
+
+
+def _former_names():
+    """The former and the new name of each definition that the alias table serves."""
+    for old, new in MOVED.items():
+        for name in old.partition(":")[2].split():
+            yield name, new.partition(":")[2] or name
 
 
 def _parameters(function):
@@ -46,10 +54,11 @@ def _parameters(function):
 
 
 def _attributes(kind):
-    """The public attributes that a class's constructors set."""
+    """The public attributes that a class's constructors set, also through its methods."""
     for base in kind.__mro__:
         if inspect.isfunction(init := vars(base).get("__init__")):
-            steps = dis.get_instructions(init)
+            called = filter(inspect.isfunction, map(vars(base).get, init.__code__.co_names))
+            steps = (step for method in (init, *called) for step in dis.get_instructions(method))
             yield from (s.argval for s in steps if s.opname == "STORE_ATTR" and s.argval[0] != "_")
 
 
@@ -63,6 +72,8 @@ def _python(value):
     found = {name: _python(inner) for name, inner in inspect.getmembers(value) if name[0] != "_"}
     found = {name: {} for name in _attributes(value)} | found
     found["bases"] = {base.__name__: {} for base in value.__mro__ if issubclass(base, Exception)}
+    if found["bases"]:
+        found["bases"] |= {old: {} for old, new in _former_names() if new in found["bases"]}
     if issubclass(value, msgspec.Struct) or inspect.isfunction(value.__init__):
         found["()"] = _parameters(value)
     return found
@@ -73,6 +84,10 @@ def _module(name, only, *, imported):
     if only:
         return {key: _python(getattr(module, key)) for key in only.split(",")}
     exported = {key: getattr(module, key) for key in getattr(module, "__all__", ())}  # may be lazy
+    if imported:
+        exported |= {
+            old: getattr(module, old) for old, _ in _former_names() if hasattr(module, old)
+        }
     return {
         key: _python(value)
         for key, value in (vars(module) | exported).items()

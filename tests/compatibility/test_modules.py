@@ -16,16 +16,16 @@ import pytest
 from storage.aliases import Aliases
 from storage.moved import MOVED
 from tests.compatibility.module_lists import definitions, modules
-from tests.released_build import RELEASES
+from tests.released_build import RELEASES, WITH_EXEMPTIONS
 from tests.tidy_source import ROOT
 
 HERE = Path(__file__).parent
 FILES = modules(ROOT)
 
 
-def released_names():
+def released_names(releases=RELEASES):
     found = {}
-    for release in RELEASES:
+    for release in releases:
         listed = json.loads(gzip.decompress((HERE / release / "modules.json.gz").read_bytes()))
         for module, names in listed.items():
             found.setdefault(module, set()).update(names)
@@ -54,6 +54,12 @@ def test_every_released_definition_imports_from_its_released_path():
     found = {missing(*pair) for pair in released_names().items()} - {""}
 
     assert found == set((HERE / "removed.txt").read_text().splitlines()[1:])
+
+
+def test_no_definition_of_a_later_release_is_exempt():
+    names = released_names(RELEASES.keys() - WITH_EXEMPTIONS)
+
+    assert {missing(*pair) for pair in names.items()} == {""}
 
 
 def test_every_row_gives_the_same_object_and_hides_no_file():

@@ -6,7 +6,6 @@ import gzip
 import json
 import subprocess
 import sys
-from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -46,9 +45,6 @@ def present():
 @each_release
 def test_commands_flags_config_keys_and_python_names_remain(release, present):
     released = json.loads(gzip.decompress((HERE / release / "interfaces.json.gz").read_bytes()))
-    for module in ("exchange.engine.build", "exchange.model.event_scan"):
-        assert import_module(module).OLD  # through the alias table, which `describe` does not list
-        del released["python"][module]["OLD"]
     if release == "0.1.0":
         python = released["python"]
         del python["exchange.model.command"]["ALL_FIELDS"]  # only imported there

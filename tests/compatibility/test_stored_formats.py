@@ -7,6 +7,7 @@ import json
 import os
 import pkgutil
 import re
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -15,6 +16,8 @@ import sqlalchemy as sa
 from alembic.autogenerate import compare_metadata
 from alembic.migration import MigrationContext
 
+from exchange.config.cold_config import SERVICES as COLD_SERVICES
+from exchange.services.runtime.cold.catalog import create_catalog
 from exchange.services.runtime.state.store import Store
 from tests.compatibility.interfaces import breaks
 from tests.compatibility.visitor import extract
@@ -43,6 +46,16 @@ RELEASED_STORES = {
         "funding": (2, 0),
         "identity": (1, 4),
         "orders": (1, 0),
+        "surveillance": (2, 1),
+    },
+    "0.4.0": {
+        **_UNCHANGED,
+        "audit": (1, 1),
+        "clearing": (4, 1),
+        "consolidator": (1, 0),
+        "funding": (3, 0),
+        "identity": (1, 5),
+        "orders": (2, 1),
         "surveillance": (2, 1),
     },
 }
@@ -80,6 +93,11 @@ def module_of(store):
     return pkgutil.resolve_name(f"exchange.services.{STORES[store]}")
 
 
+def additions_of(store):
+    catalog = [partial(create_catalog, store)] if store in COLD_SERVICES else []
+    return [*catalog, *getattr(module_of(store), "ADDITIONS", ())]
+
+
 def schema_of(engine):
     found = sa.inspect(engine)
     return {
@@ -100,7 +118,7 @@ async def migrated(name, path, *versions, additions=0):
     try:
         for version in versions:
             await store.migrate(module_of(name).MIGRATIONS[:version])
-            steps = getattr(module_of(name), "ADDITIONS", ())
+            steps = additions_of(name)
             await store.extend(steps if version is None else steps[:additions])
         return schema_of(store.engine)
     finally:
@@ -141,7 +159,9 @@ async def test_migrating_from_each_version_gives_the_live_schema(name, tmp_path)
     engine = sa.create_engine(f"sqlite:///{tmp_path}/0", poolclass=sa.NullPool)
     for metadata in {one.metadata for one in live if isinstance(one, sa.Table)}:
         with engine.connect() as db:
-            options = {"include_name": lambda table, *_: table != "service_state"}
+            options = {
+                "include_name": lambda table, *_: table not in {"service_state", f"{name}_cold"}
+            }
             assert compare_metadata(MigrationContext.configure(db, opts=options), metadata) == []
 
 
