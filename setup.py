@@ -3,12 +3,19 @@
 Where they cannot be built (no C++20 compiler, no Python headers) the installation goes on without
 them and the node runs the reference engine and the Python codec, which give the same bytes.
 The loop also needs Linux and OpenSSL 3's headers; without it, orders take the Python path.
+
+A module is compiled only if the build cache has none for its sources, flags, compiler and ABI.
 """
 
 from __future__ import annotations
 
+import ctypes.util
 import os
+import platform
+import shutil
+import subprocess
 import sys
+import sysconfig
 import tempfile
 import threading
 import time
@@ -24,9 +31,12 @@ from setuptools.errors import CompileError, LinkError
 
 sys.path.insert(0, str(Path(__file__).parent))
 
+from exchange.native.build_cache import BuildCache, cache_folder, cache_key
 from exchange.native.built_from import LOOP_SOURCES, sources_id
 
-ONLY = os.environ.get("LOCKSTEP_BUILD_ONLY", "")  # `_core`, `_loop` or `_auxiliary`
+ONLY = os.environ.get("LOCKSTEP_BUILD_ONLY", "")  # `_core`, `_loop`, `_auxiliary` or `none`
+CACHED_ONLY = os.environ.get("LOCKSTEP_BUILD_CACHED_ONLY") == "1"  # `make demo` compiles nothing
+REQUIRED = os.environ.get("LOCKSTEP_BUILD_REQUIRED") == "1"  # `make wheel` needs every module
 OPTIMIZE = "-O" + os.environ.get("LOCKSTEP_OPTIMIZE", "3")
 FLAGS = ["-std=c++20", OPTIMIZE, "-g0", "-fvisibility=hidden", "-Wno-all"]  # see `make warnings`
 BY_MOVES = "unrolled_loop:1024:noalign,libcall:-1:noalign"
@@ -46,6 +56,7 @@ QUICK_BUILD = [
 ]
 """For the engine under gcc. After a change, run `python -m tests.bench.instruction_count`."""
 PROGRESS_S = 15
+SEARCH_PATHS = ("CPATH", "CPLUS_INCLUDE_PATH", "LIBRARY_PATH", "LD_RUN_PATH")
 SANITIZED = [
     "-fsanitize=address,undefined",
     "-fno-sanitize=vptr",  # it looks at objects through a pipe, which a test of full tables forbids
@@ -63,14 +74,37 @@ THREADS = ["-fsanitize=thread", "-O1", "-g1"]
 SANITIZE = {"1": SANITIZED, "thread": THREADS}.get(os.environ.get("LOCKSTEP_SANITIZE", ""), [])
 
 
+def report(text: str) -> None:
+    """Print progress. The Makefile shows the lines with this prefix."""
+    sys.stderr.write(f"native modules: {text}\n")
+
+
+class NativeModule(Extension):
+    """An extension from folders below `exchange/`. Each .cpp file of the first one is compiled."""
+
+    def __init__(self, name: str, *folders: str) -> None:
+        self.folders = folders
+        self.identity = sources_id(folders)
+        super().__init__(
+            name,
+            sources=sorted(str(path) for path in Path("exchange", folders[0]).rglob("*.cpp")),
+            include_dirs=[f"exchange/{folder}" for folder in folders],
+            define_macros=[("SOURCES_ID", f'"{self.identity}"')],
+            extra_compile_args=FLAGS + SANITIZE,
+            extra_link_args=SANITIZE[:1],
+            language="c++",
+            optional=not (SANITIZE or REQUIRED),
+        )
+
+
 class BuildTuned(build_ext):
     """Adds the flags that the compiler takes, and reports progress."""
 
     def build_extensions(self) -> None:
         """Build on all cores."""
         if self._takes(TUNED):
-            for one in self.extensions:
-                one.extra_compile_args = TUNED + one.extra_compile_args
+            for ext in self.extensions:
+                ext.extra_compile_args = TUNED + ext.extra_compile_args
         has_engine = ENGINE in self.extensions
         if has_engine and OPTIMIZE != "-O0" and not SANITIZE and self._takes(QUICK_BUILD):
             ENGINE.extra_compile_args += QUICK_BUILD
@@ -112,9 +146,8 @@ class BuildTuned(build_ext):
             return [made for objects in pool.map(compile_one, sources) for made in objects]
 
     def _report(self, text: str) -> None:
-        """The Makefile shows the lines with this prefix."""
         done, seconds = f"{len(self._built)}/{len(self.extensions)}", time.monotonic() - self._began
-        sys.stderr.write(f"native modules: [{done}, {seconds:.0f} s] {text}\n")
+        report(f"[{done}, {seconds:.0f} s] {text}")
 
     def _takes(self, flags: list[str]) -> bool:
         with tempfile.TemporaryDirectory() as folder:
@@ -128,6 +161,82 @@ class BuildTuned(build_ext):
         return True
 
 
+class BuildCached(BuildTuned):
+    """Takes modules from the build cache, and adds those that it has to compile."""
+
+    def build_extensions(self) -> None:
+        """Restore what the cache has, and compile the rest."""
+        self.force = True  # the key decides what is up to date; file times miss a change of flags
+        self._cache = BuildCache(cache_folder(), report)
+        toolchain = self._toolchain()
+        modules = self.extensions
+        self._keys = {ext.name: self._key(ext, toolchain) for ext in modules}
+        missing = [ext for ext in modules if not self._restore(ext)]
+        if CACHED_ONLY:
+            for ext in missing:
+                self._remove_if_stale(ext)
+        elif missing:
+            names = ", ".join(ext.name.rpartition(".")[2] for ext in missing)
+            report(f"compiling {names}, which can take a few minutes")
+            self.extensions = missing
+            super().build_extensions()
+            self.extensions = modules
+
+    def build_extension(self, ext: NativeModule) -> None:
+        """Compile one, and cache it unless a source was edited meanwhile."""
+        super().build_extension(ext)
+        if sources_id(ext.folders) == ext.identity:
+            built = Path(self.get_ext_fullpath(ext.name))
+            self._cache.store(self._keys[ext.name], built.read_bytes())
+
+    def _restore(self, ext: NativeModule) -> bool:
+        target = Path(self.get_ext_fullpath(ext.name))
+        target.unlink(missing_ok=True)  # an earlier build's output must not pass for this one's
+        module = self._cache.load(self._keys[ext.name])
+        if module is None:
+            return False
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_bytes(module)
+        target.chmod(0o755)
+        report(f"took {ext.name} from the cache")
+        return True
+
+    def _remove_if_stale(self, ext: NativeModule) -> None:
+        """A node refuses a module of other sources, but runs on Python where there is none."""
+        installed = Path(self.get_ext_filename(ext.name))
+        if installed.exists() and ext.identity.encode() not in installed.read_bytes():
+            installed.unlink()
+            report(f"removed {ext.name}, which was built from other sources")
+
+    def _key(self, ext: NativeModule, toolchain: object) -> str:
+        # The compiler's version decides which of the optional flags it takes.
+        inputs = {
+            "sources": ext.identity,
+            "flags": [ext.extra_compile_args, ext.extra_link_args, ext.define_macros],
+            "optional flags": TUNED + QUICK_BUILD if ext is ENGINE else TUNED,
+            "libraries": {name: ctypes.util.find_library(name) for name in ext.libraries},
+            "toolchain": toolchain,
+        }
+        return cache_key(ext.name, inputs)
+
+    def _toolchain(self) -> object:
+        """What every module's bytes depend on. The commands hold CXX, CXXFLAGS and the like."""
+        commands = {name: getattr(self.compiler, name) for name in self.compiler.executables}
+        compiler = self.compiler.compiler_cxx
+        version = ""
+        if shutil.which(compiler[0]):
+            ask = [*compiler, "--version"]
+            answer = subprocess.run(ask, capture_output=True, text=True, check=False)  # noqa: S603
+            version = answer.stdout.partition("\n")[0]
+        return {
+            "commands": commands,
+            "compiler": version,
+            "options": [self.debug, self.define, self.undef, self.libraries, self.rpath],
+            "search paths": [os.environ.get(name) for name in SEARCH_PATHS],
+            "abi": [sysconfig.get_config_var("SOABI"), sys.hexversion, platform.libc_ver()],
+        }
+
+
 class BuildWithProtos(build_py):
     """Ships the API definition as exchange/api/proto, for generating clients."""
 
@@ -138,32 +247,12 @@ class BuildWithProtos(build_py):
             self.copy_tree("proto", str(Path(self.build_lib, "exchange/api/proto")))
 
 
-def extension(name: str, *sources: str) -> Extension:
-    """The module of folders below `exchange/`. Each .cpp file of the first one is compiled."""
-    identity = sources_id(sources)
-    folders = [Path("exchange", one) for one in sources]
-    return Extension(
-        name,
-        sources=sorted(str(path) for path in folders[0].rglob("*.cpp")),
-        depends=[
-            "setup.py",
-            *sorted(str(path) for folder in folders for path in folder.rglob("*.hpp")),
-        ],
-        include_dirs=[str(folder) for folder in folders],
-        define_macros=[("SOURCES_ID", f'"{identity}"')],
-        extra_compile_args=FLAGS + SANITIZE,
-        extra_link_args=SANITIZE[:1],
-        language="c++",
-        optional=not SANITIZE,
-    )
-
-
-ENGINE = extension("exchange.engine.native._core", "engine/native/src", "include")
-AUXILIARY = extension("exchange.native._auxiliary", "native/src", "include")
-LOOP = extension("exchange.native._loop", *LOOP_SOURCES)
+ENGINE = NativeModule("exchange.engine.native._core", "engine/native/src", "include")
+AUXILIARY = NativeModule("exchange.native._auxiliary", "native/src", "include")
+LOOP = NativeModule("exchange.native._loop", *LOOP_SOURCES)
 LOOP.libraries = ["ssl", "crypto"]
 
 setup(
-    cmdclass={"build_ext": BuildTuned, "build_py": BuildWithProtos},
+    cmdclass={"build_ext": BuildCached, "build_py": BuildWithProtos},
     ext_modules=[one for one in (ENGINE, AUXILIARY, LOOP) if one.name.endswith(ONLY)],
 )

@@ -9,8 +9,10 @@ from __future__ import annotations
 import hashlib
 import importlib.util
 import logging
+import os
+import re
 import sysconfig
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,17 +21,45 @@ OLD = "before identities"
 """Identity of an extension that has none: it was built before there were any."""
 
 LOOP_SOURCES = ("native/loop_src", "native/src", "include")
+_INCLUDE = re.compile(rb'#\s*include\s*"([^"]+)"')
 
 
 def sources_id(folders: Iterable[str]) -> str:
-    """Identity of the C++ sources in folders below `exchange/`, "" where there are none."""
+    """The hash of an extension's C++ sources, or "" where there are none.
+
+    `folders` is its include path below `exchange/`. Every file of the first folder counts. A file
+    of the others counts only if it is included.
+    """
+    sources = read_sources(list(folders))
     digest = hashlib.sha256()
-    found = False
-    for folder in folders:
-        for path in sorted(ROOT.joinpath(folder).rglob("*.?pp")):
-            digest.update(path.name.encode() + b"\0" + path.read_bytes())
-            found = True
-    return digest.hexdigest() if found else ""
+    for name, text in sorted(sources.items()):
+        digest.update(name.encode() + b"\0" + text + b"\0")
+    return digest.hexdigest() if sources else ""
+
+
+def read_sources(folders: Sequence[str]) -> dict[str, bytes]:
+    """The content of an extension's own files and of all that they include, by relative path."""
+    prefix = f"{ROOT}/"
+    paths = {
+        str(path).removeprefix(prefix): path
+        for folder in folders
+        for path in ROOT.joinpath(folder).rglob("*.?pp")
+    }
+    pending = [name for name in paths if name.startswith(f"{folders[0]}/")]
+    sources: dict[str, bytes] = {}
+    while pending:
+        name = pending.pop()
+        if name in sources:
+            continue
+        sources[name] = paths[name].read_bytes()
+        own_folder = name.rpartition("/")[0]
+        for header in _INCLUDE.findall(sources[name]):
+            for folder in (own_folder, *folders):  # the compiler's search order
+                candidate = os.path.normpath(f"{folder}/{header.decode()}")
+                if candidate in paths:
+                    pending.append(candidate)
+                    break
+    return sources
 
 
 def is_stale(built_from: str, folders: Iterable[str]) -> bool:
