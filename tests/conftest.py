@@ -1,9 +1,8 @@
-"""What all tests share: the opt-in markers, Hypothesis profiles, and the seed.
+"""What all tests share: Hypothesis profiles and the seed.
 
 Must not hold fixtures of one package: those live in that folder's own conftest.
 
-- Tests with a marker of ``OPT_IN`` are skipped, and counted by reason, unless ``-m`` names
-  the marker. They are skipped rather than deselected so that the reason survives pytest-xdist.
+- ``tests/tiers.py`` selects which tests run.
 - ``LOCKSTEP_HYPOTHESIS`` picks the Hypothesis profile: ``dev`` (default), ``ci``, ``thorough``.
 - ``seed`` differs from test to test and repeats with ``--randomly-seed=N``, which pytest prints
   at its head; a failed test shows its own.
@@ -25,16 +24,8 @@ from hypothesis import HealthCheck, settings
 from tests.clock import Clock
 from tests.effort import THOROUGH, often
 
-pytest_plugins = ["tests.cpu_budget", "tests.empty_stores"]
+pytest_plugins = ["tests.cpu_budget", "tests.empty_stores", "tests.tiers"]
 
-OPT_IN = {
-    "slow": "takes many seconds: make test-slow",
-    "conformance": "needs outside clients: make conformance",
-    "bots": "needs nautilus_trader and freqtrade: make bots",
-    "long": "takes minutes: make e2e-long",
-    "root": "needs root: pytest -m root, as root",
-    "bench": "measures: make bench, or pytest -m bench",
-}
 SEED = pytest.StashKey[int]()
 COLLECT_AFTER = (20_000, 5, 100)
 """Thresholds of the garbage collector: seldom, yet with pauses far shorter than a lease."""
@@ -77,19 +68,13 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Skip the tests of each opt-in marker that the ``-m`` expression does not name.
-
-    A thorough run repeats more, so it also gets longer time limits.
-    """
-    expression: str = config.getoption("markexpr") or ""
+    """A thorough run repeats more, so it also gets longer time limits."""
+    if not THOROUGH:
+        return
+    usual = pytest.mark.timeout(float(config.getini("timeout"))).mark
     for item in items:
-        for marker, reason in OPT_IN.items():
-            if marker not in expression and item.get_closest_marker(marker) is not None:
-                item.add_marker(pytest.mark.skip(reason=f"{marker}: {reason}"))
-        if THOROUGH:
-            usual = pytest.mark.timeout(float(config.getini("timeout"))).mark
-            limit = item.get_closest_marker("timeout", usual)
-            item.add_marker(pytest.mark.timeout(3 * limit.args[0], **limit.kwargs), append=False)
+        limit = item.get_closest_marker("timeout", usual)
+        item.add_marker(pytest.mark.timeout(3 * limit.args[0], **limit.kwargs), append=False)
 
 
 def pytest_collection_finish() -> None:
