@@ -13,14 +13,20 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.setup-stamp
 RUN_STAMP := $(VENV)/.run-stamp
 INSTALLER := $(VENV)/.installer-stamp
-UV := $(VENV)/.uv-stamp
 RUN_PACKAGES := $(VENV)/.run-packages-stamp
 ALL_PACKAGES := $(VENV)/.all-packages-stamp
 NATIVE := $(VENV)/.native-stamp
-BUILD_INPUTS := pyproject.toml setup.py $(shell find exchange -name '*.[ch]pp')
+EDITABLE := $(VENV)/.editable-stamp
+BUILD_INPUTS := setup.py exchange/native/built_from.py $(shell find exchange -name '*.[ch]pp')
+MODULES := exchange/engine/native/_core exchange/native/_auxiliary exchange/native/_loop
+MISSING_MODULES := $(strip $(foreach name,$(MODULES),$(if $(wildcard $(name).*.so),,$(name))))
 BUILD_LOG := $(VENV)/build.log
+# Follows a build command: all output goes to the log, and setup.py's progress to the terminal.
+LOGGED := 2>&1 | tee $(BUILD_LOG) \
+  | sed -un 's|could not build .*|&; see $(BUILD_LOG)|; s/^ *native modules: /setup: /p' \
+  || { cat $(BUILD_LOG) >&2; exit 1; }
+BUILD := $(BIN)/python setup.py build_ext --inplace $(LOGGED)
 # --no-deps: the lock is closed over its dependencies.
-PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-compile
 INSTALL := tools/pip-install $(BIN)/python --no-deps
 BIOME_VERSION := 2.6.11
 BIOME_HOME := $(VENV)/biome-$(BIOME_VERSION)
@@ -35,18 +41,21 @@ HOSTS := tests/conformance/test_clocks.py tests/conformance/test_deployment.py \
 IMAGE := tests/conformance/test_image.py
 ARGS ?=
 PY ?=
+AREA :=
 # Many tests wait for timers and disks, so it takes four workers to keep two cores busy.
 JOBS ?= 4
+PYTEST = $(BIN)/python -m pytest -n $(JOBS) --dist worksteal
 
 # Bytecode is kept, whatever the environment wants: without it each of the hundreds of processes
 # that the tests start would compile the whole program again, half a second each time.
 export PYTHONDONTWRITEBYTECODE :=
 
-# With ccache installed, unchanged sources are not compiled again. The engine is still linked.
-export PATH := $(addsuffix :,$(wildcard /usr/lib/ccache))$(PATH)
-
 ##@ Use
-.PHONY: setup packages run
+.PHONY: demo setup packages run wheel
+demo: $(RUN_PACKAGES) $(EDITABLE) ## a live market on one node until Ctrl-C; compiles nothing
+	@LOCKSTEP_BUILD_CACHED_ONLY=1 $(BUILD)
+	@exec $(BIN)/exchange up --single --demo --data ./var/demo $(ARGS)
+
 setup: $(STAMP) ## prepare .venv with exchange, exctl, every extra and the development tools
 
 packages: $(ALL_PACKAGES) ## the part of setup that needs no compiler
@@ -54,11 +63,21 @@ packages: $(ALL_PACKAGES) ## the part of setup that needs no compiler
 run: $(RUN_STAMP) ## install what running needs, start a cluster of four on loopback until Ctrl-C; ARGS=--demo trades
 	@exec $(BIN)/exchange up --data ./var/data $(ARGS)
 
+wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules into dist/
+	@tools/make-wheel dist $(LOGGED)
+	@ls -t dist/*.whl | sed -n '1s/^/wheel: /p'
+
 ##@ Check
 .PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
-.PHONY: test test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
-test: $(STAMP) ## the quick tests, on JOBS=4 workers; skips are counted by reason
-	$(BIN)/python -m pytest -n $(JOBS) --dist worksteal $(ARGS)
+.PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
+test: $(STAMP) ## the quick tests; AREA=clearing runs all tests of an area instead
+	$(PYTEST) $(if $(AREA),--area="$(AREA)",--tier=quick) $(ARGS)
+
+test-rest: $(STAMP) ## the tests of test-full that `make test` leaves out
+	$(PYTEST) --tier=rest $(ARGS)
+
+test-full: $(STAMP) ## all tests that need neither root, outside tools nor minutes
+	$(PYTEST) $(if $(AREA),--area="$(AREA)") $(ARGS)
 
 test-slow: $(STAMP) ## long repetitions and multi-process runs
 	$(BIN)/python -m pytest -n 3 --dist worksteal -m slow $(ARGS)
@@ -85,7 +104,7 @@ debian-packages: ## install the Debian packages that the conformance tests need;
 	apt-get update -qq; \
 	DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends --no-upgrade $$names
 
-judges: $(UV) ## install the outside clients and servers into .judges
+judges: $(INSTALLER) ## install the outside clients and servers into .judges
 	tests/conformance/install $(BIN)/python
 
 conformance: $(STAMP) judges ## test with them; LOCKSTEP_TEST_DATA names the public test files
@@ -214,19 +233,16 @@ help: ## list the verbs
 # A sub-make, so that the packages are installed while the native modules compile.
 $(RUN_STAMP): PACKAGES := $(RUN_PACKAGES)
 $(STAMP): PACKAGES := $(ALL_PACKAGES)
-$(RUN_STAMP) $(STAMP): requirements.lock $(BUILD_INPUTS) | $(INSTALLER)
+$(RUN_STAMP) $(STAMP): requirements.lock $(EDITABLE) $(BUILD_INPUTS) $(MISSING_MODULES)
 	@$(MAKE) --no-print-directory --silent $(if $(findstring -j,$(MAKEFLAGS)),,--jobs) $(NATIVE) $(PACKAGES)
 	@touch $@
 
 $(INSTALLER): requirements.lock | $(BIN)/python
-	@$(PIP) 'pip>=23.1' "$$(grep ^setuptools== requirements.lock)"
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-compile \
+	  'pip>=23.1' $$(grep -E '^(setuptools|uv)==' requirements.lock)
 	@touch $@
 
-$(UV): $(INSTALLER)
-	@$(PIP) "$$(grep ^uv== requirements.lock)"
-	@touch $@
-
-$(RUN_PACKAGES): $(UV)
+$(RUN_PACKAGES): $(INSTALLER)
 	@echo "setup: installing the packages that the exchange runs on"
 	@$(INSTALL) $$(sed '/^# The rest/,$$d; /^#/d' requirements.lock)
 	@echo "setup: installed the packages"
@@ -239,12 +255,15 @@ $(ALL_PACKAGES): $(RUN_PACKAGES)
 	@$(BIN)/python -W ignore -m compileall -q -j 0 -x '/site-packages/(.*/tests|mypyc?)/' $(VENV)/lib
 	@touch $@
 
-# --no-build-isolation: the build uses the pinned setuptools. pip shows a build's output only with
-# --verbose, so that goes to a log, and the progress lines of setup.py to the terminal.
-$(NATIVE): $(BUILD_INPUTS) | $(INSTALLER)
-	@echo "setup: compiling the native modules, which takes a few minutes; log: $(BUILD_LOG)"
-	@$(PIP) --verbose --verbose --no-build-isolation --editable . 2>&1 | tee $(BUILD_LOG) \
-	  | sed -un 's/^ *native modules: /setup: /p' || { cat $(BUILD_LOG) >&2; exit 1; }
+# --no-build-isolation: the build uses the pinned setuptools. The native modules come later.
+$(EDITABLE): pyproject.toml | $(INSTALLER)
+	@LOCKSTEP_BUILD_ONLY=none $(INSTALL) --no-build-isolation --editable .
+	@touch $@
+
+# A missing module is tried again each time, since its compiler or headers may have come.
+.PHONY: $(MODULES)
+$(NATIVE): $(BUILD_INPUTS) $(MISSING_MODULES) | $(EDITABLE)
+	@$(BUILD)
 	@touch $@
 
 $(BIN)/python:

@@ -134,5 +134,6 @@ nav:
       - internals/storage.md
       - internals/formats.md
       - internals/web-extending.md
+      - internals/building.md
       - internals/testing.md
       - internals/promises.md

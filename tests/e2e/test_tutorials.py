@@ -1,15 +1,18 @@
-"""Run the tutorials in a shell outside the checkout, from a wheel built without a compiler.
+"""Run the tutorials in a shell outside the checkout, from wheels and from `make demo`.
 
 The only differences from the pages are free ports and a longer timeout for `exctl`.
 """
 
 from __future__ import annotations
 
+import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import sysconfig
+import urllib.request
 import venv
 from pathlib import Path
 
@@ -19,6 +22,7 @@ from tests.manual.shell import Shell
 from tests.manual.source_copy import copy_source
 from tests.manual.transcripts import agrees, shown
 from tests.tidy_source import ROOT
+from tests.waiting import until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -34,17 +38,24 @@ SESSIONS = (
 SAVED_FILE = re.compile(r"as\s`([\w.]+)`:\n\n```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
+PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
+OFFLINE = ("--no-deps", "--no-index", "--no-cache-dir")
+NO_COMPILER = {"PATH": os.environ["PATH"], "CC": "false", "CXX": "false"}
+
+
 def install_wheel(folder: Path) -> Path:
+    """Build a wheel without a compiler, and install it."""
+    build = (*PIP, "wheel", *OFFLINE, "--no-build-isolation", copy_source(folder / "source"))
+    subprocess.check_call(build, cwd=folder, env=NO_COMPILER)
+    return install_built_wheel(folder)
+
+
+def install_built_wheel(folder: Path) -> Path:
     """Install into a new environment that borrows this one's dependencies; return its `bin`."""
-    pip = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
-    offline = ("--no-deps", "--no-index", "--no-cache-dir")
-    variables = {"PATH": os.environ["PATH"], "CC": "false", "CXX": "false"}
-    build = (*pip, "wheel", *offline, "--no-build-isolation", copy_source(folder / "source"))
-    subprocess.check_call(build, cwd=folder, env=variables)
     [wheel] = folder.glob("*.whl")
     venv.create(folder / "env", symlinks=True)
-    install = (*pip, "--python", "env/bin/python", "install", *offline, "--no-compile", wheel)
-    subprocess.check_call(install, cwd=folder, env=variables)
+    install = (*PIP, "--python", "env/bin/python", "install", *OFFLINE, "--no-compile", wheel)
+    subprocess.check_call(install, cwd=folder, env=NO_COMPILER)
     [packages] = folder.glob("env/lib/*/site-packages")
     # Python ignores the .pth files of a folder added like this, and so the editable install.
     (packages / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
@@ -79,6 +90,45 @@ def test_the_first_trade_of_the_readme_fills(tmp_path):
         status, output = shell.run("exchange up --demo --detach --port 0")
         assert status == 0, output
         follow(shell, readme_section("Run a venue"))
+    finally:
+        shell.run("exchange down")
+
+
+def test_make_demo_compiles_nothing_and_fills_the_first_trade_of_the_readme(tmp_path):
+    shell = Shell(tmp_path / "clone", Path(sys.executable).parent)
+    clone = copy_source(shell.folder)
+    for name in ("Makefile", "requirements.lock"):
+        shutil.copy(ROOT / name, clone)
+    shell.run(f"mkdir .venv; export PYTHONPATH={clone}")
+    borrowed = f"BIN={Path(sys.executable).parent} RUN_PACKAGES= EDITABLE="
+    try:
+        status, output = shell.run(f"make demo {borrowed} ARGS='--detach --port 0'")
+        assert status == 0, output
+        assert "Python engine; `make run ARGS=--demo` starts the native cluster" in output
+        assert not list(clone.rglob("*.so"))
+        port = re.search(r"console: http://127.0.0.1:(\d+)", output)[1]
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}", timeout=60) as page:
+            assert b"<html" in page.read()
+        endpoint = json.loads((clone / "var/demo/endpoint.json").read_text())["endpoint"]
+        shell.run(f"export EXCTL_ENDPOINTS={endpoint}")
+        follow(shell, readme_section("Run a venue"))
+    finally:
+        shell.run("exchange down --data var/demo")
+
+
+def test_the_wheel_of_make_wheel_trades_natively_with_its_own_openssl(tmp_path):
+    subprocess.check_call([ROOT / "tools/make-wheel", tmp_path])
+    [wheel] = tmp_path.glob("*.whl")
+    assert "manylinux" in wheel.name
+    shell = Shell(tmp_path / "venue", install_built_wheel(tmp_path))
+    try:
+        status, output = shell.run("exchange up --no-services --detach --port 0")
+        assert status == 0, output
+        until(lambda: "n1 native, n2 native" in shell.run("exctl status")[1])
+        shell.run("exctl order submit --member bob ABC sell 1 100")
+        assert "filled" in shell.run("exctl order submit --member alice ABC buy 1 100")[1]
+        _, libraries = shell.run("ldd ../env/lib/*/site-packages/exchange/native/_loop*.so")
+        assert "lockstep_exchange.libs/libssl" in libraries
     finally:
         shell.run("exchange down")
 
