@@ -18,6 +18,8 @@ from typing import NamedTuple
 
 import click
 
+from exchange.cancellation import cancel_until_done
+
 OUCH_DECIMALS = 4
 OUCH_STATE, OUCH_SYMBOL = 65, 8
 
@@ -71,7 +73,7 @@ class WireSession(ABC):
                     raise click.ClickException(f"the {protocol} logon is refused: {why}")
                 yield
             finally:
-                reading.cancel()
+                cancel_until_done(reading)
 
     async def send(self, ids: list[str]) -> list[str]:
         """Why each order was refused; "" if it was not."""

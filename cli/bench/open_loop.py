@@ -10,6 +10,8 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable
 
+from exchange.cancellation import TaskGroup
+
 NS_PER_S = 1_000_000_000
 
 
@@ -23,7 +25,7 @@ async def open_loop(call: Callable[[], Awaitable[object]], per_s: float, count: 
 
     began = time.perf_counter_ns()
     try:
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             for number in range(count):
                 due_ns = began + int(number * NS_PER_S / per_s)
                 if due_ns > time.perf_counter_ns():  # asyncio.sleep rounds up to a millisecond

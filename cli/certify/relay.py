@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from cli.certify.wire import Kind, Seen, Wire
 from cli.local.ports import LOOPBACK
+from exchange.cancellation import TaskGroup, cancel_until_done
 from exchange.config.address import parse_address
 from exchange.errors import OperatorFault
 
@@ -47,14 +48,14 @@ class Relay:
         """Close the port and the connections."""
         self._server.close()
         for task in self._tasks:
-            task.cancel()
+            cancel_until_done(task)
         if self._tasks:
             await asyncio.wait(self._tasks)
 
     async def cut(self) -> None:
         """End the connection as a network failure would."""
         if task := self._connection:
-            task.cancel()
+            cancel_until_done(task)
             await asyncio.wait([task])
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -89,10 +90,10 @@ class Relay:
             writers.append(sink)
             if self._admits(first, is_client=True):
                 sink.write(first)
-            async with asyncio.TaskGroup() as tasks:
+            async with TaskGroup() as tasks:
                 requests = tasks.create_task(self._pass(reader, sink, is_client=True))
                 await self._pass(source, writer, is_client=False)
-                requests.cancel()
+                cancel_until_done(requests)
             why = self.wire.last_words
             self.seen.append(Seen(Kind.ENDED, "the connection ended" + (why and f": {why}")))
         finally:

@@ -57,7 +57,8 @@ async def _previewed(client: AsyncClient, preview: Preview, *, yes: bool) -> tup
 
     is_needed = not yes and (sys.stdin.isatty() or await _may_ask_scripts(client))
     try:
-        return await asyncio.wait_for(preview(client), None if is_needed else PREVIEW_S)
+        async with asyncio.timeout(None if is_needed else PREVIEW_S):
+            return await preview(client)
     except (ClientError, TimeoutError) as error:
         is_older = isinstance(error, ClientError) and error.fault.code == "UNIMPLEMENTED"
         if is_needed and not is_older:
@@ -73,7 +74,8 @@ async def _may_ask_scripts(client: AsyncClient) -> bool:
     from exchange.model.venue.editions import default_of
 
     try:
-        answer = await asyncio.wait_for(client.get_edition(), PREVIEW_S)
+        async with asyncio.timeout(PREVIEW_S):
+            answer = await client.get_edition()
     except (ClientError, TimeoutError):
         return True  # the preview names the edition too, and needs no home shard
     return bool(default_of(answer.edition, "price_protection"))

@@ -14,6 +14,7 @@ from cli.local.demo_perpetual import trade_perpetual
 from cli.local.demo_scenes import stage_scenes
 from cli.local.demo_venue import furnish
 from cli.local.own_clients import own_client
+from exchange.cancellation import TaskGroup, cancel_until_done
 
 BUDGET_MB = 1000
 CHECK_S = 10.0
@@ -25,7 +26,7 @@ async def simulate(endpoints: str, data: Path, seed: int, say: Callable[[str], N
         if not await furnish(client):
             say("no demo market: this exchange has instruments or members of its own")
             return
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         tasks: list[asyncio.Task[None]] = []
         while await asyncio.to_thread(_used_mb, data) < BUDGET_MB:
             tasks = tasks or [
@@ -36,7 +37,7 @@ async def simulate(endpoints: str, data: Path, seed: int, say: Callable[[str], N
             ]
             await asyncio.sleep(CHECK_S)
         for task in tasks:
-            task.cancel()
+            cancel_until_done(task)
     say(
         f"the simulated traders have stopped, because {data} has reached {BUDGET_MB:,} MB. "
         "The exchange still serves. For a new demo, give another --data directory"

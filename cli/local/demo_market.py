@@ -20,6 +20,7 @@ from functools import partial
 
 from cli.local.demo_venue import DEPOSITS, MAKERS, TAKERS, furnish
 from cli.local.own_clients import own_client
+from exchange.cancellation import TaskGroup
 from exchange.client import (
     ClientError,
     Command,
@@ -166,7 +167,7 @@ async def run_market(endpoint: str, seed: int, say: Callable[[str], None]) -> No
     async with own_client(endpoint) as client:
         instruments = await furnish(client)
     prices = Prices(instruments, random.Random(seed))
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         if any(row.base_asset for row in instruments):  # pairs and quotes need the same rules
             group.create_task(_make_market(endpoint, MAKERS[0], prices))
         for member in MAKERS[1:] + TAKERS:

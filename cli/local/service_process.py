@@ -13,6 +13,7 @@ import click
 from cli.local.demo_settings import write_demo_settings
 from cli.local.local_auth import SERVICES, has_auth, token_path
 from cli.local.local_exchange import CONFIG_FILE
+from exchange.cancellation import cancel_until_done
 
 SERVICES_FILE = "services.json"
 LOG_FILE = "services.log"
@@ -61,7 +62,8 @@ class ServiceProcess:
                 click.echo("demo: starting the services", err=True)
             self._task = asyncio.create_task(self._supervise(endpoints), name="services")
             try:
-                await asyncio.wait_for(self._started.wait(), START_S if wait else 0)
+                async with asyncio.timeout(START_S if wait else 0):
+                    await self._started.wait()
             except TimeoutError:
                 self._notify([f"the services are still starting; see {self._data / LOG_FILE}"])
 
@@ -75,7 +77,7 @@ class ServiceProcess:
     async def stop(self) -> None:
         """Stop the services. Call this while the nodes still run."""
         if self._task is not None:
-            self._task.cancel()
+            cancel_until_done(self._task)
         if self._child is not None:
             self._child.terminate()
             try:

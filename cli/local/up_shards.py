@@ -33,6 +33,7 @@ from cli.local.shard_files import (
 from cli.local.supervisor import Supervisor, Watched
 from cli.local.up_cluster import SERVING_S, WATCH_S, tell_now
 from cli.local.up_single import give_demo, run_demo, set_up_logging, tell_failure, try_this
+from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.errors import OperatorFault
 from storage.errors import StorageError
 from storage.lock import DirectoryLock
@@ -83,7 +84,7 @@ def run_shards(
         data, with_services=with_services, demo=demo_seed is not None, free_ports=port == 0
     )
     try:
-        return asyncio.run(venue.run(demo_seed, bare=bare, edition=edition))
+        return asyncio.run(leaving_no_tasks(venue.run(demo_seed, bare=bare, edition=edition)))
     finally:
         forget_endpoint(data)
         lock.release()
@@ -123,9 +124,10 @@ class LocalVenue:
             while not stopping.is_set() and not serving.done():
                 self._supervisor.poll()
                 with suppress(TimeoutError):
-                    await asyncio.wait_for(stopping.wait(), WATCH_S)
+                    async with asyncio.timeout(WATCH_S):
+                        await stopping.wait()
         finally:
-            serving.cancel()
+            cancel_until_done(serving)
             await asyncio.wait([serving])
             tell_failure(serving)
             await asyncio.gather(*(each.stop() for each in self._services))
@@ -192,8 +194,8 @@ class LocalVenue:
                 await self._announce(known, stopped, demo_seed, edition, bare=bare)
                 await mirror
             finally:
-                mirror.cancel()
-                courier.cancel()
+                cancel_until_done(mirror)
+                cancel_until_done(courier)
                 await asyncio.wait([mirror, courier])
 
     async def _announce(
@@ -246,7 +248,7 @@ class LocalVenue:
             try:
                 await asyncio.wait([demo])
             finally:
-                demo.cancel()
+                cancel_until_done(demo)
 
     def _alarm(self, name: str, text: str) -> None:
         if bool(text) != bool(self._alarms.get(name)):

@@ -163,7 +163,8 @@ class Remote(NamedTuple):
 
         async def following() -> Any:
             try:
-                return await asyncio.wait_for(anext(messages, None), SILENCE_S)
+                async with asyncio.timeout(SILENCE_S):
+                    return await anext(messages, None)
             except TimeoutError:
                 raise BackupError(f"{endpoint} sent nothing for {SILENCE_S} s") from None
             except ClientError as error:

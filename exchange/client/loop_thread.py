@@ -10,6 +10,7 @@ from concurrent.futures import Future, wait
 from functools import wraps
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
+from exchange.cancellation import end_other_tasks
 from exchange.client.aio import AsyncClient
 from exchange.client.transport.endpoints import AFTER_FORK
 from exchange.client.transport.streams import ResumingStream
@@ -59,7 +60,8 @@ class LoopThread:
             return
         ending.result()
         wait(self._calls.copy(), timeout=END_S)
-        asyncio.run_coroutine_threadsafe(_cancel_the_rest(), self.loop).result()
+        # Closed calls leave internal gRPC tasks behind, which must finish before the loop closes.
+        asyncio.run_coroutine_threadsafe(end_other_tasks(), self.loop).result()
         self.loop.call_soon_threadsafe(self.loop.stop)
         self._thread.join()
         self.loop.close()
@@ -84,14 +86,6 @@ async def _nothing() -> None:
 
 async def _awaited(awaitable: Awaitable[R]) -> R:
     return await awaitable
-
-
-# Closed calls leave internal gRPC tasks behind, which must finish before the loop closes.
-async def _cancel_the_rest() -> None:
-    rest = asyncio.all_tasks() - {asyncio.current_task()}
-    for task in rest:
-        task.cancel()
-    await asyncio.gather(*rest, return_exceptions=True)
 
 
 class LoopDriven:

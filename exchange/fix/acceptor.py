@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
+from exchange.cancellation import cancel_until_done
 from exchange.fix import codec
 from exchange.fix.codec import FIX42, FIX44, FIXT11, Message
 from exchange.fix.connection import Application, Commit, Connection, Flusher
@@ -114,17 +115,17 @@ class Acceptor(Generic[User]):
         ((busiest, _),) = Counter(self._pending.values()).most_common(1)
         oldest = next(each for each, address in self._pending.items() if address == busiest)
         del self._pending[oldest]
-        self._tasks[oldest].cancel()
+        cancel_until_done(self._tasks[oldest])
 
     async def _stop(self) -> None:
         for connection in self._pending:
-            self._tasks[connection].cancel()
+            cancel_until_done(self._tasks[connection])
         for connection in self.connections.values():
             connection.session.logout("the gateway is stopping")
         if tasks := list(self._tasks.values()):
             await asyncio.wait(tasks, timeout=LOGOUT_TIMEOUT_S + 1)
             for task in tasks:
-                task.cancel()
+                cancel_until_done(task)
             await asyncio.wait(tasks)
 
     async def _run(self, connection: Connection, accepted: socket.socket) -> None:

@@ -25,6 +25,7 @@ from pathlib import Path
 
 import uvloop
 
+from exchange.cancellation import TaskGroup, cancel_until_done, leaving_no_tasks
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import InvariantViolation, OperatorFault
@@ -234,13 +235,13 @@ async def _serve(
     try:
         if on_started is not None:
             on_started(node)
-        async with asyncio.TaskGroup() as group:
+        async with TaskGroup() as group:
             following = None
             if source is not None and not isinstance(node, Node):
                 following = group.create_task(node.members.follow(source), name="members")
             await stop.wait()
             if following is not None:
-                following.cancel()
+                cancel_until_done(following)
         if before_stop is not None:
             await before_stop()
     finally:
@@ -270,7 +271,7 @@ def serve(
         give_way()
     try:
         pin(config.cpu)
-        uvloop.run(_serve(config, on_started, source, before_stop))
+        uvloop.run(leaving_no_tasks(_serve(config, on_started, source, before_stop)))
     except (OperatorFault, StorageError) as error:
         sys.stderr.write(f"exchange: {error}\n")
         return EXIT_REFUSED

@@ -12,6 +12,7 @@ from functools import lru_cache
 from typing import TypeVar
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.link import frames
 from exchange.link.keepalive import keep_alive
 
@@ -162,4 +163,4 @@ async def _within(seconds: float, work: Awaitable[T], has_ended: Callable[[], bo
                 break
         raise TimeoutError(f"no answer in {seconds} s")
     finally:
-        task.cancel()
+        cancel_until_done(task)

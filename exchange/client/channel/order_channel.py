@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.client.channel.link import Link, OnFrame
 from exchange.client.channel.machine import Message
 from exchange.client.errors import DETAILS_KEY, read_fault
@@ -262,13 +263,13 @@ class OrderChannel:
             ending = Ending(error)
             if self.link is not None:
                 await asyncio.wait([self.link.closed], timeout=LAST_FRAMES_S)
-        except asyncio.CancelledError:
+        except asyncio.CancelledError:  # cancellation: the task ends here
             ending = Ending(self._why_cancelled())
         finally:
             self.end(ending)
             self.wake.set()
             await asyncio.wait([writer], timeout=LAST_WRITE_S)
-            writer.cancel()
+            cancel_until_done(writer)
 
     def _adopt(self, link: Link | None) -> None:
         self.link = link

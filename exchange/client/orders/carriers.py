@@ -15,6 +15,7 @@ from typing import Any, Generic
 import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.client.channel.machine import Message, Post, SessionMachine, Tag
 from exchange.client.channel.order_channel import Ending, Lane, LaneKey, OrderChannel, rpc_error
 from exchange.client.errors import ClientError, Fault, UnavailableError, read_fault
@@ -273,7 +274,7 @@ class _StreamCarrier(Carrier):
         finally:
             self._lost(fault)
             for task in tasks:
-                task.cancel()
+                cancel_until_done(task)
             await asyncio.wait(tasks)
 
     async def _write(self) -> None:

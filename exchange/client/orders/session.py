@@ -20,6 +20,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Self
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.client.channel.machine import Message, Post, SessionMachine
 from exchange.client.errors import (
     ClientError,
@@ -137,13 +138,14 @@ class OrderSession:
             if self._failure is None:
                 self._carrier.leave()
                 with suppress(TimeoutError):
-                    await asyncio.wait_for(self._carrier.finished(), LOGON_S)
+                    async with asyncio.timeout(LOGON_S):
+                        await self._carrier.finished()
         finally:
             if self._failure is None and self._machine.unanswered:
                 self._fail(UnavailableError(LEFT))  # never leave a caller waiting forever
             self._carrier.abort()
             if self._reconnecting is not None:
-                self._reconnecting.cancel()
+                cancel_until_done(self._reconnecting)
                 await asyncio.wait([self._reconnecting])
             await self._carrier.finished()
 

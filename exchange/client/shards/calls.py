@@ -190,5 +190,5 @@ async def first_answer(calls: Iterable[Awaitable[T]]) -> T:
         raise min(errors, key=lambda error: isinstance(error, NotFoundError))
     finally:
         for task in tasks:
-            task.cancel()
+            task.cancel()  # cancellation: a single call, which has a deadline
         await asyncio.gather(*tasks, return_exceptions=True)

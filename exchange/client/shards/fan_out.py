@@ -10,6 +10,7 @@ from typing import Any
 from exchange.api.v1 import order_service_pb2 as orders
 from exchange.api.v1.reference_data_service_pb2 import GetInstrumentRequest
 from exchange.api.v1.shard_service_pb2 import SymbolPlacement
+from exchange.cancellation import TaskGroup
 from exchange.client.errors import (
     ClientError,
     Fault,
@@ -115,7 +116,7 @@ class FanOut(ShardDelivery):
 
         while names := [name for name in directory.shards if name not in results]:
             count = len(directory.shards)
-            async with asyncio.TaskGroup() as group:
+            async with TaskGroup() as group:
                 tasks = [group.create_task(send(name)) for name in names]
                 if getattr(call.request, "validate_only", False):  # a halt must not wait for this
                     await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any, Self
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.client.errors import ClientError, RefusedError, UnavailableError
 from exchange.client.orders.commands import Command
 from exchange.client.orders.session import OrderSession
@@ -224,7 +225,7 @@ class RoutedSession(OrderSession):
             await asyncio.wait(self._tasks)
         lanes, self._lanes = list(self._lanes.values()), {}
         for lane in lanes:
-            lane.cancel()
+            cancel_until_done(lane)
         opened = await asyncio.gather(*lanes, return_exceptions=True)
         await asyncio.gather(
             *(one.__aexit__(kind) for one in opened if isinstance(one, OrderSession))

@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from exchange.cancellation import cancel_until_done
 from exchange.client.errors import (
     ClientError,
     Fault,
@@ -152,7 +153,7 @@ class _Merge:
             raise
         finally:
             for task in tasks:
-                task.cancel()
+                cancel_until_done(task)
             await asyncio.wait(tasks)
 
     def _pack(self, positions: dict[str, int]) -> int:

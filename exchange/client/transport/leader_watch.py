@@ -18,6 +18,7 @@ from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 from exchange.api.v1.cluster_service_pb2 import GetStatusRequest, GetStatusResponse
 from exchange.api.v1.common_pb2 import ResponseHeader
+from exchange.cancellation import cancel_until_done
 from exchange.client.errors import UnavailableError
 from exchange.client.transport.backoff import Backoff
 from exchange.client.transport.endpoints import ORDER_SERVICE, Tls, open_channel
@@ -58,7 +59,7 @@ def watch_leader(
         if watch.listeners:
             return []
         del _WATCHES[key]
-        return [task for task in watch.tasks if task.cancel()]
+        return [task for task in watch.tasks if cancel_until_done(task)]
 
     return stop
 

@@ -25,6 +25,7 @@ from weakref import WeakSet
 import grpc
 
 from exchange.api.v1.order_service_pb2 import OrderChannelResponse
+from exchange.cancellation import cancel_until_done
 from exchange.client.channel.link import Dialer
 from exchange.client.channel.order_channel import (
     ORDER_CHANNEL,
@@ -365,10 +366,10 @@ class Route:
     async def close(self) -> None:
         """End all calls and close every line."""
         if self._resolving:
-            self._resolving.cancel()
+            cancel_until_done(self._resolving)
         stop, self._stop_watching = self._stop_watching, list  # and never start again
         ending = stop() if stop else []
-        if self._naming and self._naming.cancel():
+        if self._naming and cancel_until_done(self._naming):
             ending.append(self._naming)
         await asyncio.gather(*(line.close() for line in self._lines))
         if ending:

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from exchange.cancellation import cancel_until_done
 from exchange.client.transport.endpoints import CONNECT_MS
 
 
@@ -30,6 +31,6 @@ async def first_to_connect(endpoints: Sequence[str], connect: Callable[..., Any]
         return next((one for task, one in tasks.items() if task.done()), "")
     finally:
         for task in tasks:
-            task.cancel()
+            cancel_until_done(task)
         for channel in channels.values():
             await channel.close()

@@ -14,6 +14,7 @@ from typing import Any, Generic, Protocol, Self, TypeVar, cast
 
 import grpc
 
+from exchange.cancellation import cancel_until_done
 from exchange.client.errors import Fault, UnavailableError, read_fault
 from exchange.client.transport.caller import CLIENT_CLOSED, Caller
 from exchange.client.transport.retry import Attempts
@@ -222,7 +223,7 @@ class ResumingStream(Generic[Item]):
         self._is_closed = True  # a reader must not begin another read while this waits
         self._items.clear()
         if self._reading is not None:
-            self._reading.cancel()
+            cancel_until_done(self._reading)
             await asyncio.wait((self._reading,))
         await self._messages.aclose()
 

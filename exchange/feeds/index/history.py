@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Generic
 
+from exchange.cancellation import cancel_until_done
 from exchange.errors import Overloaded
 from exchange.feeds.index import index_groups
 from exchange.feeds.index.index_keys import (
@@ -165,7 +166,7 @@ class History(Generic[R]):
         """Write what waits and end."""
         async with self._lock:  # no write is under way: cancelling loses nothing
             if self._task is not None:
-                self._task.cancel()
+                cancel_until_done(self._task)
                 self._task = None
         await self.settle()
         self._writer.shutdown()
@@ -283,7 +284,8 @@ class History(Generic[R]):
     async def _run(self) -> None:
         while True:
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._due.wait(), SETTLE_PERIOD_S)
+                async with asyncio.timeout(SETTLE_PERIOD_S):
+                    await self._due.wait()
             self._due.clear()
             await self.settle()
 

@@ -17,6 +17,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, cast
 
+from exchange.cancellation import cancel_until_done
 from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault, ExchangeError, NotServing, Overloaded
 from exchange.feeds.readers import soupbintcp as soup
@@ -560,7 +561,7 @@ class Connection(asyncio.Protocol):
     async def _finish(self) -> None:
         reason = await self._ended
         for task in self._tasks:
-            task.cancel()
+            cancel_until_done(task)
         asyncio.get_running_loop().call_later(LINGER_S, self._transport.abort)
         try:
             await self._drain()

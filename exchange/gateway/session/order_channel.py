@@ -22,6 +22,7 @@ from typing import Any, cast
 from google.protobuf.message import DecodeError
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.errors import ExchangeError, NotLeader, NotServing, invalid
 from exchange.feeds.readers.subscription import SlowReader
 from exchange.gateway.session.call_lane import CallLane
@@ -114,7 +115,7 @@ class OrderChannel:
 
     def _close(self, tasks: list[asyncio.Task[Any]], reason: str) -> None:
         for task in tasks:
-            task.cancel()
+            cancel_until_done(task)
         for lane in list(self._trunk.lanes.values()):
             lane.close(reason)
         if self._trunk.link:
@@ -133,7 +134,7 @@ class OrderChannel:
             trunk.progress.clear()
             if ended:
                 for reader in readers:
-                    reader.cancel()
+                    cancel_until_done(reader)
                 is_settled = trunk.link is None or trunk.link.stop()
             if trunk.link is None:
                 for response in self._responses():

@@ -16,6 +16,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from typing import Any
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.errors import NotServing
 from exchange.gateway.session.gathering import Gathering
 from exchange.gateway.session.logged_session import close_session, open_session
@@ -111,7 +112,7 @@ class OrderSession:
             raise
         finally:
             for task in tasks:
-                task.cancel()
+                cancel_until_done(task)
             if opening is not None:
                 closing = self._call.shutdown.finish(self._close(opening, reason))
                 if has_lease:  # else its end is logged once there is one again, here or elsewhere
@@ -130,7 +131,7 @@ class OrderSession:
             return lost.result() if lost.done() else closed.result()
         finally:
             for task in (stop, lost, closed):
-                task.cancel()
+                cancel_until_done(task)
 
     async def _until_closed(self) -> NotServing:
         await self._logged_on.wait()

@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Iterator
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.errors import ClientFault, ExchangeError
 from exchange.gateway.session.lane import Lane, Rights, Trunk
 from exchange.gateway.session.logged_session import close_session, open_session
@@ -98,7 +99,7 @@ class SessionLane(Lane):
         await asyncio.wait((killed, self._closed), return_when=asyncio.FIRST_COMPLETED)
         if not self._closed.done():
             self.fail(killed.result(), "node is stopping")
-        killed.cancel()
+        cancel_until_done(killed)
         while not all(pending.is_done for pending in self._pending):
             self._settled.clear()
             await self._settled.wait()

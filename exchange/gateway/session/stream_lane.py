@@ -6,6 +6,7 @@ import asyncio
 from contextlib import aclosing
 
 from exchange.api.v1 import order_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.gateway.session.lane import Lane, Trunk
 
 UNWRITTEN_BYTES_MAX = 1 << 16
@@ -28,7 +29,8 @@ class StreamLane(Lane):
         super().open()
         self.trunk.streams.add(self)
         self.cleanup.callback(self.trunk.streams.discard, self)
-        self.cleanup.callback(asyncio.create_task(self._relay(), name="channel-stream").cancel)
+        relay = asyncio.create_task(self._relay(), name="channel-stream")
+        self.cleanup.callback(cancel_until_done, relay)
 
     def grant(self, credit: int) -> None:
         """Let the stream send more bytes."""

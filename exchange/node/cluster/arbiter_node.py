@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from exchange import __version__
+from exchange.cancellation import cancel_until_done
 from exchange.config.address import join_address
 from exchange.config.cluster_config import REGISTER_FILE
 from exchange.config.node_config import NodeConfig, check_config
@@ -124,7 +125,7 @@ class ArbiterNode:
     async def stop(self) -> None:
         """Leave. Safe after a failed start."""
         for task in filter(None, (self._watch, self._clocks)):
-            task.cancel()
+            cancel_until_done(task)
         if self._metrics is not None:
             self._metrics.close()
             self._metrics = None

@@ -10,6 +10,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 
+from exchange.cancellation import cancel_until_done
 from exchange.errors import ExchangeError, NotServing
 from exchange.model.command import RecordMembership
 from exchange.model.units import TEXT_MAX
@@ -42,7 +43,7 @@ class MembershipRecorder:
 
     def stop(self) -> None:
         """Write no more."""
-        self._task.cancel()
+        cancel_until_done(self._task)
 
     async def _run(self) -> None:
         while True:

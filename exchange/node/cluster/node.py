@@ -20,6 +20,7 @@ from pathlib import Path
 import msgspec
 
 from exchange import __version__
+from exchange.cancellation import cancel_until_done
 from exchange.config.address import join_address
 from exchange.config.cluster_config import ClusterConfig
 from exchange.config.node_config import NodeConfig, check_config
@@ -207,7 +208,7 @@ class ClusterNode:
         self._stopped = True
         self._recorder.stop()
         for task in filter(None, (self._watch, self._clocks)):
-            task.cancel()
+            cancel_until_done(task)
         async with self._turning:
             if self._host is not None:
                 await self._host.close()

@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from exchange import __version__
+from exchange.cancellation import cancel_until_done
 from exchange.config.address import join_address
 from exchange.config.node_config import BACKDATE_VARIABLE, NodeConfig, RetentionConfig
 from exchange.engine.capture import SnapshotBytes
@@ -268,7 +269,7 @@ class MarketHost:
     async def close(self) -> None:
         """Stop serving, answer what was admitted. Safe after a failed `open`."""
         for task in self._tasks:
-            task.cancel()
+            cancel_until_done(task)
         if self._tasks:
             await asyncio.wait(self._tasks)
         self._tasks = []

@@ -11,7 +11,6 @@ few at a time, with a pause after each, because new ones wait for that (docs/int
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import time
 from collections.abc import Callable, Mapping
@@ -19,6 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, Final, ParamSpec, TypeVar
 
+from exchange.cancellation import cancel_until_done
 from exchange.config.node_config import RetentionConfig
 from exchange.feeds.index.history import History
 from exchange.feeds.refdata.records import UnreadableRecord
@@ -103,10 +103,11 @@ class Pruner:
     async def stop(self) -> None:
         """End; what is deleted just now is finished, a segment that is being written is not."""
         if self._task is not None:
-            self._task.cancel()
+            cancel_until_done(self._task)
             self._archive.stop()
-            with contextlib.suppress(asyncio.CancelledError):
-                await self._task
+            await asyncio.wait([self._task])
+            if not self._task.cancelled():
+                self._task.result()
             self._task = None
         await asyncio.to_thread(self._worker.shutdown)
 

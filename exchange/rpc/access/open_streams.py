@@ -14,6 +14,7 @@ from typing import Any
 
 from grpc import aio
 
+from exchange.cancellation import cancel_until_done
 from exchange.errors import ClientFault
 from exchange.rpc.access.auth import PEER_KEY, Authenticator, Metadata, peer_address
 from exchange.rpc.access.principal import Principal
@@ -115,7 +116,7 @@ class OpenStreams:
         if stream.task is not None:
             if stream.ends_itself and (await asyncio.wait((stream.task,), timeout=SELF_END_S))[0]:
                 return
-            stream.task.cancel()
+            cancel_until_done(stream.task)
             await asyncio.wait((stream.task,))
         with suppress(aio.BaseError):  # AbortError is the rule; else its client has just gone
             await self._abort(stream.context, answer(refusal))

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
+from exchange.cancellation import cancel_until_done
 from exchange.redaction import describe
 from exchange.services.consolidator.config import FeedConfig
 from exchange.services.consolidator.sources import CLOSED, LIVE, STATES, Levels, Source, Tape
@@ -94,17 +95,14 @@ class Feed:
 
 
 async def together(*work: Coroutine[Any, Any, None]) -> None:
-    """Run all until one fails, and raise that error itself.
-
-    A TaskGroup loses a cancellation that coincides with a failure, and the feed would never stop.
-    """
+    """Run all until one fails, and raise that error itself."""
     tasks = [asyncio.create_task(each) for each in work]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_EXCEPTION)
     finally:
         ended = asyncio.gather(*tasks, return_exceptions=True)
-        while pending := [task for task in tasks if task.cancel()]:
-            await asyncio.wait(pending, timeout=CLEANUP_S)
+        if pending := [task for task in tasks if cancel_until_done(task, CLEANUP_S)]:
+            await asyncio.wait(pending)
         await ended
     for task in tasks:
         if task in done and not task.cancelled():

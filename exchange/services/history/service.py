@@ -115,7 +115,8 @@ class History:
 
     async def _until_checked(self) -> None:
         try:
-            await asyncio.wait_for(self._is_of_this_history.wait(), FRESH_S)
+            async with asyncio.timeout(FRESH_S):
+                await self._is_of_this_history.wait()
         except TimeoutError:
             text = "the history has not been compared with the log yet; see `exctl service list`"
             raise ClientFault("FAILED_PRECONDITION", text) from None

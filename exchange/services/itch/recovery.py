@@ -11,6 +11,7 @@ from ipaddress import ip_address, ip_network
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
+from exchange.cancellation import TaskGroup, cancel_until_done
 from exchange.feeds.readers import soupbintcp as soup
 from exchange.services.itch.mold import split_messages
 
@@ -91,7 +92,7 @@ class SoupServer:
                 raise soup.SoupError("this source is not allowed, or is above its rate")
             if self._connections > CONNECTIONS_MAX:
                 raise soup.SoupError(f"all {CONNECTIONS_MAX} connections are in use")
-            async with asyncio.TaskGroup() as tasks:
+            async with TaskGroup() as tasks:
                 await self._converse(reader, writer, session, tasks)
         except* (soup.SoupError, OSError) as errors:
             log.debug("closing %s: %s", peer, errors.exceptions[0])
@@ -108,7 +109,7 @@ class SoupServer:
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
         session: soup.ServerSession,
-        tasks: asyncio.TaskGroup,
+        tasks: TaskGroup,
     ) -> None:
         sender = None
         while not (session.is_closed or reader.at_eof()):
@@ -123,7 +124,7 @@ class SoupServer:
                 if sequence := self._answer(login, session, writer):
                     sender = tasks.create_task(self._send(sequence, session, writer))
         if sender:
-            sender.cancel()
+            cancel_until_done(sender)
 
     def _answer(
         self, login: soup.Login, session: soup.ServerSession, writer: asyncio.StreamWriter

@@ -16,6 +16,7 @@ from exchange.api.v1 import shard_service_pb2 as pb
 from exchange.api.v1.admin_service_pb2 import Account, Member
 from exchange.api.v1.record_service_pb2 import Record
 from exchange.api.v1.shard_service_pb2_grpc import ShardServiceStub
+from exchange.cancellation import TaskGroup
 from exchange.client import AsyncClient, ClientError
 from exchange.client.errors import ignoring
 from exchange.client.messages import RunawayLimits
@@ -52,7 +53,7 @@ async def run_mirror(client: AsyncClient, alarm: Alarm) -> None:
     """Run until cancelled. `client` may point at any shard."""
     directory, followed = client.shard_directory, set[str]()
     controls = Controls(client, alarm)
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         while True:
             try:
                 if not directory.shards or await _has_changed(client):

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 
+from exchange.cancellation import cancel_until_done
 from exchange.client.feeds.events import Page
 
 PAGES_AHEAD = 32
@@ -45,5 +46,5 @@ async def joined(pages: AsyncGenerator[Page, None]) -> AsyncGenerator[Page, None
             following = error or await queue.get()
         raise following
     finally:
-        reading.cancel()
+        cancel_until_done(reading)
         await asyncio.wait([reading])

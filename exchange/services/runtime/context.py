@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar
 from prometheus_client import CollectorRegistry
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent, PackedAccessEvents
+from exchange.cancellation import cancel_until_done
 from exchange.client.feeds.events import Position
 from exchange.config.address import join_address
 from exchange.engine.port import Engine
@@ -402,7 +403,7 @@ class Context(Clients, Generic[C]):
         self.failure.cancel()
         while self._tasks:
             for task in self._tasks:
-                task.cancel()
+                cancel_until_done(task)
             await asyncio.wait(self._tasks)
         await self.cleanup.aclose()
 

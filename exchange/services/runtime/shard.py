@@ -8,6 +8,7 @@ from contextlib import aclosing
 from functools import lru_cache
 from typing import Any, TypeVar
 
+from exchange.cancellation import cancel_until_done
 from exchange.client import (
     AsyncClient,
     ClientError,
@@ -331,4 +332,4 @@ async def while_up(shards: Sequence[Shard], work: Coroutine[Any, Any, T]) -> T |
             await asyncio.wait([task], timeout=RETRY_S)
         return task.result() if task.done() else None
     finally:
-        task.cancel()
+        cancel_until_done(task)

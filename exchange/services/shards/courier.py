@@ -12,6 +12,7 @@ from functools import partial
 from itertools import groupby
 
 from exchange.api.v1.shard_transfer_service_pb2 import FundsInFlight
+from exchange.cancellation import TaskGroup
 from exchange.client import AsyncClient, ClientError
 from exchange.client.calls.symbol_move import finish_move
 from exchange.client.errors import RefusedError
@@ -28,7 +29,7 @@ ATTENDED_S = 5.0
 
 async def run_courier(client: AsyncClient, alarm: Callable[[str, str], None]) -> None:
     """Run until cancelled. `client` may point at any shard."""
-    async with asyncio.TaskGroup() as group:
+    async with TaskGroup() as group:
         courier, watcher = _Courier(client, alarm, group), Watcher(client, alarm)
         while True:
             courier.start("shard list", client.refresh_shards)
@@ -42,7 +43,7 @@ async def run_courier(client: AsyncClient, alarm: Callable[[str, str], None]) ->
 
 class _Courier:
     def __init__(
-        self, client: AsyncClient, alarm: Callable[[str, str], None], group: asyncio.TaskGroup
+        self, client: AsyncClient, alarm: Callable[[str, str], None], group: TaskGroup
     ) -> None:
         self._client, self._alarm, self._group = client, alarm, group
         self._running: set[str] = set()

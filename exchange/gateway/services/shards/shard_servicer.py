@@ -156,7 +156,8 @@ class ShardServicer:
         after = request.after_seq
         if after == self._shared_seq:
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._shards.changed.wait(), WAIT_S)
+                async with asyncio.timeout(WAIT_S):
+                    await self._shards.changed.wait()
         response = pb.ReadSharedStateResponse(header=response_header(self._core), seq=after)
         is_known = self._start_seq <= after <= self._core.last_seq
         changes = self._shards.changes_after(after) if is_known else None

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from exchange.api.v1 import common_pb2 as api
+from exchange.cancellation import TaskGroup
 from exchange.client import AsyncClient, ClientError, new_id
 from exchange.feeds.refdata.directory import Directory
 from exchange.link.commands import PlainCancel, PlainCommand, PlainOrder
@@ -70,7 +71,7 @@ class LiveMaker:
                     self._client.order_session(
                         cancel_on_disconnect=True, reconnect=False
                     ) as session,
-                    asyncio.TaskGroup() as tasks,
+                    TaskGroup() as tasks,
                 ):
                     self._take(await anext(pages), account)
                     self.open.clear()

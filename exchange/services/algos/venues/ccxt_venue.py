@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any
 
+from exchange.cancellation import cancel_until_done
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import parse_decimal
 from exchange.model.notation.price_scale import shown_price
@@ -100,7 +101,7 @@ class CcxtVenue:
     async def close(self) -> None:
         """Disconnect."""
         if self._loading:
-            self._loading.cancel()
+            cancel_until_done(self._loading)
         await self._client.close()
 
     @asynccontextmanager

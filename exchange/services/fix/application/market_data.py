@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.market_data_service_pb2 import PriceLevel, Trade
 from exchange.api.v1.market_product_service_pb2 import MarketStatistics
+from exchange.cancellation import TaskGroup
 from exchange.client import OverloadedError, UnavailableError
 from exchange.client.feeds.local_book import Level
 from exchange.fix.codec import Field, Message, timestamp
@@ -103,7 +104,7 @@ class MarketData(Desk):
 
 
 async def _follow(views: list[_View]) -> None:
-    async with asyncio.TaskGroup() as tasks:
+    async with TaskGroup() as tasks:
         for view in views:
             tasks.create_task(view.follow(tasks))
 
@@ -138,10 +139,10 @@ class _View:
         await self._begin(seq, None)
         await self._peer.pace()
 
-    async def follow(self, tasks: asyncio.TaskGroup) -> None:
+    async def follow(self, tasks: TaskGroup) -> None:
         await (self._follow_orders(tasks) if self._is_by_order else self._follow_levels(tasks))
 
-    async def _begin(self, seq: int, tasks: asyncio.TaskGroup | None) -> None:
+    async def _begin(self, seq: int, tasks: TaskGroup | None) -> None:
         """Send the snapshot, and with `tasks` follow what is not in the book."""
         if wanted := self._types & STATISTICS:
             (statistics,) = await self._peer.client.statistics(self._symbol)
@@ -156,7 +157,7 @@ class _View:
         if tasks and wanted:
             tasks.create_task(self._follow_statistics(wanted))
 
-    async def _follow_levels(self, tasks: asyncio.TaskGroup) -> None:
+    async def _follow_levels(self, tasks: TaskGroup) -> None:
         is_first = True
         async with self._peer.client.watch_book(self._symbol) as books:
             async for book in books:
@@ -169,7 +170,7 @@ class _View:
                     self._send_changes(old, self._book)
                 await self._peer.connection.writable.wait()
 
-    async def _follow_orders(self, tasks: asyncio.TaskGroup) -> None:
+    async def _follow_orders(self, tasks: TaskGroup) -> None:
         """A new snapshot of the service, as after a failover, is sent as one too."""
         is_first, is_loading = True, False
         async with self._peer.client.watch_book_orders(self._symbol) as messages:

@@ -16,6 +16,7 @@ from weakref import WeakValueDictionary
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import MassCancelReport
+from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient, ClientError, OverloadedError, UnavailableError
 from exchange.client.orders.report_tail import report_pages
 from exchange.model.orders.forced import FORCED_SOURCES
@@ -195,7 +196,7 @@ class Feed:
         if not self._followers:
             self.has_ended = True
             self.started.set()
-            self._task.cancel()
+            cancel_until_done(self._task)
 
     async def _run(self) -> None:
         try:

@@ -13,6 +13,7 @@ from exchange.api.v1.common_pb2 import (
     REJECT_REASON_LIMIT_REACHED,
     REJECT_REASON_UNKNOWN_SYMBOL,
 )
+from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.fix.codec import FIX42, FIXT11, Field, Message, fields, precise_timestamp
@@ -214,13 +215,13 @@ class Peer:
         """End a subscription. Raises RefusalError if there is none."""
         if (found := self._subscriptions.pop((request[35], name), None)) is None:
             raise RefusalError(f"no subscription has the request id {name[:50]!r}")
-        found[0].cancel()
+        cancel_until_done(found[0])
 
     async def close(self) -> None:
         """End all tasks and the connection to the exchange."""
         while self._tasks:
             for task in self._tasks:
-                task.cancel()
+                task.cancel()  # cancellation: this loop repeats it, also for new tasks
             await asyncio.wait(self._tasks, timeout=1)
         await asyncio.gather(*(client.close() for client in {self.client, *self.clients.values()}))
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 from contextlib import aclosing
 from datetime import date, datetime, time, tzinfo
@@ -10,6 +9,7 @@ from datetime import date, datetime, time, tzinfo
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_history_service_pb2 import ListFillsRequest
 from exchange.api.v1.order_service_pb2 import ExecutionReport
+from exchange.cancellation import TaskGroup
 from exchange.fix.codec import Field, Message, timestamp_ns
 from exchange.fix.tags import Tag
 from exchange.model.market.instrument import Instrument
@@ -109,7 +109,7 @@ class TradeCapture(Desk):
         if is_snapshot:
             self._acknowledge(request, _COMPLETED, (748, count))
             return
-        async with asyncio.TaskGroup() as tasks:
+        async with TaskGroup() as tasks:
             for shard in self.peer.ctx.shards:
                 if shard.number in seqs and not (query.symbol and shard.is_down):
                     start = seqs[shard.number] + 1

@@ -225,7 +225,8 @@ class Reconciler:
     async def _ledger(self, request: Any) -> Any:
         """Call the clearing service. An outage is a refusal, which clients do not retry."""
         try:
-            return await asyncio.wait_for(self._ctx.client.call(request), LEDGER_S)
+            async with asyncio.timeout(LEDGER_S):
+                return await self._ctx.client.call(request)
         except InvalidRequestError:
             raise
         except (ClientError, TimeoutError) as error:

@@ -8,6 +8,7 @@ from contextlib import aclosing
 
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
+from exchange.cancellation import cancel_until_done
 from exchange.client import ClientError
 from exchange.rpc.access.access_gaps import gap_event
 from exchange.rpc.access.access_log import AccessLog, numbers_in, packed_events, unpacked
@@ -94,4 +95,4 @@ async def read_packed_access_events(
         raise page
     finally:
         for task in tasks:
-            task.cancel()
+            cancel_until_done(task)

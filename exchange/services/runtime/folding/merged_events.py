@@ -14,6 +14,7 @@ from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from typing import NamedTuple
 
+from exchange.cancellation import cancel_until_done
 from exchange.client import OverloadedError, UnavailableError
 from exchange.client.feeds.events import Position
 from exchange.model.batches.batch import EventBatch
@@ -122,4 +123,4 @@ async def merged_events(
                 await wait(5 * RETRY_S)
     finally:
         for task in tasks:
-            task.cancel()
+            cancel_until_done(task)

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.cancellation import cancel_until_done
 from exchange.errors import OperatorFault
 from exchange.rpc.access.access_gaps import GapMarker
 from exchange.services.runtime.access.authentication import Verifier
@@ -123,10 +124,11 @@ class ServiceHost:
         """Stop the services, deregister and disconnect."""
         await asyncio.gather(*(runner.stop() for runner in self.runners.values()))
         for task in self._tasks:
-            task.cancel()
+            cancel_until_done(task)
         await asyncio.gather(*self._tasks, return_exceptions=True)
         with suppress(TimeoutError):  # the cluster may have stopped first
-            await asyncio.wait_for(self._flush(), 2 * REPORT_S)
+            async with asyncio.timeout(2 * REPORT_S):
+                await self._flush()
         await self._cleanup.aclose()
 
     def _mark_gaps(self, name: str) -> None:

@@ -9,7 +9,6 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Coroutine, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -17,6 +16,7 @@ from typing import Any
 import msgspec
 import uvloop
 
+from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
 from exchange.rpc.access.open_files import raise_open_files
@@ -104,17 +104,20 @@ def run_host(
         loop, host = asyncio.get_running_loop(), ServiceHost(plan)
         task = loop.create_task(work(host))
         for number in (signal.SIGINT, signal.SIGTERM):
-            loop.add_signal_handler(number, task.cancel)
+            loop.add_signal_handler(number, cancel_until_done, task)
         if lifeline is not None:
-            loop.add_reader(lifeline, lambda: (loop.remove_reader(lifeline), task.cancel()))
+            loop.add_reader(
+                lifeline, lambda: (loop.remove_reader(lifeline), cancel_until_done(task))
+            )
         try:
-            with suppress(asyncio.CancelledError):
-                await task
+            await asyncio.wait([task])
+            if not task.cancelled():
+                task.result()
         finally:
             await stop_in_time(host)
 
     raise_open_files()
-    uvloop.run(main())
+    uvloop.run(leaving_no_tasks(main()))
 
 
 async def stop_in_time(host: ServiceHost) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 
 from exchange import __version__
 from exchange.api.v1.runtime_service_pb2 import Finding, ServiceStatus
+from exchange.cancellation import TaskGroup, cancel_until_done
 from exchange.client import ClientError
 from exchange.client.transport.backoff import Backoff
 from exchange.errors import NotServing, OperatorFault
@@ -191,10 +192,10 @@ class Runner:
                     self.restart()
 
     async def _run(self) -> None:
-        async with asyncio.TaskGroup() as tasks:
+        async with TaskGroup() as tasks:
             watch = tasks.create_task(self._watch_requests())
             await self._keep_running()
-            watch.cancel()
+            cancel_until_done(watch)
 
     async def _keep_running(self) -> None:
         backoff = Backoff(BACKOFF_S_FIRST, BACKOFF_S_MAX)
@@ -219,7 +220,8 @@ class Runner:
             if store_failed:
                 pause_s = max(pause_s, STANDBY_S)
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._restarting.wait(), pause_s)
+                async with asyncio.timeout(pause_s):
+                    await self._restarting.wait()
             if not self._stopping.is_set():
                 self._restarting.clear()
                 self.context = Context(self.name, self._shared, self.reporter.log)

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
 
+from exchange.cancellation import cancel_until_done
 from exchange.client import SeqNotAvailableError, UnavailableError
 from exchange.client.feeds.events import EventCursor, Position
 from exchange.engine.build import AUTO, build_engine
@@ -58,7 +59,7 @@ async def _download(link: ClusterLink, *, reference_only: bool) -> bytes:
             except UnavailableError as error:
                 log.warning("no snapshot from %s: %s", client.endpoints[0], error)
             finally:
-                fetch.cancel()
+                cancel_until_done(fetch)
         await asyncio.sleep(RETRY_S)
 
 

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from exchange.api.v1.shard_service_pb2 import Shard
+from exchange.cancellation import TaskGroup, cancel_until_done
 from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import SYMBOLS
 from exchange.services.runtime.link.cluster_link import RETRY_S, ClusterLink
@@ -71,7 +72,7 @@ class ShardLogs:
         while True:
             opened = self._wanted()
             self._others = [self._open(*entry) for entry in opened]
-            async with asyncio.TaskGroup() as group:
+            async with TaskGroup() as group:
                 tasks = [group.create_task(_keep_current(log)) for log in self._others]
                 while not all(map(_is_settled, self._others)):  # noqa: ASYNC110 - timed state
                     await asyncio.sleep(RETRY_S)
@@ -81,7 +82,7 @@ class ShardLogs:
                     await asyncio.sleep(LOOK_S)
                     self._share_directory()
                 for task in tasks:
-                    task.cancel()
+                    cancel_until_done(task)
 
     async def close(self) -> None:
         """Disconnect from the other shards, once no service uses them."""
@@ -117,7 +118,7 @@ def _is_settled(log: Log) -> bool:
 
 
 async def _keep_current(log: Log) -> None:
-    async with asyncio.TaskGroup() as tasks:
+    async with TaskGroup() as tasks:
         for node in log.link.nodes:
             tasks.create_task(log.link.keep_reporting(node))
         await log.reference.load()

@@ -18,6 +18,7 @@ from functools import partial
 from operator import attrgetter
 from typing import NamedTuple
 
+from exchange.cancellation import cancel_until_done
 from exchange.client import ClientError
 from exchange.client.feeds.events import EventCursor, Page, Position
 from exchange.model.batches.batch import EventBatch, having, raws_of
@@ -114,7 +115,7 @@ class SharedStream:
     async def close(self) -> None:
         """Stop reading, once no service runs."""
         if task := self._task:
-            task.cancel()
+            cancel_until_done(task)
             await asyncio.wait([task])
 
     def _hurry(self, reader: Reader) -> None:
@@ -154,7 +155,7 @@ class SharedStream:
         linger_ms = min((one.linger_ms for one in self._readers), default=-1)
         prefer = next((one.prefer for one in self._readers if one.prefer != STANDBY), STANDBY)
         if self._task and (linger_ms, prefer) != self._options:
-            self._task.cancel()
+            cancel_until_done(self._task)
             self._task = None
         if not self._readers:
             self._chunks.clear()

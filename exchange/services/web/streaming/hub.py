@@ -11,6 +11,7 @@ from itertools import islice
 import msgspec
 from aiohttp import WSCloseCode, web
 
+from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient
 from exchange.services.runtime import Context, Principal
 from exchange.services.runtime.ipc.shared_memory import Counts
@@ -197,7 +198,7 @@ class Hub:
         topic.users -= 1
         if not topic.users:
             self._forget(topic)
-            self._tasks.pop(topic).cancel()
+            cancel_until_done(self._tasks.pop(topic))
 
     def _forget(self, topic: Topic) -> None:
         key = (topic.source.name, topic.source.scope)
