@@ -20,7 +20,7 @@ FREE_PORTS_FILE = "free-ports"
 """Marks a data directory that was laid out or restored with --port 0, which is then its default."""
 
 _given: deque[int] = deque(maxlen=2_000)
-"""The ports handed out last. Their servers may not listen yet, so a probe would find them free."""
+"""The ports handed out last. Their servers may be down for longer than a reservation lasts."""
 
 
 def free_port() -> int:
@@ -35,7 +35,7 @@ def free_node_ports(count: int) -> list[int]:
     found: list[int] = []
     while len(found) < count:
         port = free_port()
-        if (ouch := port + OUCH_OFFSET) <= PORT_LAST and ouch not in _given and can_bind(ouch):
+        if (ouch := port + OUCH_OFFSET) <= PORT_LAST and ouch not in _given and _reserve(ouch):
             _given.append(ouch)
             found.append(port)
     return found
@@ -47,7 +47,7 @@ def free_ports(count: int) -> list[int]:
     found: dict[int, None] = {}
     for _ in range(PORT_ATTEMPTS * count):
         port = low + secrets.randbelow(high - low)
-        if port not in found and port not in _given and can_bind(port):
+        if port not in found and port not in _given and _reserve(port):
             found[port] = None
             _given.append(port)
         if len(found) == count:
@@ -64,6 +64,25 @@ def can_bind(port: int) -> bool:
         except OSError:
             return False
         return True
+
+
+def _reserve(port: int) -> bool:
+    """Claim a free port for a server that another process will start. False if it is not free.
+
+    A closed connection keeps the port in TIME_WAIT, for a minute on Linux. Servers bind it anyway,
+    with SO_REUSEADDR. This function binds without, so no other venue draws the port meanwhile.
+    """
+    with socket.socket() as listener:
+        try:
+            listener.bind((LOOPBACK, port))
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            listener.listen()
+        except OSError:
+            return False
+        with socket.create_connection((LOOPBACK, port)):
+            accepted, _ = listener.accept()
+            accepted.close()  # the side that closes first enters TIME_WAIT
+    return True
 
 
 def _first_ephemeral_port() -> int:

@@ -385,15 +385,15 @@ class Context(Clients, Generic[C]):
         from exchange.services.runtime.access.grpc_host import GrpcHost
 
         flat = [part for api in apis for part in (api if isinstance(api, tuple) else [api])]
-        if address := self.settings.grpc_listen.get(self.name):
-            host, port = self._checked(f"grpc_listen.{self.name}", address)
-        else:
-            with self._ports.bind(0) as probe:
-                host, port = probe.getsockname()
         pairs = list(zip(flat[::2], flat[1::2], strict=True))
         server = GrpcHost(self, self._shared.verifier, pairs, policies)
         self.cleanup.push_async_callback(server.stop)
-        port = await server.start(join_address(host, port))
+        if address := self.settings.grpc_listen.get(self.name):
+            host, port = self._checked(f"grpc_listen.{self.name}", address)
+            port = await server.start(join_address(host, port))
+        else:
+            host = listeners.LOOPBACK
+            port = await self._ports.start_server(server.start)
         self.spawn(server.keep_checking())
         self.spawn(server.carry_out_approved())
         self.publish("grpc", listeners.advertised(host, port, self.settings))

@@ -142,6 +142,7 @@ def test_a_cluster_does_not_start_on_the_ports_of_another(tmp_path: Path) -> Non
     nodes = lay_out(tmp_path / "data", 0)
     port = int(nodes[1].api.rpartition(":")[2])
     with socket.socket() as busy:
+        busy.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # as a node binds it
         busy.bind(("127.0.0.1", port))
         busy.listen()
         with pytest.raises(PortTaken, match=f"port {port} of n2 is taken"):

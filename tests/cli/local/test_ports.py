@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import socket
+import subprocess
+import sys
+
 from cli.local.ports import free_node_ports, free_port, free_ports
 from exchange.services.runtime.access.listeners import RememberedPorts
 
@@ -21,3 +25,12 @@ def test_a_service_keeps_its_free_port_apart_from_its_usual_one(tmp_path):
         with RememberedPorts(tmp_path / "ports.json", free_ports=free).bind(usual) as listener:
             ports.append(listener.getsockname()[1])
     assert usual == ports[0] == ports[3] != ports[1] == ports[2]
+
+
+def test_another_process_does_not_get_a_port_whose_server_has_yet_to_listen():
+    ours = free_ports(500)
+    program = "from cli.local.ports import free_ports; print(*free_ports(500))"
+    theirs = subprocess.check_output([sys.executable, "-c", program]).split()
+
+    assert not set(ours) & set(map(int, theirs))
+    socket.create_server(("127.0.0.1", ours[0])).close()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import json
 import socket
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -70,15 +71,39 @@ class RememberedPorts:
 
     def bind(self, usual_port: int) -> socket.socket:
         """Listen on loopback: on the port of last time, else the usual one, else any."""
+        key, preferred_port = self._next_listener(usual_port)
+        listener = bind(LOOPBACK, preferred_port, or_any=True)
+        self._remember(key, listener.getsockname()[1])
+        return listener
+
+    async def start_server(self, start: Callable[[str], Awaitable[int]]) -> int:
+        """As `bind`, for a server that opens its own socket. Returns the port.
+
+        `start` takes HOST:PORT and returns the bound port, or raises OperatorFault.
+        """
+        key, preferred_port = self._next_listener(0)
+        try:
+            port = await start(join_address(LOOPBACK, preferred_port))
+        except OperatorFault:
+            if not preferred_port:
+                raise
+            log.info("port %d is taken; listening on a free one", preferred_port)
+            port = await start(join_address(LOOPBACK, 0))
+        self._remember(key, port)
+        return port
+
+    def _next_listener(self, usual_port: int) -> tuple[str, int]:
+        """Its key in the file, and the port to try first."""
         self._count += not usual_port
         key = str(usual_port or f"free-{self._count}")
         if usual_port and self._free_ports:
             key, usual_port = f"instead-of-{usual_port}", 0
-        listener = bind(LOOPBACK, self._ports.get(key, usual_port), or_any=True)
-        if self._ports.get(key) != (port := listener.getsockname()[1]):
+        return key, self._ports.get(key, usual_port)
+
+    def _remember(self, key: str, port: int) -> None:
+        if self._ports.get(key) != port:
             self._ports[key] = port
             try:
                 self._path.write_text(json.dumps(self._ports))
             except OSError as error:
                 log.warning("port %d may change at the next start: %s", port, error)
-        return listener

@@ -26,10 +26,14 @@ class Copies:
         """
         cells = self._cells
         with self._listening.locked():
-            if not any(cells[1:]):
+            if any(cells[1:]):
+                listener = shared(cells[0])
+            else:
                 with alone() as probe:
                     cells[0] = probe.getsockname()[1]
-            listener = shared(cells[0])
+                    # The probe holds the port until the listener has it.
+                    probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+                    listener = shared(cells[0])
             cells[1 + self.counts.column] = 1
         return listener
 
