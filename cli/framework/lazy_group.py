@@ -35,11 +35,21 @@ class Lazy(NamedTuple):
 
 
 class LazyGroup(click.Group):
-    """A click group with a table of commands to import on use."""
+    """A click group with a table of commands to import on use.
 
-    def __init__(self, *args: Any, table: Mapping[str, Lazy], **kwargs: Any) -> None:
+    `sections` divides the table under headings for the help.
+    """
+
+    def __init__(
+        self,
+        *args: Any,
+        table: Mapping[str, Lazy],
+        sections: Mapping[str, Mapping[str, Lazy]] | None = None,
+        **kwargs: Any,
+    ) -> None:
         super().__init__(*args, **kwargs)
         self._table = table
+        self._sections = sections or {"Commands": table}
         self.context_settings["token_normalize_func"] = lambda word: word.lower().replace("_", "-")
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
@@ -116,8 +126,11 @@ class LazyGroup(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the table without importing anything."""
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, row.summary) for name, row in self._table.items()])
+        width = max(map(len, self._table), default=0)
+        for heading, commands in self._sections.items():
+            rows = [(name.ljust(width), command.summary) for name, command in commands.items()]
+            with formatter.section(heading):
+                formatter.write_dl(rows)
 
 
 def _drop_output() -> None:

@@ -14,7 +14,7 @@ from typing import Any
 import click
 import pytest
 
-from cli.exctl import TABLE, main
+from cli.exctl import SECTIONS, TABLE, main
 from exchange import __version__
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE
@@ -387,6 +387,14 @@ def test_the_data_directory_is_read_beside_the_running_node(exctl: Exctl, up: Up
     assert len({row["log_index"] for row in rows}) == report["facts"]["log_entries"]
     assert rows[0]["kind"] == "EPOCH_STARTED"
     assert len(exctl("journal", "dump", *data, "--from", "2", "--to", "3").stdout.splitlines()) == 2
+
+
+def test_help_lists_every_command_once_under_a_task() -> None:
+    output = run("--help").output
+    listing = output[output.index("Check health:") :]
+
+    assert re.findall(r"^(\S.*):$", listing, re.MULTILINE) == list(SECTIONS)
+    assert re.findall(r"^  (\S+)", listing, re.MULTILINE) == list(TABLE)
 
 
 def paths() -> list[tuple[str, ...]]:
