@@ -7,7 +7,7 @@ from functools import partial
 
 from exchange.client import AsyncClient
 from exchange.model.store.namespaces import SETTINGS
-from exchange.model.venue.editions import DEFAULTS, Value, default_of, parse_edition
+from exchange.model.venue.editions import VENUE_KEYS, Value, default_of, parse_edition
 from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, EDITION
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.document import Venue
@@ -37,7 +37,7 @@ def plan_edition(changes: Changes, venue: Venue) -> None:
         changes.needs_rules_10(EDITION)
     before: Values = {EDITION: state.named_edition or "none"}
     after: Values = {EDITION: new}
-    for key in DEFAULTS:
+    for key in VENUE_KEYS:
         was, now = default_of(state.edition, key), default_of(new, key)
         if was != now and key not in state.overrides:
             before[key], after[key] = was, now

@@ -27,7 +27,7 @@ def show(app: App) -> None:
     Example:
       exctl edition show
     """
-    from exchange.model.venue.editions import DEFAULTS, default_of, edition_notice, parse_edition
+    from exchange.model.venue.editions import VENUE_KEYS, default_of, edition_notice, parse_edition
     from exchange.venue.edition import configured_overrides
 
     async def read(client: AsyncClient) -> tuple[Any, dict[str, Any]]:
@@ -42,7 +42,7 @@ def show(app: App) -> None:
             "value": explicit.get(key, default_of(name, key)),
             "source": "explicit" if key in explicit else "edition",
         }
-        for key in DEFAULTS
+        for key in VENUE_KEYS
     ]
     if app.output.is_table:
         app.output.note(edition_notice(name, is_named=answer.is_named))

@@ -12,6 +12,8 @@ from exchange.model.versions.rules_version import RULES_9, RULES_10, RULES_12
 
 EDITIONS: Final = ("0.2", "0.3", "0.4", "0.5")
 NEWEST_EDITION: Final = EDITIONS[-1]
+LIBRARY_EDITION: Final = "0.4"
+"""That of a simulation, backtest or test venue which names none."""
 OLDEST_RULES: Final = {"0.2": RULES_9, "0.3": RULES_9, "0.4": RULES_10, "0.5": RULES_12}
 """The rules version that a venue needs before it can name an edition.
 
@@ -140,8 +142,31 @@ DEFAULTS: Final = {
         "a regulatory report that breaks a content rule is refused",
         is_safeguard=True,
     ),
+    "paper_single_listing": Default(
+        _FROM_04, "a paper venue does not also list a recorded perpetual as a spot market"
+    ),
+    "sim_rules": Default(
+        ("9", "10", "newest", "newest"), "a simulation or backtest runs the newest rules version"
+    ),
+    "backtest_feed_latency": Default(
+        _since("0.4", before="1ms", after="recorded"), "market data arrives at its recorded time"
+    ),
+    "backtest_dbn_time": Default(
+        _since("0.4", before="ts_recv", after="ts_event"), "DBN events have the exchange's time"
+    ),
+    "backtest_contract_terms": Default(
+        _FROM_04, "Tardis symbols imply a contract's size, a swap's currency and Huobi's inverses"
+    ),
+    "backtest_tape_fills": Default(
+        _FROM_04, "in data with only trades, market orders fill, and trades without a side count"
+    ),
+    "backtest_first_trades": Default(_FROM_04, "a strategy gets the trades of its first instant"),
 }
 """A key with a dot is TABLE.KEY of services.toml or, for `ouch`, of node.toml."""
+VENUE_KEYS: Final = tuple(
+    key for key in DEFAULTS if not key.startswith(("paper_", "sim_", "backtest_"))
+)
+"""The settings that a running venue follows."""
 
 
 def default_of(edition: str, key: str) -> Value:
@@ -182,6 +207,14 @@ def parse_edition(given: object) -> str:
     if name not in EDITIONS:
         raise ValueError(f"{text[:40]!r} is not a known edition; choose {', '.join(EDITIONS)}")
     return name
+
+
+def library_edition(given: object) -> str:
+    """The `edition` argument of a simulation, backtest or test venue. Raises ValueError."""
+    try:
+        return LIBRARY_EDITION if given is None else parse_edition(given)
+    except ValueError as error:
+        raise ValueError(f"edition: {error}") from None
 
 
 def edition_notice(edition: str, *, is_named: bool) -> str:
