@@ -425,3 +425,11 @@ def test_every_command_has_help_with_an_example(path: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
 def test_completion_is_a_script(shell: str) -> None:
     assert "_EXCTL_COMPLETE" in run("completion", shell).stdout
+
+
+def test_status_starts_without_importing_the_event_codec() -> None:
+    program = "import sys, cli.commands.operations.status, exchange.client; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+
+    assert "exchange.client.calls.service" in modules
+    assert "exchange.model.batches.event_scan" not in modules

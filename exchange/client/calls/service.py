@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
 from functools import partial
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 import grpc
 
@@ -14,7 +14,6 @@ from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.api.v1.index import PER_SHARD_HOSTS
 from exchange.api.v1.options_pb2 import Rules
 from exchange.client.errors import Fault, UnavailableError, error_of, read_fault
-from exchange.client.feeds.events import EventCursor, Page, Position
 from exchange.client.shards.calls import first_answer
 from exchange.client.shards.routing import ShardRouting
 from exchange.client.shards.services import shards_of
@@ -25,8 +24,11 @@ from exchange.client.transport.streams import (
     messages_of,
     read_message,
 )
-from exchange.model.batches.event_scan import Kinds
 from exchange.rpc.catalogue import rpc_of
+
+if TYPE_CHECKING:
+    from exchange.client.feeds.events import Page, Position
+    from exchange.model.batches.event_scan import Kinds
 
 REGISTRATION_S = 2.0
 """Every running service registers with a newly started node within this time."""
@@ -67,6 +69,8 @@ class ServiceCalls(ShardRouting):
 
         With `kinds`, a page without batches comes only after `quiet_ms` without any page.
         """
+        from exchange.client.feeds.events import EventCursor  # noqa: PLC0415 - slow to import
+
         cursor, stub = (
             EventCursor(after, kinds, linger_ms, quiet_ms),
             self._route.stub("EventService"),
