@@ -6,6 +6,8 @@ from functools import cache
 
 from exchange.engine.port import ENGINE_NAMES, REFERENCE, Engine
 from exchange.engine.reference.engine import ReferenceEngine
+from exchange.engine.reference.snapshot.canonical import encode_state
+from exchange.engine.reference.state import State
 from exchange.errors import OperatorFault
 from exchange.native.built_from import load_fresh, why_absent
 
@@ -37,6 +39,13 @@ def build_engine(name: str) -> Engine:
     if name == REFERENCE:
         return ReferenceEngine()
     return _native_engine()
+
+
+def genesis_snapshot(rules_version: int) -> bytes:
+    """The snapshot of an engine that has applied nothing and runs this rules version."""
+    state = State()
+    state.rules_version = rules_version
+    return encode_state(state)
 
 
 def _native_engine() -> Engine:

@@ -18,10 +18,12 @@ from exchange.model.money.risk import FIXED_FEE_DECIMALS, CashDirection, FeeSche
 from exchange.model.money.risk_command import AdjustCash, SetAccountLimits, SetFeeSchedule
 from exchange.model.orders.order_limits import LIST_SIZES
 from exchange.model.orders.terms import NO_TERMS, NOTHING_CHANGED
+from exchange.model.venue.editions import library_edition
 from exchange.scenario.venue import START_NS
 from exchange.sim import arguments as a
 from exchange.sim import commands, native
 from exchange.sim.directory import units_of
+from exchange.sim.edition import edition_of, opening_commands, select_rules
 from exchange.sim.generated import AllTerms, Changeable
 from exchange.sim.log import OPERATOR, Log
 from exchange.sim.perpetuals import Perpetuals
@@ -59,14 +61,24 @@ class Market(RiskControls, Perpetuals):
         engine: "native", "reference", or "auto" for the fastest one installed.
         start_ns: the clock's first reading, in nanoseconds since 1970.
         record: keep all events until `drain` is called.
+        edition: selects the defaults, such as "0.5". Without one they are those of 0.4.
     """
 
     def __init__(
-        self, engine: str = AUTO, *, start_ns: int = START_NS, record: bool = False
+        self,
+        engine: str = AUTO,
+        *,
+        start_ns: int = START_NS,
+        record: bool = False,
+        edition: str | None = None,
     ) -> None:
         a.check_names("engine", [engine], (AUTO, *ENGINE_NAMES))
-        self._attach(build_engine(engine), record=record)
-        self.advance_to(a.unsigned("start_ns", start_ns))
+        edition = library_edition(edition)
+        new_engine = build_engine(engine)
+        select_rules(new_engine, edition)
+        self._attach(new_engine, record=record)
+        self._log.run_timers(a.unsigned("start_ns", start_ns))
+        self._log.append(opening_commands(new_engine, edition))
 
     def _attach(self, engine: Engine, *, record: bool) -> None:
         self._log = Log(engine, record=record)
@@ -328,6 +340,11 @@ class Market(RiskControls, Perpetuals):
         self._attach(Market.restore(snapshot).engine, record=record)
 
     # Views
+
+    @property
+    def edition(self) -> str:
+        """The edition whose defaults apply."""
+        return edition_of(self.engine)
 
     @property
     def engine(self) -> Engine:

@@ -1,0 +1,44 @@
+"""The edition of a simulated market. It is part of the engine's state, so copies keep it."""
+
+from __future__ import annotations
+
+import msgspec
+
+from exchange.engine.build import genesis_snapshot
+from exchange.engine.port import Engine
+from exchange.model.command import Command
+from exchange.model.store.namespaces import SETTINGS
+from exchange.model.store.record_store import PutRecord
+from exchange.model.venue.editions import LIBRARY_EDITION, default_of, implied_edition
+from exchange.model.versions.rules_version import RULES_11
+from exchange.sim.log import OPERATOR
+
+RECORD_KEY = "sim_edition"
+"""Not a venue's edition record, which would turn on price protection."""
+
+
+def select_rules(engine: Engine, edition: str) -> None:
+    """Give an unused engine the rules version of an edition."""
+    rules = default_of(edition, "sim_rules")
+    if rules != "newest":
+        engine.restore(genesis_snapshot(int(rules)))
+
+
+def opening_commands(engine: Engine, edition: str) -> list[Command]:
+    """The first log entry.
+
+    Editions up to 0.4 need no record, so their events keep the released sequence numbers.
+    """
+    if edition == edition_of(engine):
+        return []
+    return [PutRecord(0, SETTINGS, RECORD_KEY, msgspec.json.encode(edition), "", OPERATOR)]
+
+
+def edition_of(engine: Engine) -> str:
+    """The recorded edition, or else the one that the rules version implies."""
+    for record in engine.records(SETTINGS, RECORD_KEY, 1):
+        if record.key == RECORD_KEY:
+            return msgspec.json.decode(record.value, type=str)
+    if engine.rules_version < RULES_11:
+        return implied_edition(engine.rules_version)
+    return LIBRARY_EDITION
