@@ -87,6 +87,18 @@ def guess_terms(key: Key) -> Terms:
     return {"kind": kind} if is_derivative else {}
 
 
+def guess_basic_terms(key: Key) -> Terms:
+    """The guesses of edition 0.3, which knows no contract sizes, linear swaps or Huobi."""
+    symbol = key.symbol.upper()
+    terms: Terms = {"currency": "USD", "multiplier": 1, "base_asset": "", "inverse": False}
+    inverse = _INVERSE.fullmatch(f"{key.venue}:{symbol}")
+    if inverse and not key.venue.startswith("huobi"):
+        return terms | {"inverse": True, "base_asset": "".join(inverse.groups(""))}
+    if pair := _PAIR.fullmatch(symbol):
+        return terms | {"base_asset": pair[1], "currency": pair[2]}
+    return terms
+
+
 def checked_terms(given: Mapping[str, Any]) -> Terms:
     """Fields of `Contract` from a user's values. Raises ValueError."""
     terms = {name.strip().lower().replace("-", "_"): value for name, value in given.items()}

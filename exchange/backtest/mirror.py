@@ -116,6 +116,10 @@ class Mirror:
         if not self.is_open and not self._is_halted and self.best(BID) < self.best(ASK):
             self._reopen()
 
+    def ignore_unsided_trades(self) -> None:
+        """Let a trade without an aggressor fill no order, even if the data has no book."""
+        self._has_book = True
+
     def best(self, side: int) -> int:
         """The best recorded price; beyond every price if the side is empty."""
         levels = self._levels[side]

@@ -19,6 +19,7 @@ from exchange.backtest.simulated import COIN_PLACES, SimulatedVenue
 from exchange.backtest.strategy import Fill
 from exchange.model.enums import AssetClass
 from exchange.model.notation.decimals import decimal_of, trimmed_text
+from exchange.model.venue.editions import LIBRARY_EDITION
 from exchange.schedule.moments import show_moment
 from exchange.sim.arguments import check_names, nanoseconds
 from exchange.sim.results import CASH
@@ -79,6 +80,11 @@ class Results:
     settings: dict[str, Any] = field(default_factory=dict, repr=False)
     notes: list[str] = field(default_factory=list)
     swept: dict[str, Any] = field(default_factory=dict)
+
+    @property
+    def edition(self) -> str:
+        """The edition whose defaults the run had."""
+        return str(self.settings.get("edition", LIBRARY_EDITION))
 
     @property
     def return_pct(self) -> float | None:

@@ -21,7 +21,7 @@ from exchange.backtest.marks import Marks
 from exchange.backtest.messages import Contract
 from exchange.backtest.mirror import UNLIMITED
 from exchange.backtest.readers.recording import Recording
-from exchange.backtest.replay.bookless import Bookless
+from exchange.backtest.replay.bookless import Bookless, fills_without_book
 from exchange.backtest.replay.perpetual import MarginedPerpetual
 from exchange.backtest.replay.player import Player, blocks_of, player_for
 from exchange.backtest.replay.recorded_orders import RecordedOrders
@@ -33,6 +33,7 @@ from exchange.model.money.perpetual import LEVERAGE_MAX
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.orders.retirement import IdWindow, SetIdWindow
 from exchange.model.units import DAY_NS, LARGE_QTY_MAX, NS_PER_S
+from exchange.model.venue.editions import default_of, library_edition
 from exchange.scenario.venue import START_NS
 from exchange.schedule.moments import show_moment
 from exchange.sim import Market, Result
@@ -53,13 +54,15 @@ class Backtest:
     Args:
         recordings: from `open_recordings`.
         feed_latency: from the engine to the strategy's market data. A latency is a duration, or
-            a range such as "1ms..3ms". By default data arrives when it was recorded, or after 1 ms.
+            a range such as "1ms..3ms". With "recorded", the default since edition 0.4, data
+            arrives when it was recorded, or else after 1 ms.
         order_latency: of an order to the engine, and again of its report.
         terms: by symbol, further arguments of `Market.add_instrument` for a recording.
         seed: of the latencies and the agents' timers.
         engine: as for `Market`.
         capital: the strategy's money at the start.
         leverage: makes the capital the cross margin of the perpetuals, which can be liquidated.
+        edition: selects the defaults, such as "0.5". Without one they are those of 0.4.
 
     Attributes:
         market: the `exchange.sim` market. Set fees, and the limits and funds of the member
@@ -77,13 +80,20 @@ class Backtest:
         engine: str = "auto",
         capital: a.Number = 0,
         leverage: int = 0,
+        edition: str | None = None,
     ) -> None:
+        self._edition = library_edition(edition)
         self._recordings = list(recordings)
         if not all(hasattr(one, "first_ns") for one in self._recordings):
             given = type(recordings).__name__
             raise TypeError(f"this {given} holds no recordings; pass open_recordings(data)")
+        self._recordings = [recording.for_edition(self._edition) for recording in self._recordings]
+        if feed_latency is None:
+            feed_latency = str(default_of(self._edition, "backtest_feed_latency"))
+        if feed_latency == "recorded":
+            feed_latency = None
         first_ns = min((one.first_ns for one in self._recordings), default=START_NS)
-        self._market = Market(engine, start_ns=first_ns)
+        self._market = Market(engine, start_ns=first_ns, edition=self._edition)
         self._market.apply(SetIdWindow(ID_WINDOW, "", OPERATOR))
         self._venue = SimulatedVenue(self._market)
         self.market: Market = SharedMarket(
@@ -202,6 +212,7 @@ class Backtest:
             "leverage": self._leverage or None,
             "agents": agents,
             "seed": self._seed,
+            "edition": self._edition,
         }
         if self._capital:
             recorder.add_capital(self._capital)
@@ -226,10 +237,12 @@ class Backtest:
         venue, symbol = self._venue, recording.contract.symbol
         orders = self._recorded[symbol]
         orders.followers.append(partial(venue.follow_bar, symbol))
-        if not recording.has_book:
+        if fills_without_book(recording, self._edition):
             self._bookless[symbol] = Bookless(
                 venue, own, orders, uses_bars=not recording.has_trades
             )
+        elif not recording.has_book:
+            orders.ignores_unsided_trades = True
         if view := self._market.engine.perpetual(self._market.instrument(symbol).instrument_id):
             price = partial(self._marks.of, symbol)
             one = MarginedPerpetual(venue, recording, orders, view.terms, price)

@@ -10,6 +10,7 @@ from typing import Any
 from msgspec.structs import asdict
 
 from exchange.backtest.readers.recording import Recording
+from exchange.backtest.replay.bookless import fills_without_book
 from exchange.backtest.results import Results
 from exchange.backtest.strategy import Session, Strategy
 from exchange.model.money.risk import FIXED_FEE_DECIMALS, FeeSchedule
@@ -71,9 +72,14 @@ def notes(
                 f"{symbol}: sources that overlap were merged ({', '.join(one.overlapping):.200}); "
                 "if they are different instruments, give each a symbol column"
             )
-        if not one.has_book:
+        if fills_without_book(one, results.edition):
             price = "the next trade's price" if one.has_trades else "the open of their bar"
             yield f"{symbol}: the data has no book, so market orders fill whole at {price}"
+        elif not one.has_book:
+            yield (
+                f"{symbol}: the data has no book, so only resting orders fill under edition "
+                f"{results.edition}"
+            )
         elif not one.has_trades:
             yield (
                 f"{symbol}: the data has no trades, so stops do not trigger, and a resting order "

@@ -24,6 +24,7 @@ from exchange.model.money.risk_event import VariationSettled
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.term_table import NAMED_TERMS, Unit
 from exchange.model.orders.terms import NO_TERMS
+from exchange.model.venue.editions import default_of
 from exchange.sim import Book, Level, Market, Result, Trade, commands
 from exchange.sim import arguments as a
 from exchange.sim.directory import units_of
@@ -371,7 +372,7 @@ class SimulatedSession(Session):
         if self.is_started:
             self.publish_books_soon()
             self.feed.send_trade(trade.symbol, self.deliver_trade, trade)
-        else:
+        elif default_of(self._market.edition, "backtest_first_trades"):
             self._early.append(trade)
 
     def publish_books(self) -> None:

@@ -14,6 +14,7 @@ from chaos.checks.journal_reader import entries
 from exchange.client import instrument
 from exchange.config.node_config import OuchConfig
 from exchange.engine.build import BUILT_ENGINES, build_engine
+from exchange.model.venue.editions import default_of
 from tests.cli.conftest import Exctl, Up, exchange, own_settings  # noqa: F401
 from tests.compatibility.interfaces import breaks, describe
 from tests.compatibility.visitor import ONE_PROCESS, extract, relocate
@@ -52,13 +53,15 @@ def test_commands_flags_config_keys_and_python_names_remain(release, present):
         default = python["exchange.client"]["instrument"]["max_order_qty"].pop("default")
         coin = instrument("A", "crypto", currency="USD", mic="XLCK", tick_size=1)
         assert coin.max_order_qty == default
-    if release == "0.3.0":  # it showed data before its recorded arrival; without one it still holds
-        del released["python"]["exchange.backtest"]["Backtest"]["()"]["feed_latency"]["default"]
-        del released["commands"]["exchange"]["backtest"]["--feed-latency"]["default"]
     if release == "0.3.0":  # these now follow the edition, which must give the released default
         for key in ("strict", "day_events"):
             default = released["config"]["ouch"]["keys"][key].pop("default")
             assert OuchConfig().is_on(f"ouch.{key}", "0.3") == default
+        for latency in (
+            released["python"]["exchange.backtest"]["Backtest"]["()"]["feed_latency"],
+            released["commands"]["exchange"]["backtest"]["--feed-latency"],
+        ):
+            assert default_of("0.3", "backtest_feed_latency") == latency.pop("default")
 
     assert list(breaks(released, present)) == []
 

@@ -122,6 +122,13 @@ def test_every_file_gives_the_same_run_in_native_code_in_python_and_from_parquet
             assert maker(recordings) == native, paths
 
 
+def test_each_edition_gives_its_releases_result_on_es():
+    recordings = open_recordings(*files("esu4.mbp-1.*"))
+
+    assert maker(recordings, edition="0.3")[0] == Decimal("0.25")
+    assert maker(recordings)[0] == Decimal("-0.25")
+
+
 def test_two_venues_give_the_sum_of_their_runs():
     def run(*paths):
         recordings = open_recordings(*paths, lot="0.0001")

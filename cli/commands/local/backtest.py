@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from cli.framework.params import NUMBER, Whole
+from cli.framework.params import EDITION, NUMBER, Whole
 from cli.framework.strategies import refusing_bad_input, settings_option
 from cli.framework.times import DATE, LENGTH, PAST
 from exchange.files.safe_text import printable
@@ -29,6 +29,7 @@ STEPS = 1000
 @click.argument("source", metavar="STRATEGY")
 @click.argument("data", nargs=-1, type=click.Path(exists=True, path_type=Path))
 @settings_option
+@click.option("--edition", type=EDITION, help="Selects defaults: 0.4 unless given; 0.5 is newest.")
 @click.option("--report", type=OUTPUT, help="Write an HTML report.")
 @click.option("--fills", type=OUTPUT, help="Write all fills as CSV.")
 @click.option("--save-events", type=OUTPUT, help="Keep the converted DATA as a Parquet file.")
@@ -47,7 +48,7 @@ STEPS = 1000
 @click.option("--lot", type=NUMBER, help="Quantity step; inferred by default.")
 @click.option("--multiplier", type=NUMBER, help="Size of a contract, such as 50 for ES.")
 @click.option("--inverse/--linear", default=None, help="Whether P&L is in the coin.")
-@click.option("--feed-latency", help="Such as 2ms or 1ms..3ms; by default as recorded, or 1ms.")
+@click.option("--feed-latency", help="Such as 2ms, 1ms..3ms or recorded; else the edition's.")
 @click.option("--order-latency", default="1ms", show_default=True, help="Each way.")
 @click.option("--maker-ppm", type=int, default=0, help="Fee in millionths; negative is a rebate.")
 @click.option("--taker-ppm", type=int, default=0, help="Fee in millionths.")
@@ -71,7 +72,7 @@ def backtest_command(
 
     \b
     Examples:
-      exchange backtest examples/strategies/maker.py data.dbn.zst --report maker.html
+      exchange backtest examples/strategies/maker.py data.dbn.zst --edition 0.5 --report maker.html
       exchange backtest examples/strategies/maker.py --agents noise=10,value,maker --duration 1m
     """
     if not (data or (options["agents"] and options["duration"])):
@@ -160,7 +161,7 @@ def _set_up(data: list[Recording], options: dict[str, Any]) -> Backtest:
     from exchange.backtest import Backtest
     from exchange.backtest.agents import crowd
 
-    names = "feed_latency", "order_latency", "seed", "capital", "leverage"
+    names = "feed_latency", "order_latency", "seed", "capital", "leverage", "edition"
     backtest = Backtest(data, **_chosen(options, *names))
     for symbol in () if data else options["symbol"] or ["ABC"]:
         multiplier = options["multiplier"]

@@ -112,6 +112,21 @@ class Track:
         for at in range(0, block.shape[1], b.ROWS):
             self._places.append(self._spool.write(block[:, at : at + b.ROWS]))
 
+    def timed_by_arrival(self, end_ns: int, spool: Spool) -> Track:
+        """A copy in which each event happens when it arrived, up to a time."""
+        track = Track(spool, self.name, self.layout, self._error)
+        track.day = self.day
+        track.fault = self.fault
+        last_ns = 0
+        for place in self._places:
+            block = self._spool.read(*place)
+            block[TS] = np.maximum.accumulate(np.maximum(b.seen_at(block), last_ns))
+            last_ns = block[TS, -1]
+            kept = b.where(block, block[TS] <= end_ns)
+            if kept.size:
+                track.append(kept)
+        return track
+
     def check_steps(self, tick: int, lot: int) -> None:
         """Raise DataError at the first number that is off a stated step."""
         if not (self.book_step % tick or 10 ** (m.DECIMALS - self.qty_decimals) % lot):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from copy import copy
 from datetime import date
 from math import gcd, isclose
 from pathlib import Path
@@ -15,11 +16,12 @@ from msgspec.structs import replace
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
 from exchange.backtest.events import overlap
-from exchange.backtest.events.track import Track
+from exchange.backtest.events.track import Spool, Track
 from exchange.backtest.instruments import (
     Description,
     Terms,
     checked_terms,
+    guess_basic_terms,
     listable,
     plain,
     read_definitions,
@@ -33,6 +35,7 @@ from exchange.backtest.readers.source import Reader, Selection
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.notation.spelling import suggestion
 from exchange.model.units import LARGE_QTY_MAX, SYMBOL_MAX, TIMESTAMP_MAX_NS
+from exchange.model.venue.editions import default_of
 from exchange.schedule.moments import show_moment
 
 _SAME_PRICE = 0.01
@@ -58,16 +61,10 @@ class Recording:
     def __init__(self, readers: Sequence[Reader] | Found, terms: Terms, end_ns: int) -> None:
         """`readers` have one symbol selected, unless they are converted already."""
         found, given = readers if isinstance(readers, Found) else _converted(readers, end_ns), terms
-        tracks = self._tracks = overlap.in_replay_order(found.tracks)
-        priced = sorted((x.spans[0][0], x.first_price) for x in tracks if x.first_price)
-        if not priced:
-            path = found.reader.file.path
-            raise DataError(f"{path} has no orders or trades of {found.key.symbol} to replay")
-        self.sources, self.first_price = [x.name for x in tracks], displayed(priced[0][1])
-        trading = [x for x in tracks if x.first_price or not x.count(m.FUNDING, m.INDEX, m.MARK)]
-        self.first_ns = min(track.spans[0][0] for track in trading)
-        self.last_ns = max(track.spans[-1][1] for track in trading)
-        self._is_trimmed = len(trading) < len(tracks)  # a month of funding with a day of quotes
+        self._end_ns = end_ns
+        self._arrival_tracks: list[Track] = []
+        self._use_tracks(found.tracks, f"{found.reader.file.path}", found.key.symbol)
+        tracks = self._tracks
         self.has_book = any(map(overlap.has_book, tracks))
         self.has_trades = any(track.count(*m.TRADES) for track in tracks)
         self.has_bars = any(track.count(*m.BARS) for track in tracks)
@@ -89,6 +86,46 @@ class Recording:
         self.overlapping = list(dict.fromkeys(one.name for pair in rivals for one in pair))
         for pair in rivals:
             self._check_same_bars(*pair)
+
+    def _use_tracks(self, unordered: Sequence[Track], path: str, symbol: str) -> None:
+        tracks = self._tracks = overlap.in_replay_order(unordered)
+        priced = sorted((x.spans[0][0], x.first_price) for x in tracks if x.first_price)
+        if not priced:
+            raise DataError(f"{path} has no orders or trades of {symbol} to replay")
+        self.sources = [track.name for track in tracks]
+        self.first_price = displayed(priced[0][1])
+        trading = [x for x in tracks if x.first_price or not x.count(m.FUNDING, m.INDEX, m.MARK)]
+        self.first_ns = min(track.spans[0][0] for track in trading)
+        self.last_ns = max(track.spans[-1][1] for track in trading)
+        self._is_trimmed = len(trading) < len(tracks)  # a month of funding with a day of quotes
+
+    def for_edition(self, edition: str) -> Recording:
+        """This recording with the times and guessed terms of an edition. Stated terms stay."""
+        recording = self
+        source = self.description
+        is_dbn = any(map(_is_dbn, self._tracks))
+        if is_dbn and default_of(edition, "backtest_dbn_time") == "ts_recv":
+            recording = copy(recording)
+            tracks = self._tracks_by_arrival()
+            recording._use_tracks(tracks, self.sources[0], source.key.symbol)  # noqa: SLF001
+        is_tardis = "local_timestamp" in source.layout
+        if is_tardis and not default_of(edition, "backtest_contract_terms"):
+            guesses = guess_basic_terms(source.key)
+            unstated = {name: guesses[name] for name in guesses.keys() - source.stated.keys()}
+            recording = copy(recording)
+            recording.contract = replace(self.contract, **unstated)
+        return recording
+
+    def _tracks_by_arrival(self) -> list[Track]:
+        """Converted on first use, and kept for further runs."""
+        if not self._arrival_tracks:
+            spool = Spool()
+            tracks = [
+                track.timed_by_arrival(self._end_ns, spool) if _is_dbn(track) else track
+                for track in self._tracks
+            ]
+            self._arrival_tracks = [track for track in tracks if track.spans]
+        return self._arrival_tracks
 
     def _check_same_bars(self, earlier: Track, later: Track) -> None:
         ts_ns = later.spans[0][0]
@@ -164,6 +201,10 @@ class Recording:
 
     def __iter__(self) -> Iterator[Message]:
         return (message for block in self.in_lots() for message in b.to_messages(block))
+
+
+def _is_dbn(track: Track) -> bool:
+    return track.layout.startswith("dbn ")
 
 
 def _converted(readers: Sequence[Reader], end_ns: int) -> Found:

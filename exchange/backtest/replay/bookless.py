@@ -8,17 +8,26 @@ from decimal import ROUND_CEILING, ROUND_FLOOR, Decimal
 
 from exchange.backtest import messages as m
 from exchange.backtest.mirror import MAKER, TAKER
+from exchange.backtest.readers.recording import Recording
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import OwnOrder
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S
+from exchange.model.venue.editions import default_of
 from exchange.sim import arguments as a
 
 OPEN_VALID_NS = NS_PER_S
 """Data of other instruments from so long after a bar's open may reveal how that bar goes on."""
 _STOPS = {"stop_price", "trail", "trail_bp"}
 _OPPOSITE = {"buy": "sell", "sell": "buy"}
+
+
+def fills_without_book(recording: Recording, edition: str) -> bool:
+    """Whether a recording gets these counterparties. Bars get them under every edition."""
+    if recording.has_book:
+        return False
+    return recording.has_bars or bool(default_of(edition, "backtest_tape_fills"))
 
 
 class Bookless:

@@ -22,6 +22,9 @@ class Player:
     def __init__(self, venue: SimulatedVenue, instruments: Sequence[RecordedOrders]) -> None:
         self._venue, self._instruments = venue, instruments
         self._mirrors = [Mirror(one, one.contract, one) for one in instruments]
+        for orders, mirror in zip(instruments, self._mirrors, strict=True):
+            if orders.ignores_unsided_trades:
+                mirror.ignore_unsided_trades()
         self._arrivals = [(0, 0, 0)] * len(instruments)
         self._ids = [venue.market.instrument(x.contract.symbol).instrument_id for x in instruments]
         self._now_ns = 0
@@ -86,6 +89,8 @@ def player_for(venue: SimulatedVenue, instruments: Sequence[RecordedOrders]) -> 
     engine: Any = market.engine
     port = getattr(engine, "port", None)
     if not (REPLAY and port and venue.log.context):
+        return Player(venue, instruments)
+    if any(orders.ignores_unsided_trades for orders in instruments):
         return Player(venue, instruments)
     rows = []
     for one in instruments:

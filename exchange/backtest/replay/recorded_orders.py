@@ -26,6 +26,7 @@ class RecordedOrders:
         followers: get the kind, price and quantity of bars, funding, and index and mark prices.
         waiting: while it is not empty, they also get each trade before it is applied.
         new_account: opens an account for recorded orders, where one can have only so many.
+        ignores_unsided_trades: as `Mirror.ignore_unsided_trades`, which native code lacks.
     """
 
     def __init__(
@@ -38,6 +39,7 @@ class RecordedOrders:
         self.followers: list[Callable[[int, Decimal, Decimal], None]] = []
         self.waiting: list[Any] = []
         self.new_account: Callable[[], str] | None = None
+        self.ignores_unsided_trades = False
         self._free: list[str] = []
 
     def place(self, side: int, price: int, qty: int, flags: str | None = None) -> Handle:
