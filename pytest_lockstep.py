@@ -14,17 +14,23 @@ if TYPE_CHECKING:
     from exchange.testing import Venue
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Register the setting."""
+    parser.addini("lockstep_edition", "edition of lockstep_venue, unless a marker names one")
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker."""
     config.addinivalue_line("markers", "lockstep(**setup): markets and funds of lockstep_venue")
 
 
 @pytest.fixture(scope="session")
-def lockstep_process() -> Iterator[Venue]:
+def lockstep_process(pytestconfig: pytest.Config) -> Iterator[Venue]:
     """The venue that the tests of one pytest process share, without a reset."""
     from exchange import testing  # noqa: PLC0415
 
-    with testing.lockstep_venue() as venue:
+    edition = pytestconfig.getini("lockstep_edition") or None
+    with testing.lockstep_venue(edition=edition) as venue:
         yield venue
 
 

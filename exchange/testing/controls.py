@@ -7,6 +7,7 @@ from decimal import Decimal
 from typing import Annotated, Any
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from exchange.backtest import messages as m
 from exchange.backtest.instruments import plain
@@ -16,6 +17,7 @@ from exchange.model.enums import OrdStatus
 from exchange.model.notation.decimals import decimal_of
 from exchange.model.reject import RejectReason
 from exchange.model.units import DAY_NS
+from exchange.model.venue.editions import library_edition
 from exchange.sim import arguments as a
 from exchange.sim.results import SIDE_NAMES
 from exchange.testing.faults import Faults, OrderFault
@@ -39,16 +41,23 @@ class Controls:
     def __init__(self, site: Site, faults: Faults, relays: dict[str, Relay]) -> None:
         self._site, self._faults, self._relays = site, faults, relays
         self._setup: Setup | None = None
+        self._first_edition: str | None = None  # the default of later setups
 
     async def describe(self) -> dict[str, Any]:
-        """Addresses, keys and symbols."""
+        """Addresses, keys, symbols and the edition."""
         web, fix, grpc = (self._relays[name].address for name in ("http", "fix", "grpc"))
         places = {"url": f"http://{web}", "ws_url": f"ws://{web}", "fix": fix, "grpc": grpc}
-        return places | {"keys": self._keys, "symbols": [one.symbol for one in self._contracts]}
+        symbols = [contract.symbol for contract in self._contracts]
+        edition = self._site.node.core.directory.edition
+        return places | {"keys": self._keys, "symbols": symbols, "edition": edition}
 
     async def set_up(self, **given: Any) -> dict[str, Any]:
         """Start anew. If the venue refuses a setup, it starts with the one before."""
+        given.setdefault("edition", self._first_edition)
         setup, site = documents.convert(given, Setup), self._site
+        edition = library_edition(setup.edition)
+        self._first_edition = self._first_edition or edition
+        setup = replace(setup, edition=edition)
         if setup == self._setup and not setup.replay:
             await self.reset()
             return await self.describe()
@@ -56,7 +65,7 @@ class Controls:
         listings = setup.listings(recordings)
         try:
             await self.stop()
-            await site.start_node(from_copy=False)
+            await site.start_node(from_copy=False, edition=edition)
             keys = await setup.apply(site.operator, listings)
             await PaperMarket(site.operator, site.maker).open([one.symbol for one in listings])
             await site.start_services()

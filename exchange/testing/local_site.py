@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from exchange.backtest.mirror import MAKER
 from exchange.client import AsyncClient
 from exchange.config.node_config import ChaosConfig, NodeConfig
-from exchange.model.venue.editions import NEWEST_EDITION
+from exchange.model.venue.editions import LIBRARY_EDITION
 from exchange.node.composition import Node
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.hosting.host import ServiceHost
@@ -37,8 +37,8 @@ class Site:
         services = {name: load_service(name) for name in SERVICES}
         self._plan = make_plan(services, own | {"data_dir": "services"}, self._data)
 
-    async def start_node(self, *, from_copy: bool) -> None:
-        """Start from the copy, or empty."""
+    async def start_node(self, *, from_copy: bool, edition: str = LIBRARY_EDITION) -> None:
+        """Start from the copy, which keeps its edition, or empty with `edition`."""
         if self._data.exists():
             shutil.rmtree(self._data)
         if from_copy:
@@ -47,7 +47,7 @@ class Site:
         config = NodeConfig(
             str(self._data / "node"),
             listen=_ANY_PORT,
-            edition=NEWEST_EDITION,
+            edition=edition,
             order_path="python",  # it reads the clock for each entry
             chaos=ChaosConfig(str(self._clock_file)),
         )

@@ -55,6 +55,7 @@ class Venue:
         fix_address: host and port; the TargetCompID is LOCKSTEP.
         grpc_endpoint: for `exchange.client` and `exctl`.
         keys: by trader.
+        edition: whose defaults the venue has.
     """
 
     def __init__(self, control_url: str) -> None:
@@ -67,6 +68,7 @@ class Venue:
         self.ws_url: str = found["ws_url"]
         self.fix_address: tuple[str, int] = host, int(port)
         self.grpc_endpoint: str = found["grpc"]
+        self.edition: str = found.get("edition", "0.4")  # release 0.4.0 does not report it
         self.keys = {name: Key(**key) for name, key in found["keys"].items()}
 
     def connect_ccxt(self, client: C, trader: str = "") -> C:
@@ -98,7 +100,7 @@ class Venue:
         self._call("reset")
 
     def set_up(self, **setup: Any) -> None:
-        """Reset to other `markets`, `traders`, `funds`, `replay` files, `symbols` or fees."""
+        """Reset to other `markets`, `traders`, `funds`, `replay`, `symbols`, fees or `edition`."""
         self._read(self._call("set_up", **_with_full_paths(setup)))
 
     def set_book(self, symbol: str, bids: Levels = (), asks: Levels = ()) -> None:

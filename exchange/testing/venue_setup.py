@@ -36,6 +36,7 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     symbols: tuple[str, ...] = ()
     maker_ppm: Ppm = 0
     taker_ppm: Ppm = 0
+    edition: str | float | None = None
 
     def recordings(self) -> list[Recording]:
         """Raises ValueError."""

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from cli.framework.params import EDITION
 from cli.framework.strategies import Refusal
 
 
@@ -14,15 +15,16 @@ from cli.framework.strategies import Refusal
     "setup", required=False, type=click.Path(exists=True, dir_okay=False, path_type=Path)
 )
 @click.option("--until-input-ends", is_flag=True, help="Also stop when standard input is closed.")
-def venue_command(setup: Path | None, until_input_ends: bool) -> None:
+@click.option("--edition", type=EDITION, help="Selects defaults: else that of SETUP, or 0.4.")
+def venue_command(setup: Path | None, until_input_ends: bool, edition: str | None) -> None:
     """Run a throwaway venue on free ports, and print its addresses and keys as a line of JSON.
 
-    SETUP is a TOML or JSON file with markets, traders, funds, replay, symbols and fees. Tests set
-    the book, inject faults and reset by POST requests to the printed control URL.
+    SETUP is a TOML or JSON file with markets, traders, funds, replay, symbols, fees and edition.
+    Tests set the book, inject faults and reset by POST requests to the printed control URL.
 
     \b
     Examples:
-      exchange test-venue
+      exchange test-venue --edition 0.5
       exchange test-venue setup.toml --until-input-ends
     """
     from exchange.errors import OperatorFault
@@ -31,6 +33,9 @@ def venue_command(setup: Path | None, until_input_ends: bool) -> None:
     from exchange.testing.process import run
 
     try:
-        run(documents.load(setup, dict) if setup else {}, until_input_ends=until_input_ends)
+        given = documents.load(setup, dict) if setup else {}
+        if edition:
+            given["edition"] = edition
+        run(given, until_input_ends=until_input_ends)
     except (ValueError, OperatorFault) as error:
         raise Refusal(printable(str(error))) from error
