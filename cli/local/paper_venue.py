@@ -18,6 +18,7 @@ from exchange.model.store.namespaces import SETTINGS
 
 if TYPE_CHECKING:
     from exchange.backtest import Contract, Recording
+    from exchange.client import AsyncClient
 
 MARK_FILE = "paper"
 TRADERS = ("alice", "bob")
@@ -58,8 +59,11 @@ class PaperVenue:
             for one in self._recordings:
                 click.echo(f"{one.contract.symbol}: {one.describe()}{_listed_as(one)}", err=True)
 
-    async def set_up(self, data: Path, endpoints: str) -> None:
-        """List the instruments. The first start adds the traders and their funds."""
+    async def set_up(self, data: Path, endpoints: str, edition: str | None = None) -> None:
+        """List the instruments. The first start adds the traders and their funds.
+
+        `edition` is the one that the venue is about to get if it names none.
+        """
         from exchange.backtest.live.paper import list_contracts
         from exchange.backtest.live.traders import add_trader
         from exchange.model.venue.venue_settings import BINANCE_STRICT
@@ -72,6 +76,42 @@ class PaperVenue:
                 await client.put_record(SETTINGS, BINANCE_STRICT, b"true")
             for name in TRADERS:
                 await add_trader(client, name, self._listings)
+            await self._list_companions(client, edition, is_new=members.isdisjoint(TRADERS))
+
+    async def _list_companions(
+        self, client: AsyncClient, edition: str | None, *, is_new: bool
+    ) -> None:
+        from exchange.backtest.live.paper import list_contracts
+        from exchange.backtest.live.traders import fund_companions
+        from exchange.model.venue.venue_settings import BINANCE_STRICT
+
+        companions = await self._companions(client, edition)
+        if not companions:
+            return
+        # Release 0.4.0 did not make the spot API strict beside a perpetual. That stays so where
+        # its bots may already trade another instrument.
+        has_spot = len(await client.list_instruments()) > len(await client.perpetuals())
+        is_chosen = BINANCE_STRICT in (await client.get_edition()).overrides
+        if not is_chosen and (is_new or not has_spot):
+            await client.put_record(SETTINGS, BINANCE_STRICT, b"true")
+        listings = {companion.contract: companion.first_price for companion in companions}
+        await list_contracts(client, listings)
+        for name in TRADERS:
+            await fund_companions(client, name, listings)
+        for contract in listings:
+            click.echo(
+                f"{contract.symbol}: the same recording as a {contract.kind} market", err=True
+            )
+
+    async def _companions(self, client: AsyncClient, edition: str | None = None) -> list[Recording]:
+        if not self.replay:
+            return []
+        from exchange.backtest.live.companions import companions_of
+
+        present = await client.get_edition()
+        if present.is_named or not edition:
+            edition = present.edition
+        return await companions_of(client, self._recordings, edition)
 
     async def run(self, endpoints: str) -> None:
         """Fill the books until the data ends."""
@@ -84,14 +124,22 @@ class PaperVenue:
             own_client(endpoints, MAKER, timeout=TIMEOUT_S) as member,
         ):
             market = PaperMarket(operator, member)
-            await market.open(self.symbols, [one.contract for one in self._recordings])
+            listed = {row.symbol for row in await operator.list_instruments()}
+            companions = [
+                companion
+                for companion in await self._companions(operator)
+                if companion.contract.symbol in listed
+            ]
+            recordings = self._recordings + companions
+            symbols = self.symbols + [companion.contract.symbol for companion in companions]
+            await market.open(symbols, [recording.contract for recording in recordings])
             if self.follow:
                 await market.follow()
             try:
-                await market.replay(self._recordings, self.speed or 1)
+                await market.replay(recordings, self.speed or 1)
             except DataError as error:
                 click.echo(f"the replay has stopped: {error}", err=True)
-                await asyncio.gather(*(member.mass_cancel(symbol=one) for one in self.symbols))
+                await asyncio.gather(*(member.mass_cancel(symbol=one) for one in symbols))
             else:
                 click.echo("the replay has ended; its last book stays")
 

@@ -290,7 +290,7 @@ async def _make_ready(
             endpoints, bare=bare, full=demo_seed is not None, timeout_s=SERVING_S, token=token
         )
     if paper:
-        await paper.set_up(data, endpoints)
+        await paper.set_up(data, endpoints, edition)
     if pause:
         notice = not_settled(edition, "the cluster takes no commands yet")
     else:

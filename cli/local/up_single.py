@@ -104,7 +104,7 @@ async def _make_ready(
 ) -> None:
     await give_demo(endpoint, bare=bare, full=demo_seed is not None, token=local_token(data))
     if paper:
-        await paper.set_up(data, endpoint)
+        await paper.set_up(data, endpoint, edition)
     notice = await settle_edition(endpoint, edition, local_token(data))
     await services.start(endpoint)
     services.announce([notice], once=True)

@@ -23,12 +23,13 @@ from exchange.client import (
     new_order,
     replace_order,
 )
-from exchange.client.messages import AccountLimits, MarginTier, Mark, PerpetualTerms
+from exchange.client.messages import AccountLimits, MarginTier, Mark, PerpetualTerms, Portfolio
 from exchange.model.enums import ExecType, OrderFlag, Phase
 from exchange.model.money.margin import MARK_VALID_MAX_NS
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S
+from exchange.model.venue.venue_settings import PAPER_MIC
 from exchange.sim.results import REASONS
 
 if TYPE_CHECKING:
@@ -142,7 +143,7 @@ async def list_contracts(operator: AsyncClient, prices: Mapping[m.Contract, Deci
             one.symbol,
             "future" if is_future else "crypto" if one.base_asset else "equity",
             currency=one.currency,
-            mic="XSIM",
+            mic=PAPER_MIC,
             tick_size=one.tick,
             lot_size=lot,
             qty_decimals=decimal_places(lot),
@@ -194,6 +195,14 @@ async def add_margin(
     if all(wallet.currency != one.currency for wallet in wallets):
         await operator.adjust_cash(member, account, one.currency, amount, reason="paper")
         await operator.move_margin(one.symbol, amount, member=member, account=account)
+
+
+def overdraft(account: Portfolio, currency: str) -> Decimal:
+    """How far an account's unreserved cash is below zero."""
+    for balance in account.balances:
+        if balance.currency == currency:
+            return max(Decimal(balance.reserved) - Decimal(balance.cash), Decimal(0))
+    return Decimal(0)
 
 
 def in_time_order(recordings: Sequence[Recording]) -> Iterator[tuple[m.Message, str]]:
@@ -308,8 +317,12 @@ class PaperMarket:
         operator = self._operator
         while self._unfunded:
             symbol, account = self._unfunded.pop()
-            if account not in {one.account for one in await operator.portfolios(MAKER)}:
+            currency = self._contracts[symbol].currency
+            accounts = {row.account: row for row in await operator.portfolios(MAKER)}
+            if account not in accounts:
                 await operator.create_account(MAKER, account)
+            elif owed := overdraft(accounts[account], currency):  # from replayed spot trades
+                await operator.adjust_cash(MAKER, account, currency, owed, reason="paper")
             await add_margin(operator, (MAKER, account), self._contracts[symbol], UNLIMITED)
 
     async def _follow_indexes(self, every_s: float, *, only_far: bool = False) -> None:

@@ -6,12 +6,44 @@ from collections.abc import Collection, Mapping
 from copy import copy
 from decimal import Decimal
 
-from exchange.backtest.live.paper import add_margin
+from exchange.backtest.live.paper import add_margin, log, overdraft
 from exchange.backtest.messages import Contract
-from exchange.client import AsyncClient
-from exchange.client.messages import AccountLimits
+from exchange.client import AsyncClient, ClientError
+from exchange.client.messages import AccountLimits, Portfolio
 
 CASH, COINS = "10000000", "1000"
+
+
+async def fund_companions(
+    operator: AsyncClient, name: str, contracts: Collection[Contract]
+) -> None:
+    """Give a trader the assets and wallets of further listings. Its account keeps its type."""
+    for contract in contracts:
+        own = (await operator.portfolios(name))[0]
+        if contract.kind == "perpetual":
+            if not await _fund_wallet(operator, name, own, contract):
+                log.warning("%s is short of funds, so gets no wallet for %s", name, contract.symbol)
+            continue
+        listed = await operator.get_instrument(contract.symbol)
+        held = {balance.currency for balance in own.balances}
+        for asset, amount in ((listed.base_asset, COINS), (listed.currency, CASH)):
+            if asset and asset not in held:
+                await operator.adjust_cash(name, own.account, asset, amount, reason="paper")
+
+
+async def _fund_wallet(
+    operator: AsyncClient, name: str, own: Portfolio, contract: Contract
+) -> bool:
+    """False if the trader went beyond its funds, which release 0.3.0 allowed."""
+    if overdraft(own, contract.currency):
+        return False
+    try:
+        await add_margin(operator, (name, own.account), contract, Decimal(CASH))
+    except ClientError as error:
+        if error.reason != "INSUFFICIENT_BALANCE":
+            raise
+        return False
+    return True
 
 
 async def add_trader(

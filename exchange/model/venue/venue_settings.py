@@ -12,6 +12,10 @@ CASH_ACCOUNTS: Final = "cash_accounts"
 EDITION: Final = "edition"
 """In `POLICIES`."""
 
+PAPER_MIC: Final = "XSIM"
+SPOT_SUFFIX: Final = ".SPOT"
+"""With `PAPER_MIC`, it marks the spot listing of a replayed perpetual."""
+
 TEMPLATE_ACCOUNT: Final = "sign-up-template"
 """The account whose limits each sign-up at its member gets."""
 

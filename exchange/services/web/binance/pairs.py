@@ -17,7 +17,7 @@ from exchange.model.notation.decimals import decimal_places, decimal_text
 from exchange.model.store.namespaces import SETTINGS
 from exchange.model.units import NS_PER_MS
 from exchange.model.venue.editions import default_of
-from exchange.model.venue.venue_settings import BINANCE_STRICT
+from exchange.model.venue.venue_settings import BINANCE_STRICT, PAPER_MIC, SPOT_SUFFIX
 from exchange.services.runtime import Context
 from exchange.services.runtime.peers.order_history import displayed
 from exchange.services.web.market.units import Market, Markets
@@ -37,6 +37,11 @@ def padded(text: str, places: int) -> str:
 def perpetual_base(row: Instrument) -> str:
     """What a perpetual follows: BTC for BTC-PERP, BTC-USDT-PERP and BTCUSDT."""
     return re.sub(rf"(?<=.)([-/_]?{re.escape(row.currency)})?([-/_.]?PERP)?$", "", row.symbol)
+
+
+def _spot_symbol(row: Instrument) -> str:
+    """On a paper venue, ETH-USDT.SPOT stands in the spot API for the perpetual ETH-USDT."""
+    return row.symbol.removesuffix(SPOT_SUFFIX) if row.mic == PAPER_MIC else row.symbol
 
 
 class Style(NamedTuple):
@@ -85,7 +90,7 @@ class Pair(Market):
         row = self.instrument
         if self.style.is_futures:
             return perpetual_base(row)
-        return row.base_asset or re.sub(rf"[-/_]{row.currency}$", "", row.symbol)
+        return row.base_asset or re.sub(rf"[-/_]{row.currency}$", "", _spot_symbol(row))
 
     def at(self, row: AnyReport | Trade | Order) -> Pair:
         """The pair with the units that it had at a report, trade or finished order."""
@@ -129,6 +134,7 @@ class _Names:
         self._fresh_until = 0.0
         self._names: dict[str, str] = {}
         self._symbols: dict[str, str] = {}
+        self._companions: dict[str, str] = {}  # spot listings, by their perpetual's symbol
 
     def name(self, symbol: str) -> str:
         self._refresh(is_due=symbol not in self._names)
@@ -136,12 +142,23 @@ class _Names:
 
     def symbol(self, name: str) -> str:
         self._refresh()
+        name = self._companions.get(name, name)
         is_symbol = self._ctx.directory.instrument_by_symbol(name)
         return name if is_symbol else self._symbols.get(name, name)
 
     def _short(self) -> dict[str, str]:
-        rows = self._ctx.directory.instruments()
-        return {row.symbol: re.sub(r"[-/_]", "", row.symbol) for row in rows}
+        directory = self._ctx.directory
+        rows = directory.instruments()
+        short = {row.symbol: re.sub(r"[-/_]", "", row.symbol) for row in rows}
+        self._companions = {}
+        for row in rows:
+            if _spot_symbol(row) == row.symbol:
+                continue
+            original = directory.instrument_by_symbol(_spot_symbol(row))
+            if original and directory.perpetual(original.instrument_id):
+                self._companions[original.symbol] = row.symbol
+                short[row.symbol] = short.pop(original.symbol)
+        return short
 
     def _refresh(self, *, is_due: bool = False) -> None:
         if is_due or time.monotonic() >= self._fresh_until:
