@@ -36,6 +36,7 @@ from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import ServiceProcess, services_notice
 from cli.local.supervisor import SERVE, Supervisor, Watched
 from cli.local.up_single import give_demo, run_demo, set_up_logging, tell_failure, try_this
+from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.node.data.superseded import SUPERSEDED_FILE
 from storage.errors import StorageError
 from storage.lock import DirectoryLock
@@ -105,17 +106,16 @@ def run_cluster(
         free_ports=port == 0,
     )
     try:
-        return asyncio.run(
-            _watch(
-                data,
-                Supervisor(nodes, tell_now, serve),
-                services,
-                demo_seed,
-                bare=bare,
-                paper=paper,
-                edition=edition,
-            )
+        watching = _watch(
+            data,
+            Supervisor(nodes, tell_now, serve),
+            services,
+            demo_seed,
+            bare=bare,
+            paper=paper,
+            edition=edition,
         )
+        return asyncio.run(leaving_no_tasks(watching))
     finally:
         forget_endpoint(data)
         lock.release()
@@ -162,11 +162,12 @@ async def _watch(
                 code = exit_codes.REFUSED
                 break
             try:
-                await asyncio.wait_for(stopping.wait(), WATCH_S)
+                async with asyncio.timeout(WATCH_S):
+                    await stopping.wait()
             except TimeoutError:
                 continue
     finally:
-        ready.cancel()
+        cancel_until_done(ready)
         await asyncio.wait([ready])
         tell_failure(ready)
         await services.stop()

@@ -22,6 +22,7 @@ from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, write_endpoi
 from cli.local.own_clients import own_client
 from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import ServiceProcess, services_notice
+from exchange.cancellation import cancel_until_done
 
 if TYPE_CHECKING:
     from exchange.node.composition import AnyNode
@@ -78,6 +79,12 @@ def run_single(
         tasks.append(asyncio.get_running_loop().create_task(ready, name="up"))
         tasks[0].add_done_callback(tell_failure)
 
+    async def before_stop() -> None:
+        """Stop the node's own clients while it still answers them."""
+        cancel_until_done(tasks[0])
+        await asyncio.wait(tasks)
+        await services.stop()
+
     # A demo of release 0.3.0 has no edition, and no node.toml that would keep these on.
     kept = True if demo_seed is not None and edition is None else None
     ouch = OuchConfig("auto", strict=kept, day_events=kept)
@@ -85,7 +92,7 @@ def run_single(
     code = serve(
         NodeConfig(data_dir=str(data), listen=f"127.0.0.1:{port}", ouch=ouch, auth=auth),
         on_started,
-        before_stop=services.stop,
+        before_stop=before_stop,
     )
     if tasks:
         forget_endpoint(data)
