@@ -17,15 +17,15 @@ EDITS = [
         TABLE,
         ")\n# fmt: on\nTERMS =",
         """\
-    Term("trial_qty", Unit.QUANTITY, 90, "A trial.", fix=20090, maximum=500, since=RULES_11),
-    Term("trial_px", Unit.PRICE, 91, "Another.", rest="trial_price", fix=20091, since=RULES_11),
-    Term("trial_id", Unit.ID, 92, "A third.", fix=20092, since=RULES_11),
+    Term("trial_qty", Unit.QUANTITY, 90, "A trial.", fix=20090, maximum=500, since=12),
+    Term("trial_px", Unit.PRICE, 91, "Another.", rest="trial_price", fix=20091, since=12),
+    Term("trial_id", Unit.ID, 92, "A third.", fix=20092, since=12),
 """,
     ),
     (
         TABLE,
         ")\n# fmt: on\nLOW_FLAGS",
-        'Flag(OrderFlag.TRIAL, "trial", "trial", "Try.", "Z", 11),\n',
+        'Flag(OrderFlag.TRIAL, "trial", "trial", "Try.", "Z", 12),\n',
     ),
     ("exchange/model/enums.py", "    TRIGGER_ON_INDEX =", "    TRIAL = 1 << 30\n"),
 ]

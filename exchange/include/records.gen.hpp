@@ -73,7 +73,7 @@ inline constexpr uint64_t kLimitWindowNs = 300000000000ull;
 inline constexpr uint64_t kLimitStateNs = 15000000000ull;
 inline constexpr uint64_t kRunawayWindowMaxNs = 604800000000000ull;
 inline constexpr int kScenarioFifths[] = {-5, -4, -3, -2, -1, 1, 2, 3, 4, 5};
-inline constexpr uint32_t kMoreFlags[] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 65536};
+inline constexpr uint32_t kMoreFlags[] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 65536, 65536};
 // By the decimals of their minor unit: ISO 4217 codes, each between spaces.
 inline constexpr std::string_view kCurrenciesByDecimals[] = {
     " BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF ",

@@ -10,7 +10,7 @@ def test_the_flag_sets_a_first_edition_and_changes_no_named_one(tmp_path):
     up = ("up", "--detach", "--no-services", "--single", "--port", "0", *data)
     refused = exchange(*up, "--edition", "4")
     assert (refused.returncode, list(tmp_path.iterdir())) == (2, [])
-    assert "choose 0.2, 0.3, 0.4" in refused.stderr
+    assert "choose 0.2, 0.3, 0.4, 0.5" in refused.stderr
     try:
         assert exchange(*up).stdout.count("no edition is set") == 1
         again = exchange(*up, "--edition", "0.5").stdout

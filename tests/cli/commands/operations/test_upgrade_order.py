@@ -43,4 +43,4 @@ async def test_the_home_shard_goes_last_if_there_are_sub_accounts(venue):
 
 async def test_without_sub_accounts_the_home_shard_may_go_first(venue):
     await exctl(venue, *UPGRADE)
-    assert [await one.admin.rules_version() for one in venue.shards.values()] == [11, 10]
+    assert [await one.admin.rules_version() for one in venue.shards.values()] == [12, 10]
