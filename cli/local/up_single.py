@@ -6,8 +6,10 @@ import asyncio
 import logging
 import os
 import shutil
+import signal
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,7 +20,7 @@ from cli.local.demo_settings import RETAIL
 from cli.local.detached import environment, move_in
 from cli.local.local_auth import TOKENS_FILE, has_auth, invite_first_admin, local_token, token_path
 from cli.local.local_edition import settle_edition
-from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, write_endpoint
+from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, read_endpoint, write_endpoint
 from cli.local.own_clients import own_client
 from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import ServiceProcess, services_notice
@@ -78,6 +80,8 @@ def run_single(
         )
         tasks.append(asyncio.get_running_loop().create_task(ready, name="up"))
         tasks[0].add_done_callback(tell_failure)
+        if log is not None:
+            tasks[0].add_done_callback(partial(_stop_if_never_ready, data))
 
     async def before_stop() -> None:
         """Stop the node's own clients while it still answers them."""
@@ -97,6 +101,14 @@ def run_single(
     if tasks:
         forget_endpoint(data)
     return code
+
+
+def _stop_if_never_ready(data: Path, setup: asyncio.Task[None]) -> None:
+    """`up --detach` waits for the endpoint file or an exit, and a failed setup writes no file."""
+    announced = read_endpoint(data)
+    is_announced = announced is not None and announced.pid == os.getpid()
+    if not setup.cancelled() and not is_announced:
+        signal.raise_signal(signal.SIGTERM)
 
 
 async def _make_ready(

@@ -195,6 +195,18 @@ def test_a_place_for_no_directory_is_named(tmp_path: Path, form: list[str]) -> N
     assert len(done.stderr.splitlines()) == 1
 
 
+def test_a_detached_start_whose_setup_fails_ends_and_says_why(data: Path) -> None:
+    up(data)
+    exchange("down", "--data", str(data))
+    (data / "services.json").mkdir()
+
+    done = exchange("up", "--detach", "--single", "--port", "0", "--data", str(data), timeout=100)
+
+    assert done.returncode == 1
+    assert "services.json" in done.stderr
+    assert running(data) is None
+
+
 def test_an_exchange_can_be_left_empty(data: Path) -> None:
     exctl = Exctl(up(data, "--no-demo-setup").endpoint)
 
