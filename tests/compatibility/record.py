@@ -25,13 +25,26 @@ from pathlib import Path
 import fuzz_log
 import module_lists
 import msgspec
+import signatures
 import venue_script as script
 from answers import outline, stable
+from bucket import object_sizes, serve_bucket
 from interfaces import describe
-from visitor import closed_port, configure, exchange, offline, reopen, run_postgres_tool, visit
+from visitor import (
+    closed_port,
+    configure,
+    configure_s3,
+    exchange,
+    offline,
+    reopen,
+    run_postgres_tool,
+    visit,
+)
 
 from exchange import __version__
 from exchange.model.rules_version import NEWEST_RULES
+from exchange.model.venue.editions import DEFAULTS, EDITIONS, NEWEST_EDITION, default_of
+from exchange.services.runtime.link.consumer import STEP_EVENTS
 from tests.conformance.postgres import postgres
 
 SHAPES = {
@@ -39,11 +52,15 @@ SHAPES = {
     "encrypted": "--single",
     "sharded": "--single --shards 2",
     "postgres": "",
+    "cold": "",
 }
 """The flags of `exchange up`; without any it runs a cluster. Each venue ends by kill -9."""
 
 CHECKPOINT_S = 31
 """By then every service is due to save its state."""
+
+PRUNING_S = 70
+"""By then every node has applied its retention."""
 
 SHIFTED_CLOCK = """
 import sys, time, types, grpc.aio
@@ -62,13 +79,17 @@ def run_all(v, text):
         raise RuntimeError("\n".join(failed))
 
 
-def fill(v):
+def fill(v, shape):
     """Give every store content, and let every service save its state."""
     for name, text in script.FILES.items():
         (v.folder / name).write_text(text)
     for member in ("alice", "mm2"):
         v.notes[member] = "{key}:{secret}".format(**v.exctl(f"apikey create --member {member}"))
     run_all(v, script.SETUP)
+    assert v.rest("alice", "POST /order-lists/bracket", script.BRACKET)["status"] < 300
+    if shape == "cold":  # the audit trail moves in tiles of 256 records
+        for _ in range(40):
+            run_all(v, script.UNFILLED_ORDER)
     for name, words in script.PAYMENTS.items():
         v.notes[name] = v.exctl(f"{words} --member alice")["id"]
     invitation = {"invitation": v.exctl("user invite rita")["invitation"]}
@@ -86,7 +107,16 @@ def fill(v):
     v.notes["settle"] = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 7 * 86_400))
     run_all(v, script.MIDDLE)
     (v.folder / "keys.json").write_text(json.dumps(v.exctl("audit key")))
-    v.swap_checkpoint(b"first")
+    if shape != "cold":  # retention would wait for this consumer
+        v.swap_checkpoint(b"first")
+
+
+def leave_fix_commits(v):
+    """Trade over FIX. For up to a second, these commits are only in the redo log."""
+    fix, (logon,) = script.log_on(v)
+    fix.ask(f"35=D|11=last|{script.FIX_ORDER}|38=1|44=101", 2)
+    v.notes["fix_out"] = fix.next_out
+    v.notes["fix_last_report"] = int(logon["34"]) + 2
 
 
 def kill(data):
@@ -120,7 +150,7 @@ def pack(folder, archive, *, without):
 def trade(work, shape):
     """Write the shape's archive; "sharded" also gives "backup"."""
     folder, notes = Path(tempfile.mkdtemp()), {"flags": SHAPES[shape], "release": __version__}
-    data, flags = folder / "data", f"--port 0 {SHAPES[shape]}"
+    data, flags = folder / "data", f"--port 0 --edition {NEWEST_EDITION} {SHAPES[shape]}"
     with ExitStack() as cleanup:
         if shape == "encrypted":
             exchange(f"up --detach --no-services --data {data} {flags}")
@@ -134,17 +164,44 @@ def trade(work, shape):
         closed = closed_port(cleanup)  # so that the webhooks stay queued
         database = cleanup.enter_context(postgres()) if shape == "postgres" else ""
         configure(folder, f"http://{closed}/", closed, database)
+        if shape == "cold":
+            bucket = cleanup.enter_context(serve_bucket(folder / "bucket"))
+            configure_s3(data, bucket.endpoint)
         with visit(folder, notes, flags) as v:
-            fill(v)
+            fill(v, shape)
             run_all(v, script.TAIL)
             (folder / "notes.json").write_text(json.dumps(notes))
             if shape == "sharded":
                 assert "exit" not in offline(f"venue backup {folder}/backup --data {data}")
                 pack(folder, work / "backup.tar.xz", without="data")
+                shutil.rmtree(folder / "backup")
+            leave_fix_commits(v)
             kill(data)
+        (folder / "notes.json").write_text(json.dumps(notes))
         if database:
             run_postgres_tool("pg_dump", database, "--no-owner", "-f", folder / "postgres.sql")
     pack(folder, work / f"{shape}.tar.xz", without="backup")
+    shutil.rmtree(folder)
+
+
+def move_to_bucket(work):
+    """Open the cold venue weeks after it traded, until its rows and log entries are on S3."""
+    archive = work / "cold.tar.xz"
+    folder = Path(tempfile.mkdtemp())
+    with (
+        serve_bucket(folder / "bucket") as bucket,
+        reopen(archive, folder, bucket=bucket, after_days=7) as v,
+    ):
+        for _ in range(STEP_EVENTS):  # retention waits until the consumers report again
+            run_all(v, "record put filler key value")
+        time.sleep(3 * CHECKPOINT_S)
+        for endpoint in v.endpoint.split(","):
+            offline(f"--endpoints {endpoint} snapshot create")
+        time.sleep(PRUNING_S)
+        keys = object_sizes(bucket.folder)
+        assert {"n1", "n2"} <= {Path(key).parent.name for key in keys}, keys
+        kill(folder / "data")
+    pack(folder, archive, without="backup")
     shutil.rmtree(folder)
 
 
@@ -153,19 +210,21 @@ def ask(work, shape, name):
     answers = {}
     with (
         tempfile.TemporaryDirectory() as folder,
-        reopen(work / f"{shape}.tar.xz", Path(folder)) as v,
+        serve_bucket(Path(folder, "bucket")) as bucket,
+        reopen(work / f"{shape}.tar.xz", Path(folder), bucket=bucket) as v,
     ):
         time.sleep(10)
         for questions in script.parts(shape):
             for label, question in questions(v):
                 answer = question()
                 answers[label] = outline(answer) if questions is script.figures else answer
-        answers["webhook"] = v.webhooks.get(timeout=60)
+        if shape != "cold":  # that one delivered its webhooks while its data moved
+            answers["webhook"] = v.webhooks.get(timeout=60)
     (work / f"{shape}-{name}.json").write_text(json.dumps(answers))
 
 
 def at(days, work, *call):
-    """Call `trade` or `ask` in a process whose clock, and that of its children, is shifted."""
+    """Call a function in a process whose clock, and that of its children, is shifted."""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "sitecustomize.py").write_text(SHIFTED_CLOCK.format(days * 86_400))
         path = os.pathsep.join(map(str, (folder, Path.cwd(), Path(__file__).parent)))
@@ -177,6 +236,8 @@ def at(days, work, *call):
 
 def record_venue(out, shape):
     at(-400, out, "trade", shape)
+    if shape == "cold":
+        at(-380, out, "move_to_bucket")
     for made in (shape, "backup") if shape == "sharded" else (shape,):
         record_answers(out, made)
 
@@ -197,13 +258,20 @@ def write_json(path, document):
 def record_interfaces(out):
     write_json(out / "interfaces.json.gz", describe(imported=False))
     module_lists.record(Path.cwd(), out)
+    signatures.record(out)
+    editions = {name: {key: default_of(name, key) for key in DEFAULTS} for name in EDITIONS}
+    write_json(out / "editions.json.gz", editions)
+    with tarfile.open(out / "golden.tar.xz", "w:xz") as archive:
+        for kind in ("commands", "events"):
+            for golden in sorted(Path("tests/golden", kind).glob("*.hex")):
+                archive.add(golden, f"{kind}/{golden.name}")
     buf = Path(sys.executable).with_name("buf")
     subprocess.check_call([buf, "build", "proto", "--exclude-source-info", "-o", out / "api.binpb"])
     with tarfile.open(out / "examples.tar.xz", "w:xz") as archive:
-        for example in sorted(Path("examples").glob("*.py")):
-            archive.add(example, example.name)
+        for example in sorted(Path("examples").rglob("*.py")):
+            archive.add(example, example.relative_to("examples"))
     for seed in fuzz_log.RECORDED_SEEDS[NEWEST_RULES]:
-        log = msgspec.msgpack.encode(list(fuzz_log.rows(NEWEST_RULES, seed, 3500)))
+        log = msgspec.msgpack.encode(list(fuzz_log.rows(NEWEST_RULES, seed, 4500)))
         (out / f"rules-{seed}.msgpack.xz").write_bytes(lzma.compress(log))
 
 

@@ -13,6 +13,8 @@ import pytest
 from tests.cli.conftest import own_settings  # noqa: F401
 from tests.compatibility import venue_script as script
 from tests.compatibility.answers import differences, outline, stable
+from tests.compatibility.bucket import serve_bucket
+from tests.compatibility.cold_checks import check_trade_indexes, unread_parts
 from tests.compatibility.visitor import TIMEOUT_S, exchange, extract, reopen, visit
 from tests.released_build import released_python
 
@@ -20,8 +22,9 @@ RELEASE = Path(__file__).with_name("0.2.0")
 VENUES = {
     "0.2.0": ("killed", "sharded", "encrypted", "backup", "cluster"),
     "0.3.0": ("killed", "sharded", "encrypted", "backup", "postgres"),
+    "0.4.0": ("killed", "sharded", "encrypted", "backup", "postgres", "cold"),
 }
-ALARMED = {"0.3.0": ("consolidator", "itch")}
+ALARMED = {"0.3.0": ("consolidator", "itch"), "0.4.0": ("consolidator",)}
 """The outside feed is down, and the perpetual's largest order does not fit into ITCH. A restore
 also pauses withdrawals."""
 
@@ -50,7 +53,10 @@ def test_a_released_venue_has_its_content_and_gives_the_released_answers(release
     folder = RELEASE.with_name(release)
     released = json.loads(gzip.decompress((folder / f"{shape}.json.gz").read_bytes()))
     found = []
-    with reopen(folder / f"{shape}.tar.xz", tmp_path) as v:
+    with (
+        serve_bucket(tmp_path / "bucket") as bucket,
+        reopen(folder / f"{shape}.tar.xz", tmp_path, bucket=bucket) as v,
+    ):
         deadline = time.monotonic() + TIMEOUT_S
         for questions in script.parts(shape):
             for label, question in questions(v):
@@ -61,7 +67,10 @@ def test_a_released_venue_has_its_content_and_gives_the_released_answers(release
                         break
                     time.sleep(0.1)
                 found += changed
-        found += differences(released.pop("webhook"), v.webhooks.get(timeout=TIMEOUT_S), "webhook")
+        if webhook := released.pop("webhook", None):
+            found += differences(webhook, v.webhooks.get(timeout=TIMEOUT_S), "webhook")
+        if shape == "cold":
+            check_trade_indexes(bucket)
         alarmed = ALARMED.get(release, ()) + (("funding",) if script.has_forked(v) else ())
         running_versions(v, alarmed)
         sheets = v.exctl("ledger balance-sheet")["sheets"]
@@ -69,13 +78,16 @@ def test_a_released_venue_has_its_content_and_gives_the_released_answers(release
         assert opened["owed:collateral", "USD"] == "5000"
         assert "due:unexplained" not in {name for name, _ in opened}
         before = v.exctl("edition show")
-        assert (before["edition"], before["is_named"]) == (release.removesuffix(".0"), False)
+        assert before["edition"] == release.removesuffix(".0")
+        assert before["is_named"] == script.is_since_0_4(v.notes)
         if v.notes["flags"]:  # a cluster's nodes may still be joining
             assert "exit" not in (upgraded := v.exctl("cluster upgrade --yes")), upgraded
-            assert v.exctl("edition show") == before | {"is_named": release == "0.2.0"}
+            assert v.exctl("edition show") == before | {"is_named": release != "0.3.0"}
 
     assert not found, "\n".join(found)
     assert not released
+    if shape == "cold":
+        assert not unread_parts(bucket, folder / "cold.tar.xz")
 
 
 @pytest.mark.long

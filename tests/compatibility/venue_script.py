@@ -5,7 +5,13 @@ Questions are given as `(label, function)`. Labels are the keys of the recorded 
 
 from __future__ import annotations
 
+import hashlib
 from functools import partial
+
+import grpc
+
+from exchange.api.v1.runtime_service_pb2 import ReplayEventsRequest, SubscribeEventsRequest
+from exchange.api.v1.runtime_service_pb2_grpc import EventServiceStub
 
 PASSWORD = "correct horse battery"
 SIGN_IN = {"user": "rita", "password": PASSWORD}
@@ -56,7 +62,22 @@ perpetual margin P-PERP add 4000 --member mm1
 perpetual leverage P-PERP 10 --mode isolated --member alice
 order submit --member mm1 --cl-ord-id p1 P-PERP sell 1.5 2000 --tif GTC
 order submit --member alice --cl-ord-id p2 P-PERP buy 0.75 2000
+member add finance
+ledger own finance
+account add bob closing
+account reduce-only bob closing
 """
+BRACKET = {
+    "symbol": "ABC",
+    "side": "BUY",
+    "quantity": "2",
+    "price": "96",
+    "timeInForce": "GTC",
+    "takeProfitPrice": "104",
+    "stopLossPrice": "94",
+    "clientOrderId": "bracket",
+}
+UNFILLED_ORDER = "order submit --member mm1 XYZ buy 1 24 --tif IOC"
 PAYMENTS = {
     "deposited": "deposit request USD 5000",
     "announced": "deposit request USD 70",
@@ -199,6 +220,12 @@ STORED_REST_SINCE_0_3 = """
 /perpetuals /perpetuals/income /perpetuals/funding-rates?symbol=P-PERP /consolidated/trades/ABC
 /amounts-owed /marks /margin-terms /trading-costs/ABC
 """
+NEEDS_WHOLE_LOG = (
+    "perpetual funding",
+    "perpetual income",
+    "/perpetuals/funding",
+    "/perpetuals/income",
+)
 STORED_FUTURES = "v1/exchangeInfo v1/leverageBracket v1/openOrders v3/account v3/positionRisk"
 CHANGES_SINCE_0_3 = """
 funding settle {claimed} completed --reference "wire 4713"
@@ -208,6 +235,30 @@ order submit --member alice --cl-ord-id p3 P-PERP buy 0.125 2000
 perpetual margin P-PERP add 10 --member alice
 order cancel --member mm1 p1
 """
+
+STORED_SINCE_0_4 = """
+ledger balance-sheet --asset USD --from 2020-01-01
+ledger journal --from 2020-01-01
+account show bob closing
+order show --member alice bracket
+order history --member mm2
+funding stops
+"""
+STORED_IN_BUCKET = """
+audit trail --symbol XYZ --all
+clearing journal
+clearing trades --member bob
+clearing lots --member bob
+order history --member bob
+order history --member alice
+order history --member mm1 --symbol XYZ
+order fills --member bob
+order fills --member mm1
+order show --member bob w1
+archive list s3://lockstep/archive
+archive fetch s3://lockstep/archive {folder}/fetched
+"""
+HISTORY_TABLES = ("trades", "quotes", "candles", "adjustments", "funding", "orders")
 
 CHANGES = """
 order submit --member bob --cl-ord-id b4 ABC sell 2 99.50
@@ -254,6 +305,10 @@ def is_since_0_3(notes):
     return "release" in notes
 
 
+def is_since_0_4(notes):
+    return is_since_0_3(notes) and notes["release"] != "0.3.0"
+
+
 def has_forked(v):
     """From rules version 10, a restore starts a new history, with new ITCH and FIX sessions."""
     return is_since_0_3(v.notes) and (v.folder / "backup").exists()
@@ -293,12 +348,40 @@ def stored_content(v):
     for channel in STORED_CHANNELS:
         yield f"WebSocket {channel}", lambda channel=channel: subscribe(v, channel)[0]
     if is_since_0_3(v.notes):
+        pruned = NEEDS_WHOLE_LOG if (v.folder / "bucket").exists() else ()
         for words in lines(STORED_SINCE_0_3):
-            yield f"exctl {words}", partial(v.exctl, words)
+            if not words.startswith(pruned):
+                yield f"exctl {words}", partial(v.exctl, words)
         for path in STORED_REST_SINCE_0_3.split():
-            yield f"REST {path}", partial(v.rest, "alice", f"GET {path}")
+            if not path.startswith(pruned):
+                yield f"REST {path}", partial(v.rest, "alice", f"GET {path}")
         for path in STORED_FUTURES.split():
             yield f"Binance futures {path}", partial(v.binance, "alice", f"GET /fapi/{path}")
+    for words in lines(STORED_SINCE_0_4) if is_since_0_4(v.notes) else ():
+        yield f"exctl {words}", partial(v.exctl, words)
+
+
+def replay_archive(v):
+    """The size and digest of the pruned events, which a node derives from its log archive."""
+    request = ReplayEventsRequest(events=SubscribeEventsRequest())
+    with grpc.insecure_channel(v.endpoint.split(",")[0]) as channel:
+        responses = EventServiceStub(channel).ReplayEvents(request)
+        events = b"".join(batch for response in responses for batch in response.page.batches)
+    return {"bytes": len(events), "digest": hashlib.sha256(events).hexdigest()}
+
+
+def bucket_content(v):
+    """Further questions whose answers come from S3."""
+    for words in lines(STORED_IN_BUCKET):
+        yield f"bucket {words}", partial(v.exctl, words)
+    for table in HISTORY_TABLES:
+        yield f"bucket {table}", partial(v.exctl, f'history query "FROM {table} ORDER BY ALL"')
+    for path in sorted(v.folder.glob("bucket/cold/segments/*/*")):
+        yield (
+            f"bucket {path.name}",
+            partial(v.exctl, f"audit verify {path} --key {{folder}}/keys.json"),
+        )
+    yield "bucket replay", partial(replay_archive, v)
 
 
 def resumed_sessions(v):
@@ -310,6 +393,9 @@ def resumed_sessions(v):
     yield "FIX logon", lambda: logon
     if not has_forked(v):
         yield "FIX resend", partial(v.session.ask, "35=2|7=2|16=4", 3)
+    if last := v.notes.get("fix_last_report"):
+        request = f"35=2|7={last - 1}|16={last}"
+        yield "FIX resend from before the kill", partial(v.session.ask, request, 2)
 
 
 def trading(v):
@@ -374,6 +460,8 @@ def figures(v):
 
 def parts(shape):
     """What a venue is asked. A restored one may issue other ids, so it does not trade."""
+    if shape == "cold":
+        return stored_content, bucket_content, resumed_sessions
     if shape in {"killed", "sharded", "postgres"}:
         return stored_content, resumed_sessions, trading, figures
     return stored_content, resumed_sessions

@@ -18,12 +18,14 @@ import sys
 import tarfile
 import threading
 import time
+import tomllib
 from contextlib import ExitStack, closing, contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from unittest import mock
 
 import aiohttp
+import tomli_w
 from click.testing import CliRunner
 from cryptography.hazmat.primitives.hashes import SHA1
 from cryptography.hazmat.primitives.twofactor.totp import TOTP
@@ -57,6 +59,13 @@ orders.unfilled_days = 0
 consolidator.keep_days = 10000
 consolidator.feeds = [{{ name = "east", address = "{0}", symbols = ["ABC"] }}]
 """
+SERVICES_ON_S3 = """
+history = {{ store = "s3://lockstep/history", s3_endpoint = "{0}" }}
+cold_storage = {{ url = "s3://lockstep/cold", s3_endpoint = "{0}", after_days = {1} }}
+"""
+NEVER_DAYS = 9000
+"""An age that no recorded data reaches."""
+
 ONE_PROCESS = "split = false\n"
 """For services.toml: a start then imports the libraries once."""
 
@@ -109,6 +118,21 @@ def configure(folder, webhook_url, feed="", database="", first=""):
     if (key := folder / "personal.key").exists():
         text += f'personal_data_key_file = "{key}"\n'
     (folder / "data/services.toml").write_text(text)
+
+
+def configure_s3(data, endpoint, after_days=NEVER_DAYS):
+    """Keep the history in a bucket, and move old rows and log entries there."""
+    with (data / "services.toml").open("a") as file:
+        file.write(SERVICES_ON_S3.format(endpoint, after_days))
+    for path in data.glob("nodes/n[12]/node.toml"):
+        config = tomllib.loads(path.read_text())
+        config["snapshots"] = {"keep": 1}
+        config["retention"] = {
+            "days": after_days,
+            "archive_url": "s3://lockstep/archive",
+            "archive_endpoint": endpoint,
+        }
+        path.write_text(tomli_w.dumps(config))
 
 
 class Fix:
@@ -283,12 +307,13 @@ def relocate(data):
         asyncio.run(_enter_in_directories(data, shards["shards"]))
     if configs := list(data.glob("nodes/*/node.toml")):
         port = re.compile(r"(?<=127\.0\.0\.1:)\d+")
-        old = set(port.findall(configs[0].read_text()))
+        old = {number for config in configs for number in port.findall(config.read_text())}
         new = dict(zip(old, free_ports(len(old)), strict=True))
         for config in configs:
             config.write_text(port.sub(lambda found: str(new[found[0]]), config.read_text()))
         assert "exit" not in offline(f"pki init {data}/certificates --nodes n1,n2,arbiter,dr")
         shutil.copytree(data / "certificates", data / "pki", dirs_exist_ok=True)
+        shutil.rmtree(data / "certificates")
 
 
 def extract(archive, folder, containing=""):
@@ -299,7 +324,7 @@ def extract(archive, folder, containing=""):
 
 
 @contextmanager
-def reopen(archive, folder, settings=ONE_PROCESS):
+def reopen(archive, folder, settings=ONE_PROCESS, *, bucket=None, after_days=NEVER_DAYS):
     """Visit a recorded venue or backup. Its queued webhooks arrive in the visitor's `webhooks`."""
     extract(archive, folder)
     data, notes = folder / "data", json.loads((folder / "notes.json").read_text())
@@ -323,6 +348,8 @@ def reopen(archive, folder, settings=ONE_PROCESS):
             run_postgres_tool("psql", database, "-X", "-v", "ON_ERROR_STOP=1", "-f", dump)
         has_feed = (data / "services/consolidator").exists()
         configure(folder, url, closed_port(cleanup) if has_feed else "", database, settings)
+        if (folder / "bucket").exists():
+            configure_s3(data, bucket.endpoint, after_days)
         with closing(sqlite3.connect(data / "services/surveillance/webhooks.sqlite")) as db, db:
             db.execute("UPDATE outbox SET url = ?", (url,))
         flags = f"--port 0 {notes['flags']}" if notes["flags"] else ""

@@ -1,0 +1,96 @@
+"""The FIX redo log and the commit counts that a release left behind at kill -9."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from exchange.services.fix.buffered_store import BufferedStore
+from exchange.services.runtime.state.commit_count import CommitCount, Loss, Writer
+from exchange.services.runtime.state.store import Store
+from exchange.services.runtime.state.store_errors import StoreWentBack
+from storage.data_directory import DataDirectory
+from tests.compatibility.visitor import SQL_STORES, extract
+
+RELEASE = Path(__file__).with_name("0.4.0")
+
+
+def query(folder, service, sql):
+    """Run a statement directly on a service's database."""
+    path = folder / "data/services" / service / "store.sqlite"
+    with closing(sqlite3.connect(path)) as db, db:
+        return db.execute(sql).fetchall()
+
+
+def last_report_of(folder):
+    return json.loads((folder / "notes.json").read_text())["fix_last_report"]
+
+
+@pytest.fixture
+async def open_store(tmp_path):
+    """Unpack the killed venue. Gives a function that returns a service's store and its loss."""
+    extract(RELEASE / "killed.tar.xz", tmp_path)
+    with DataDirectory.open(tmp_path / "data", create=False) as data:
+        cluster_id = data.marker.cluster_id
+    writer = Writer("upgraded", "here", cluster_id, is_leased=False, is_derived=False)
+    stores = []
+
+    async def open_store(service):
+        folder = tmp_path / "data/services" / service
+        store = Store(service, f"sqlite:///{folder}/store.sqlite")
+        stores.append(store)
+        count = CommitCount(service, writer, folder.with_suffix(".commits"))
+        return store, await store.count_commits(count, {})
+
+    yield open_store
+    for store in stores:
+        await store.close()
+        store.commits.close()
+
+
+@pytest.mark.parametrize("shape", ["killed", "encrypted", "sharded"])
+def test_the_recorded_fix_database_lacks_reports_that_the_client_received(shape, tmp_path):
+    extract(RELEASE / f"{shape}.tar.xz", tmp_path)
+    ((next_out,),) = query(tmp_path, "fix", "SELECT next_out FROM fix_sessions")
+
+    assert next_out <= last_report_of(tmp_path)
+
+
+async def test_the_redo_log_gives_those_reports_back(open_store, tmp_path):
+    store, _ = await open_store("fix")
+    folder = tmp_path / "data/services/fix"
+    last_report = last_report_of(tmp_path)
+    with closing(BufferedStore(store.engine, folder, fsync=False, commits=store.commits)) as fix:
+        journal = fix.open("MM2")
+        ((_, frame),) = journal.kept(last_report, last_report)
+
+    assert journal.next_out == last_report + 1
+    assert {"35=8", "150=F", "11=last", "32=1"} <= set(frame.split("\x01"))
+
+
+async def test_the_commit_count_notices_a_missing_redo_log(open_store, tmp_path):
+    store, _ = await open_store("fix")
+    folder = tmp_path / "data/services/fix"
+    for path in folder.glob("redo-*"):
+        path.unlink()
+
+    with pytest.raises(StoreWentBack):
+        BufferedStore(store.engine, folder, fsync=False, commits=store.commits)
+
+
+async def test_the_commit_counts_agree_with_their_stores(open_store):
+    for service in SQL_STORES.split():
+        _, loss = await open_store(service)
+        assert loss is None, service
+
+
+async def test_the_commit_counts_notice_stores_that_went_back(open_store, tmp_path):
+    for service in SQL_STORES.split():
+        # By two, because the file may be one commit behind its store.
+        query(tmp_path, service, "UPDATE service_state SET seq = seq - 2 WHERE service LIKE '%#_%'")
+        _, loss = await open_store(service)
+        assert loss is Loss.WENT_BACK, service
