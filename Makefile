@@ -17,7 +17,9 @@ RUN_PACKAGES := $(VENV)/.run-packages-stamp
 ALL_PACKAGES := $(VENV)/.all-packages-stamp
 NATIVE := $(VENV)/.native-stamp
 EDITABLE := $(VENV)/.editable-stamp
-BUILD_INPUTS := setup.py exchange/native/built_from.py $(shell find exchange -name '*.[ch]pp')
+CPP := $(shell find exchange -name '*.[ch]pp')
+# A folder's time shows that a file was deleted or renamed.
+BUILD_INPUTS := setup.py exchange/native/built_from.py $(CPP) $(sort $(dir $(CPP)))
 MODULES := exchange/engine/native/_core exchange/native/_auxiliary exchange/native/_loop
 MISSING_MODULES := $(strip $(foreach name,$(MODULES),$(if $(wildcard $(name).*.so),,$(name))))
 BUILD_LOG := $(VENV)/build.log

@@ -164,6 +164,11 @@ class BuildTuned(build_ext):
 class BuildCached(BuildTuned):
     """Takes modules from the build cache, and adds those that it has to compile."""
 
+    def run(self) -> None:
+        """Setuptools clears `inplace` while it builds."""
+        self._is_in_place = self.inplace
+        super().run()
+
     def build_extensions(self) -> None:
         """Restore what the cache has, and compile the rest."""
         self.force = True  # the key decides what is up to date; file times miss a change of flags
@@ -172,10 +177,14 @@ class BuildCached(BuildTuned):
         modules = self.extensions
         self._keys = {ext.name: self._key(ext, toolchain) for ext in modules}
         missing = [ext for ext in modules if not self._restore(ext)]
-        if CACHED_ONLY:
-            for ext in missing:
-                self._remove_if_stale(ext)
-        elif missing:
+        # A node refuses a module of other sources, so each must be replaced or removed.
+        for ext in filter(self._is_stale_in_place, missing):
+            if CACHED_ONLY:
+                Path(self.get_ext_filename(ext.name)).unlink()
+                report(f"removed {ext.name}, which was built from other sources")
+            else:
+                ext.optional = False
+        if missing and not CACHED_ONLY:
             names = ", ".join(ext.name.rpartition(".")[2] for ext in missing)
             report(f"compiling {names}, which can take a few minutes")
             self.extensions = missing
@@ -201,12 +210,11 @@ class BuildCached(BuildTuned):
         report(f"took {ext.name} from the cache")
         return True
 
-    def _remove_if_stale(self, ext: NativeModule) -> None:
-        """A node refuses a module of other sources, but runs on Python where there is none."""
+    def _is_stale_in_place(self, ext: NativeModule) -> bool:
         installed = Path(self.get_ext_filename(ext.name))
-        if installed.exists() and ext.identity.encode() not in installed.read_bytes():
-            installed.unlink()
-            report(f"removed {ext.name}, which was built from other sources")
+        if not (self._is_in_place and installed.exists()):
+            return False
+        return ext.identity.encode() not in installed.read_bytes()
 
     def _key(self, ext: NativeModule, toolchain: object) -> str:
         # The compiler's version decides which of the optional flags it takes.
@@ -231,6 +239,7 @@ class BuildCached(BuildTuned):
         return {
             "commands": commands,
             "compiler": version,
+            "host": platform.node() if "=native" in str(commands) else "",  # as in -march=native
             "options": [self.debug, self.define, self.undef, self.libraries, self.rpath],
             "search paths": [os.environ.get(name) for name in SEARCH_PATHS],
             "abi": [sysconfig.get_config_var("SOABI"), sys.hexversion, platform.libc_ver()],

@@ -95,6 +95,13 @@ def test_an_edit_rebuilds_only_the_modules_that_include_it(tree):
     assert values(tree) == [2, 2, 2]
 
 
+def test_a_module_that_no_longer_compiles_fails_the_build(tree):
+    edit(tree, "native/src/module.cpp", "a typo")
+
+    with pytest.raises(subprocess.CalledProcessError):
+        build(tree)
+
+
 def test_other_flags_have_entries_of_their_own(tree):
     usual = installed(tree)["_core"].read_bytes()
 
