@@ -40,12 +40,17 @@ def preview_by(rpc: str, **fields: object) -> Preview:
     return preview
 
 
-def _confirm(impact: str, edition: str, word: str, *, yes: bool) -> None:
-    from exchange.model.venue.editions import default_of
+def _protects_prices(edition: str) -> bool:
+    """An edition that this exctl does not know is a newer one, and does."""
+    from exchange.model.venue.editions import EDITIONS, default_of
 
+    return edition not in EDITIONS or bool(default_of(edition, "price_protection"))
+
+
+def _confirm(impact: str, edition: str, word: str, *, yes: bool) -> None:
     if impact:
         # On an older edition, a script that feeds prices this way must not stop in a crash.
-        asks = sys.stdin.isatty() or default_of(edition, "price_protection")
+        asks = sys.stdin.isatty() or _protects_prices(edition)
         confirm(impact, word, yes=yes or not asks)
 
 
@@ -71,11 +76,10 @@ async def _may_ask_scripts(client: AsyncClient) -> bool:
     import asyncio
 
     from exchange.client import ClientError
-    from exchange.model.venue.editions import default_of
 
     try:
         async with asyncio.timeout(PREVIEW_S):
             answer = await client.get_edition()
     except (ClientError, TimeoutError):
         return True  # the preview names the edition too, and needs no home shard
-    return bool(default_of(answer.edition, "price_protection"))
+    return _protects_prices(answer.edition)

@@ -7,7 +7,7 @@ from functools import partial
 
 from exchange.client import AsyncClient
 from exchange.model.store.namespaces import SETTINGS
-from exchange.model.venue.editions import VENUE_KEYS, Value, default_of, parse_edition
+from exchange.model.venue.editions import OLDEST_RULES, VENUE_KEYS, Value, default_of, parse_edition
 from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, EDITION
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.document import Venue
@@ -33,8 +33,7 @@ def plan_edition(changes: Changes, venue: Venue) -> None:
     state = changes.state
     if new == state.named_edition:
         return
-    if default_of(new, CASH_ACCOUNTS):
-        changes.needs_rules_10(EDITION)
+    changes.needs_rules(OLDEST_RULES[new], EDITION)
     before: Values = {EDITION: state.named_edition or "none"}
     after: Values = {EDITION: new}
     for key in VENUE_KEYS:

@@ -44,7 +44,7 @@ def set_limits(
 ) -> None:
     """Change the limits of a member, or of one account. Values that are not given stay.
 
-    There is one set of limits per currency. Under edition 0.4 each shard enforces an equal share
+    There is one set of limits per currency. Since edition 0.4 each shard enforces an equal share
     of them; under earlier editions, each allows the whole.
     After a trip, `exctl kill release` lets the member trade again.
 

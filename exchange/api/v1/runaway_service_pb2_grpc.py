@@ -58,7 +58,7 @@ class RunawayServiceServicer:
 
     def SetRunawayLimits(self, request, context):
         """Replaces a target's limits in one currency and restarts their window; all zero removes them.
-        Under edition 0.4 each shard enforces an equal share. Needs rules version 10.
+        Since edition 0.4 each shard enforces an equal share. Needs rules version 10.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

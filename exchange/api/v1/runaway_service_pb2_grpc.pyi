@@ -38,7 +38,7 @@ class RunawayServiceStub:
     def __new__(cls, channel: _aio.Channel) -> RunawayServiceAsyncStub: ...
     SetRunawayLimits: _grpc.UnaryUnaryMultiCallable[_runaway_service_pb2.SetRunawayLimitsRequest, _runaway_service_pb2.SetRunawayLimitsResponse]
     """Replaces a target's limits in one currency and restarts their window; all zero removes them.
-    Under edition 0.4 each shard enforces an equal share. Needs rules version 10.
+    Since edition 0.4 each shard enforces an equal share. Needs rules version 10.
     """
     ListRunawayLimits: _grpc.UnaryUnaryMultiCallable[_runaway_service_pb2.ListRunawayLimitsRequest, _runaway_service_pb2.ListRunawayLimitsResponse]
     """Runaway limits with their current figures: one row per set of limits and shard."""
@@ -54,7 +54,7 @@ class RunawayServiceAsyncStub(RunawayServiceStub):
     def __init__(self, channel: _aio.Channel) -> None: ...
     SetRunawayLimits: _aio.UnaryUnaryMultiCallable[_runaway_service_pb2.SetRunawayLimitsRequest, _runaway_service_pb2.SetRunawayLimitsResponse]  # type: ignore[assignment]
     """Replaces a target's limits in one currency and restarts their window; all zero removes them.
-    Under edition 0.4 each shard enforces an equal share. Needs rules version 10.
+    Since edition 0.4 each shard enforces an equal share. Needs rules version 10.
     """
     ListRunawayLimits: _aio.UnaryUnaryMultiCallable[_runaway_service_pb2.ListRunawayLimitsRequest, _runaway_service_pb2.ListRunawayLimitsResponse]  # type: ignore[assignment]
     """Runaway limits with their current figures: one row per set of limits and shard."""
@@ -73,7 +73,7 @@ class RunawayServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_runaway_service_pb2.SetRunawayLimitsResponse, _abc.Awaitable[_runaway_service_pb2.SetRunawayLimitsResponse]]:
         """Replaces a target's limits in one currency and restarts their window; all zero removes them.
-        Under edition 0.4 each shard enforces an equal share. Needs rules version 10.
+        Since edition 0.4 each shard enforces an equal share. Needs rules version 10.
         """
 
     @_abc_1.abstractmethod

@@ -17,8 +17,7 @@ LIBRARY_EDITION: Final = "0.4"
 OLDEST_RULES: Final = {"0.2": RULES_9, "0.3": RULES_9, "0.4": RULES_10, "0.5": RULES_12}
 """The rules version that a venue needs before it can name an edition.
 
-From version 11 the engine reads the edition's name. A name must therefore stay out of every log
-that a release which does not know it may still apply.
+From version 11 the engine reads the edition's name, and ignores one that is newer than its rules.
 """
 
 Value = bool | str
@@ -224,5 +223,5 @@ def edition_notice(edition: str, *, is_named: bool) -> str:
     state = f"edition {edition}:" if is_named else "no edition is set:"
     return (
         f"{state} this venue has the defaults of release {edition}.0; "
-        f"`exctl edition set {NEWEST_EDITION}` selects the recommended ones"
+        f"on the newest rules, `exctl edition set {NEWEST_EDITION}` selects the recommended ones"
     )

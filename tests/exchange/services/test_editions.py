@@ -222,6 +222,8 @@ async def test_a_log_that_release_0_4_can_apply_never_names_edition_0_5(tmp_path
     async with venue(tmp_path, node={"edition": "0.5"}, edition=None) as v:
         assert await edition_of(v.admin) == ("0.4", True)
         assert await refusal(v.admin.set_edition("0.5")) == "RULES_VERSION_TOO_OLD"
+        preview = await exctl(v, "edition", "set", "0.5", "--dry-run", code=2)
+        assert "needs rules version 12" in preview
         await v.admin.upgrade_rules()
         await v.admin.set_edition("0.5")
         assert await edition_of(v.admin) == ("0.5", True)

@@ -44,8 +44,9 @@ def _activate(state: State, out: Emitter, command: ActivateRules) -> None:
     out.emit(RulesActivated(command.version, previous))
     _convert(state, command.version)
     follow_edition(state, out)
-    if previous < RULES_11 <= command.version:
+    if command.version >= RULES_11:
         derive_all_limits(state)
+    if previous < RULES_11 <= command.version:
         adopt_sub_accounts(state, out)
     state.perpetuals.touched.update(state.perpetuals.pools())  # some may need a warning
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from exchange.engine.reference.risk.edition import has_edition
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.inherited_limits import within_main
 from exchange.model.money.risk import AccountLimits, AccountType
-from exchange.model.store.namespaces import MAP, POLICIES
+from exchange.model.store.namespaces import MAP
 from exchange.model.store.shards import shard_share
 from exchange.model.venue.editions import DIVIDING_EDITIONS
-from exchange.model.venue.venue_settings import EDITION
-from exchange.model.versions.rules_version import RULES_11
 
 
 def put_account_limits(state: State, limits: AccountLimits) -> None:
@@ -36,9 +35,8 @@ def derive_limits(state: State, account_id: int) -> None:
 
 def derive_all_limits(state: State) -> None:
     """The shards, the edition or the rules version may have changed."""
-    key, state.risk.shares = (POLICIES, EDITION), 1
-    edition = state.records.get(key)
-    if state.rules_version >= RULES_11 and edition and edition.value in DIVIDING_EDITIONS:
+    state.risk.shares = 1
+    if has_edition(state, DIVIDING_EDITIONS):
         state.risk.shares = len(list(state.records.irange((MAP,), (MAP + "\0",)))) or 1
     for account_id in state.accounts:
         _derive(state, account_id)

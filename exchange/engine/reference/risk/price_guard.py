@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.risk.edition import has_edition
 from exchange.engine.reference.risk.marks import mark_of, quoted_mark, width_at
 from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
 from exchange.engine.reference.state import Listing, State
@@ -19,10 +20,8 @@ from exchange.model.money.valuation import (
     ValuationChanged,
 )
 from exchange.model.reject import RejectReason as R
-from exchange.model.store.namespaces import POLICIES
 from exchange.model.units import PRICE_MAX
 from exchange.model.venue.editions import PROTECTING_EDITIONS
-from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import RULES_11
 
 
@@ -155,9 +154,7 @@ def follow_edition(state: State, out: Emitter) -> None:
 
 
 def _default_bp(state: State) -> int:
-    key = (POLICIES, EDITION)
-    record = state.records.get(key) if state.rules_version >= RULES_11 else None
-    return PROTECTION_BP if record and record.value in PROTECTING_EDITIONS else 0
+    return PROTECTION_BP if has_edition(state, PROTECTING_EDITIONS) else 0
 
 
 def _protect(state: State, out: Emitter, listing: Listing, setting: tuple[int, int]) -> None:

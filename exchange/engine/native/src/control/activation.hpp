@@ -28,10 +28,8 @@ inline void effect(State& s, Emitter& out, const ActivateRules& c) {
   out.emit(RulesActivated{c.version, previous});
   convert_state(s, c.version);
   follow_edition(s, out);
-  if (previous < kRules11 && c.version >= kRules11) {
-    derive_all_limits(s);
-    adopt_sub_accounts(s, out);
-  }
+  if (c.version >= kRules11) derive_all_limits(s);
+  if (previous < kRules11 && c.version >= kRules11) adopt_sub_accounts(s, out);
   for (const PoolId& pool : s.perpetuals.pools()) s.perpetuals.touched.insert(pool);  // some may need a warning
 }
 // Sets the version of a new market, which has no change to publish.

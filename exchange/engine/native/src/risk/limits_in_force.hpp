@@ -1,6 +1,7 @@
 // R8.14, R8.15: derives an account's limits from its own, its main account's and the shard count.
 #pragma once
 
+#include "risk/edition.hpp"
 #include "risk/price_protection.hpp"
 
 namespace lockstep {
@@ -73,9 +74,8 @@ inline void derive_rates(const State& s, MemberEntry& m) {
 
 // The shards, the edition or the rules version may have changed.
 [[gnu::cold]] inline void derive_all_limits(State& s) {
-  auto edition = s.records.find(kPolicies, kEditionKey);
   uint32_t count = 0;
-  if (s.rules_version >= kRules11 && edition && std::ranges::count(kDividingEditions, edition->value))
+  if (has_edition(s, kDividingEditions))
     s.records.each(kShardMap, "", 0, [&](const StoredRecord&) { ++count; });
   s.shares = std::max(count, 1u);
   for (auto& a : s.accounts) derive_account(s, *a);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "control/scope.hpp"
+#include "risk/edition.hpp"
 #include "risk/sweep.hpp"
 
 namespace lockstep {
@@ -121,9 +122,7 @@ using Protection = std::pair<uint32_t, uint8_t>;  // basis points, and whether a
 inline Protection protection_of(const Listing& l) { return {l.guard.valuation.protection_bp, l.guard.valuation.is_explicit}; }
 
 [[gnu::cold]] inline Protection default_protection(const State& s) {
-  auto record = s.records.find(kPolicies, kEditionKey);
-  bool protects = record && s.rules_version >= kRules11 && std::ranges::count(kProtectingEditions, record->value);
-  return {protects ? kProtectionBp : 0, 0};
+  return {has_edition(s, kProtectingEditions) ? kProtectionBp : 0, 0};
 }
 
 [[gnu::cold]] inline void set_protection(State& s, Emitter& out, Listing& l, Protection setting) {

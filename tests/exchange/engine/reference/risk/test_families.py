@@ -13,6 +13,7 @@ from exchange.model.event import Accepted, Trade
 from exchange.model.money.margin import SetMarks
 from exchange.model.store.namespaces import MAP, POLICIES, SUB_ACCOUNTS
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
+from exchange.model.versions.rules_version import ActivateRules
 from tests.exchange.engine.reference.control.test_rules_10 import DOLLAR, SHARE
 from tests.fuzz.family_market import FamilyMarket, PerpetualFamilyMarket
 from tests.recorder import buy
@@ -89,3 +90,24 @@ def _closing_trades(seed):
                         assert held[key] * qty <= 0, (seed, command, trade)
                         checked += 1
     return checked
+
+
+@pytest.mark.parametrize("engine", BUILT_ENGINES)
+def test_edition_0_5_counts_only_from_rules_12_since_release_0_4_ignores_it(engine):
+    desk = RiskDesk(build_engine(engine))
+    desk.start_under(11)
+    desk.open_market(SHARE)
+    desk.limit_member(1, order_rate=6)
+    put(desk, POLICIES, "edition", b'"0.5"')
+    for shard in ("s1", "s2"):
+        put(desk, MAP, shard, b"{}")
+
+    def accepted_orders():
+        desk.wait(10**9)
+        events = desk.send(*(buy(1, desk.request_id(), 10, 100 * DOLLAR) for _ in range(9)))
+        return sum(isinstance(event, Accepted) for event in events)
+
+    assert accepted_orders() == 6
+    events = desk.send(ActivateRules(12, *desk.tail()))
+    assert [event.protection_bp for event in events if hasattr(event, "protection_bp")] == [1000]
+    assert accepted_orders() == 3

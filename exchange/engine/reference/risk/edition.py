@@ -1,0 +1,18 @@
+"""The venue's edition, as the active rules version reads it."""
+
+from __future__ import annotations
+
+from exchange.engine.reference.state import State
+from exchange.model.store.namespaces import POLICIES
+from exchange.model.venue.venue_settings import EDITION
+from exchange.model.versions.rules_version import RULES_11, RULES_12
+
+
+def has_edition(state: State, values: tuple[bytes, ...]) -> bool:
+    """Whether the edition's record has one of these values. Rules version 11 knows only 0.4."""
+    record = state.records.get((POLICIES, EDITION))
+    if record is None or state.rules_version < RULES_11:
+        return False
+    if state.rules_version < RULES_12 and record.value != b'"0.4"':
+        return False
+    return record.value in values
