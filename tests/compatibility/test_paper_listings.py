@@ -124,6 +124,7 @@ async def test_spot_and_futures_bots_trade_on_a_directory_of_any_release(tmp_pat
             assert await bot.position() == position
             (perpetual,) = await bot.operator.perpetuals()
             assert perpetual.symbol == ("ETH-USDT-PERP" if release == "0.3.0" else "ETH-USDT")
+            assert "is refused" not in str(await bot.operator.services())
 
 
 async def test_a_trader_who_overdrew_under_030_does_not_stop_the_start(tmp_path):

@@ -15,7 +15,7 @@ from exchange.backtest.readers.recording import Recording
 from exchange.client import AsyncClient
 from exchange.model.units import SYMBOL_MAX
 from exchange.model.venue.editions import default_of
-from exchange.model.venue.venue_settings import SPOT_SUFFIX
+from exchange.model.venue.venue_settings import PERPETUAL_SUFFIX, SPOT_SUFFIX
 
 
 async def companions_of(
@@ -46,5 +46,6 @@ def _as_spot(recording: Recording) -> Recording:
 
 def _as_perpetual(recording: Recording) -> Recording:
     companion = copy(recording)
-    companion.contract = replace(recording.contract, symbol=f"{recording.contract.symbol}-PERP")
+    symbol = recording.contract.symbol + PERPETUAL_SUFFIX
+    companion.contract = replace(recording.contract, symbol=symbol)
     return companion

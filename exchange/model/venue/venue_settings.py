@@ -15,6 +15,8 @@ EDITION: Final = "edition"
 PAPER_MIC: Final = "XSIM"
 SPOT_SUFFIX: Final = ".SPOT"
 """With `PAPER_MIC`, it marks the spot listing of a replayed perpetual."""
+PERPETUAL_SUFFIX: Final = "-PERP"
+"""Of the perpetual beside a spot listing that release 0.3.0 made."""
 
 TEMPLATE_ACCOUNT: Final = "sign-up-template"
 """The account whose limits each sign-up at its member gets."""

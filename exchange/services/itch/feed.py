@@ -24,6 +24,7 @@ from exchange.model.event import Event, InstrumentChanged, PhaseChanged
 from exchange.model.market.auction_event import BreakerTripped, Indicative
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES, refusal
+from exchange.model.venue.venue_settings import PAPER_MIC, PERPETUAL_SUFFIX, SPOT_SUFFIX
 from exchange.model.wire.codec import EventRecord
 from exchange.native.topics import SCAN
 from exchange.services.itch.config import Content
@@ -87,11 +88,20 @@ class ItchFeed:
             self._problems = [
                 f"{one.symbol} is refused: {self.refusal(one)}"
                 for one in directory.instruments()
-                if one.instrument_id not in self.listed and self._is_expected(one)
+                if one.instrument_id not in self.listed
+                and self._is_expected(one)
+                and (named or not self._is_companion(one))
             ]
             unknown = (symbol for symbol in named if not directory.instrument_by_symbol(symbol))
             self._problems += (f"{symbol} is refused: it is not listed" for symbol in unknown)
         return self._problems
+
+    def _is_companion(self, instrument: Instrument) -> bool:
+        """Whether a paper venue added it, unasked, as the second listing of a recording."""
+        original = instrument.symbol.removesuffix(SPOT_SUFFIX).removesuffix(PERPETUAL_SUFFIX)
+        if instrument.mic != PAPER_MIC or original == instrument.symbol:
+            return False
+        return self.market.directory.instrument_by_symbol(original) is not None
 
     def _is_expected(self, instrument: Instrument) -> bool:
         is_active = instrument.status == InstrumentStatus.ACTIVE
