@@ -33,7 +33,7 @@ def warn_without_native_engine(*, wants_path: bool = True) -> None:
     if not _has_native_engine():
         click.echo(
             "exchange: the native engine is not built, so the much slower Python engine runs; "
-            "install a C++20 compiler and Python's headers, then rebuild and reinstall Lockstep",
+            "with a C++20 compiler and Python's headers, run `make setup` or reinstall Lockstep",
             err=True,
         )
     elif wants_path and (why := why_unavailable()):

@@ -30,7 +30,7 @@ def why_unavailable() -> str:
     if why_absent(EXTENSION):
         return (
             "the native path is not built: install a C++20 compiler and OpenSSL 3's headers "
-            "(libssl-dev or openssl-devel), then reinstall Lockstep"
+            "(libssl-dev or openssl-devel), then run `make setup` or reinstall Lockstep"
         )
     return "the native path is built from other sources or cannot be loaded: run `make setup`"
 

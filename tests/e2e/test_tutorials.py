@@ -109,6 +109,7 @@ def test_make_demo_compiles_nothing_and_fills_the_first_trade_of_the_readme(tmp_
         port = re.search(r"console: http://127.0.0.1:(\d+)", output)[1]
         with urllib.request.urlopen(f"http://127.0.0.1:{port}", timeout=60) as page:
             assert b"<html" in page.read()
+        assert "--data var/demo" in shell.run("exchange down")[1]
         endpoint = json.loads((clone / "var/demo/endpoint.json").read_text())["endpoint"]
         shell.run(f"export EXCTL_ENDPOINTS={endpoint}")
         follow(shell, readme_section("Run a venue"))

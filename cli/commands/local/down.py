@@ -12,6 +12,7 @@ from cli.framework.params import Seconds
 from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, running, stop
 
 WAIT_S = 60.0
+DEMO_DATA = Path("var/demo")
 
 
 @click.command("down")
@@ -41,6 +42,8 @@ def down_command(data: Path, wait: float) -> None:
         if data.is_dir():
             forget_endpoint(data)  # of one that was killed
         click.echo(f"no exchange runs on {data}")
+        if data == DEFAULT_DATA and running(DEMO_DATA):
+            click.echo(f"to stop `make demo`: exchange down --data {DEMO_DATA}", err=True)
         return
     try:
         ended = stop(data, exchange, wait)
