@@ -56,6 +56,11 @@ def end_backdating() -> None:
         Path(path).unlink(missing_ok=True)
 
 
+def is_backdated() -> bool:
+    """Whether this is the first start of a demo, and its history is not complete yet."""
+    return BACKDATE_VARIABLE in os.environ
+
+
 async def trade_the_past(endpoints: str, instruments: list[Instrument]) -> None:
     """After `backdate`, trade along a random walk that ends at the reference prices."""
     if not (instruments and (path := os.environ.get(BACKDATE_VARIABLE))):

@@ -2,7 +2,38 @@
 
 from __future__ import annotations
 
+import click
+
 SETUP_S = 60.0
+DEMO_EDITION_KEY = "demo_edition"
+
+
+async def edition_of_demo(endpoints: str, wanted: str | None) -> str | None:
+    """The edition to settle on a demo. Call this before the demo's setup.
+
+    The edition must follow that setup, so the first start records it for a later one to finish.
+    """
+    from cli.local.demo_history import is_backdated
+    from cli.local.own_clients import own_client
+    from exchange.feeds.refdata.records import decode_record
+    from exchange.model.store.namespaces import SETTINGS
+    from exchange.model.versions.rules_version import RULES_12
+
+    async with own_client(endpoints, timeout=SETUP_S) as client:
+        if wanted and is_backdated():
+            await client.put_record(SETTINGS, DEMO_EDITION_KEY, f'"{wanted}"'.encode())
+            return wanted
+        if (await client.get_edition()).is_named or await client.rules_version() < RULES_12:
+            return wanted
+        record = await client.get_record(SETTINGS, DEMO_EDITION_KEY)
+    if record is None:
+        return wanted
+    click.echo(
+        "demo: the first start was interrupted, so the past days are incomplete; "
+        "delete the data directory for a new demo",
+        err=True,
+    )
+    return wanted or decode_record(SETTINGS, DEMO_EDITION_KEY, record.value, str)
 
 
 async def settle_edition(

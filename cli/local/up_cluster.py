@@ -30,7 +30,7 @@ from cli.local.cluster_files import (
 )
 from cli.local.detached import PATIENCE_S, environment, move_in
 from cli.local.local_auth import invite_first_admin, local_token
-from cli.local.local_edition import not_settled, settle_edition
+from cli.local.local_edition import edition_of_demo, not_settled, settle_edition
 from cli.local.local_exchange import forget_endpoint, running, write_endpoint
 from cli.local.paper_venue import PaperVenue
 from cli.local.service_process import ServiceProcess, services_notice
@@ -245,7 +245,7 @@ def _config_problem(path: Path) -> str:
     return ""
 
 
-def tell_pause(endpoints: str, token: str | None) -> None:
+def tell_pause(endpoints: str, token: str | None = None) -> None:
     """Warn if the cluster that serves there acknowledges nothing, and say what it waits for."""
     _, pause = asyncio.run(wait_for_primary(endpoints, 0.0, token=token))
     if pause:
@@ -287,6 +287,8 @@ async def _make_ready(
             while not supervisor.is_settled():  # noqa: ASYNC110 - processes tell nobody
                 await asyncio.sleep(WATCH_S)
     if not pause:
+        if demo_seed is not None:
+            edition = await edition_of_demo(endpoints, edition)
         await give_demo(
             endpoints, bare=bare, full=demo_seed is not None, timeout_s=SERVING_S, token=token
         )

@@ -15,7 +15,7 @@ from cli.framework import exit_codes
 from cli.local.cluster_files import PortTaken
 from cli.local.detached import environment, move_in
 from cli.local.local_auth import invite_first_admin, local_token
-from cli.local.local_edition import not_settled, settle_edition
+from cli.local.local_edition import edition_of_demo, not_settled, settle_edition
 from cli.local.local_exchange import forget_endpoint, running, write_endpoint
 from cli.local.own_clients import own_client
 from cli.local.service_process import ServiceProcess, services_notice
@@ -209,6 +209,8 @@ class LocalVenue:
     ) -> None:
         data, everywhere = self._data, ",".join(shards.values())
         if not stopped:
+            if demo_seed is not None:
+                edition = await edition_of_demo(everywhere, edition)
             await give_demo(
                 everywhere,
                 bare=bare,

@@ -19,7 +19,7 @@ from cli.framework.logs import start_logging
 from cli.local.demo_settings import RETAIL
 from cli.local.detached import environment, move_in
 from cli.local.local_auth import TOKENS_FILE, has_auth, invite_first_admin, local_token, token_path
-from cli.local.local_edition import settle_edition
+from cli.local.local_edition import edition_of_demo, settle_edition
 from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, read_endpoint, write_endpoint
 from cli.local.own_clients import own_client
 from cli.local.paper_venue import PaperVenue
@@ -121,6 +121,8 @@ async def _make_ready(
     paper: PaperVenue | None = None,
     edition: str | None = None,
 ) -> None:
+    if demo_seed is not None:
+        edition = await edition_of_demo(endpoint, edition)
     await give_demo(endpoint, bare=bare, full=demo_seed is not None, token=local_token(data))
     if paper:
         await paper.set_up(data, endpoint, edition)
@@ -144,7 +146,12 @@ def set_up_logging(log: Path | None) -> None:
 
 
 async def give_demo(
-    endpoints: str, *, bare: bool, full: bool, timeout_s: float = 10.0, token: str | None = None
+    endpoints: str,
+    *,
+    bare: bool,
+    full: bool = False,
+    timeout_s: float = 10.0,
+    token: str | None = None,
 ) -> None:
     """Give a new exchange its members and instruments unless `bare`; `full` is for --demo."""
     from cli.local.demo_history import end_backdating, trade_the_past

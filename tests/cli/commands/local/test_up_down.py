@@ -20,6 +20,7 @@ from cli.local.local_exchange import is_alive, running
 from cli.local.up_single import try_this
 from exchange.client import AsyncClient
 from exchange.client.transport.caller import ATTEMPT_S
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.cli.conftest import Exctl, Up, exchange
 from tests.tidy_source import ROOT
 from tests.waiting import until
@@ -224,6 +225,20 @@ def test_the_demo_market_moves(data: Path) -> None:
     assert exctl.json("trades", "BTC-USD")["trades"]
     assert {"mm1", "mm2"} < traders
     assert exctl.json("book", "ABC")["asks"]
+
+
+@pytest.mark.slow
+def test_a_demo_whose_first_start_was_killed_still_gets_its_edition(data: Path) -> None:
+    command = [sys.executable, "-m", "cli.exchange", "up", "--single", "--demo", "--no-services"]
+    command += ["--port=0", f"--data={data}"]
+    with subprocess.Popen(command, cwd=ROOT, stderr=subprocess.PIPE, text=True) as first:
+        assert any("trading the past days" in line for line in first.stderr)
+        first.kill()
+
+    exctl = Exctl(up(data, "--demo").endpoint)
+
+    assert exctl.json("edition", "show")["edition"] == NEWEST_EDITION
+    assert "the first start was interrupted" in (data / "exchange.log").read_text()
 
 
 @pytest.mark.slow
