@@ -41,11 +41,15 @@ SITE := env NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 HOSTS := tests/conformance/test_clocks.py tests/conformance/test_deployment.py \
   tests/conformance/test_chart_upgrades.py $(wildcard tests/conformance/test_runbooks*.py)
 IMAGE := tests/conformance/test_image.py
+# A second core compiles these and their libraries to bytecode while the demo trades its history.
+WARMED := web.app history.writer runtime.state.store_rewind clearing.api.servicer \
+  fix.application.dispatcher identity.kyc.screening
 ARGS ?=
 PY ?=
 AREA :=
 # Many tests wait for timers and disks, so it takes four workers to keep two cores busy.
-JOBS ?= 4
+# Few of the quick ones do, and each worker costs a collection.
+JOBS ?= $(if $(filter test,$@),3,4)
 PYTEST = $(BIN)/python -m pytest -n $(JOBS) --dist worksteal
 
 # Bytecode is kept, whatever the environment wants: without it each of the hundreds of processes
@@ -56,6 +60,7 @@ export PYTHONDONTWRITEBYTECODE :=
 .PHONY: demo setup packages run wheel
 demo: $(RUN_PACKAGES) $(EDITABLE) ## a live market on one node until Ctrl-C; compiles nothing
 	@LOCKSTEP_BUILD_CACHED_ONLY=1 $(BUILD)
+	@$(BIN)/python -c '$(foreach name,$(WARMED),import exchange.services.$(name);)' &
 	@exec $(BIN)/exchange up --single --demo --data ./var/demo $(ARGS)
 
 setup: $(STAMP) ## prepare .venv with exchange, exctl, every extra and the development tools

@@ -105,6 +105,7 @@ def test_make_demo_compiles_nothing_and_fills_the_first_trade_of_the_readme(tmp_
         status, output = shell.run(f"make demo {borrowed} ARGS='--detach --port 0'")
         assert status == 0, output
         assert "Python engine; `make run ARGS=--demo` starts the native cluster" in output
+        assert "Traceback" not in output
         assert not list(clone.rglob("*.so"))
         port = re.search(r"console: http://127.0.0.1:(\d+)", output)[1]
         with urllib.request.urlopen(f"http://127.0.0.1:{port}", timeout=60) as page:

@@ -37,7 +37,7 @@ from exchange.model.money.risk_event import (
     TradeFees,
     VariationSettled,
 )
-from exchange.model.wire.codec import EventRecord
+from exchange.model.wire.codec import EventRecord, event_kinds
 from exchange.model.wire.records import EVENT_KIND, EVENTS
 from exchange.native.topics import SCAN
 
@@ -156,8 +156,9 @@ def kinds_of(*events: type) -> Kinds:
 
 def scanned_kinds(batch: Events) -> int:
     """`overview(batch).kinds` from the record heads alone; 0 if the scanner cannot tell."""
-    found = SCAN.kinds(batch.raw) if NATIVE_SCAN else None
-    return int.from_bytes(found or b"", "little")
+    if not NATIVE_SCAN:
+        return event_kinds(batch.raw)
+    return int.from_bytes(SCAN.kinds(batch.raw) or b"", "little")
 
 
 def overview(batch: Events) -> Overview:

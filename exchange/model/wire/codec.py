@@ -300,6 +300,18 @@ def decode_batch(batch: bytes) -> tuple[BatchHead, list[EventRecord]]:
     return head, events
 
 
+def event_kinds(batch: bytes) -> int:
+    """The kinds of a batch's events, one bit each; 0 for an unknown kind or a wrong count."""
+    unseen = decode_batch_head(batch).event_count
+    kinds = 0
+    for kind, version, _, _, _ in _split(batch, BATCH_HEAD_SIZE):
+        if kind not in EVENTS or version != RECORD_VERSION:
+            return 0
+        kinds |= 1 << kind
+        unseen -= 1
+    return 0 if unseen else kinds
+
+
 def event_spans(batch: bytes) -> Iterator[tuple[int, int, int]]:
     """Kind, start and end of each event record of a batch, its head included."""
     for kind, _, _, start, end in _split(batch, BATCH_HEAD_SIZE):

@@ -21,7 +21,13 @@ from exchange.model.batches.level_notes import (
 from exchange.model.event import Accepted, Event, LevelChanged, Trade
 from exchange.model.layout import CodecError
 from exchange.model.money.risk_event import TradeFees, VariationSettled
-from exchange.model.wire.codec import encode_batch, encode_command, encode_entry, encode_event
+from exchange.model.wire.codec import (
+    encode_batch,
+    encode_command,
+    encode_entry,
+    encode_event,
+    event_kinds,
+)
 from exchange.model.wire.records import EVENTS
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.recorder import START_NS
@@ -46,7 +52,7 @@ def _agree(raw: bytes) -> None:
         assert EventBatch(raw).of_kinds(wanted) == expected
     batch = EventBatch(raw)
     assert event_scan.overview(batch) == event_scan.overview_plain(batch)
-    assert EventBatch(raw).kinds == batch.overview.kinds
+    assert EventBatch(raw).kinds == event_kinds(raw) == batch.overview.kinds
     noted = _noted(level_notes(), [batch, batch])
     assert noted == _noted(PlainLevelNotes(), [batch, batch])
     for notes in (level_notes(), PlainLevelNotes()):
