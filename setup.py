@@ -193,7 +193,12 @@ class BuildCached(BuildTuned):
 
     def build_extension(self, ext: NativeModule) -> None:
         """Compile one, and cache it unless a source was edited meanwhile."""
-        super().build_extension(ext)
+        try:
+            super().build_extension(ext)
+        except Exception:
+            if self._is_stale_in_place(ext):
+                report(f"to go on without it, delete {self.get_ext_filename(ext.name)}")
+            raise
         if sources_id(ext.folders) == ext.identity:
             built = Path(self.get_ext_fullpath(ext.name))
             self._cache.store(self._keys[ext.name], built.read_bytes())

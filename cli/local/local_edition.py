@@ -23,7 +23,7 @@ async def edition_of_demo(endpoints: str, wanted: str | None) -> str | None:
         if wanted and is_backdated():
             await client.put_record(SETTINGS, DEMO_EDITION_KEY, f'"{wanted}"'.encode())
             return wanted
-        if (await client.get_edition()).is_named or await client.rules_version() < RULES_12:
+        if await client.rules_version() < RULES_12 or (await client.get_edition()).is_named:
             return wanted
         record = await client.get_record(SETTINGS, DEMO_EDITION_KEY)
     if record is None:
