@@ -30,6 +30,7 @@ LOGGED := 2>&1 | tee $(BUILD_LOG) \
 BUILD := $(BIN)/python setup.py build_ext --inplace $(LOGGED)
 # --no-deps: the lock is closed over its dependencies.
 INSTALL := tools/pip-install $(BIN)/python --no-deps
+IN_PARALLEL = --no-print-directory --silent $(if $(findstring -j,$(MAKEFLAGS)),,--jobs)
 BIOME_VERSION := 2.6.11
 BIOME_HOME := $(VENV)/biome-$(BIOME_VERSION)
 BIOME := $(BIOME_HOME)/node_modules/.bin/biome
@@ -58,8 +59,8 @@ export PYTHONDONTWRITEBYTECODE :=
 
 ##@ Use
 .PHONY: demo setup packages run wheel
-demo: $(RUN_PACKAGES) $(EDITABLE) ## a live market on one node until Ctrl-C; compiles nothing
-	@LOCKSTEP_BUILD_CACHED_ONLY=1 $(BUILD)
+demo: $(INSTALLER) ## a live market on one node until Ctrl-C; compiles nothing
+	@$(MAKE) $(IN_PARALLEL) $(RUN_PACKAGES) $(EDITABLE) cached-modules
 	@$(BIN)/python -c '$(foreach name,$(WARMED),import exchange.services.$(name);)' &
 	@exec $(BIN)/exchange up --single --demo --data ./var/demo $(ARGS)
 
@@ -241,7 +242,7 @@ help: ## list the verbs
 $(RUN_STAMP): PACKAGES := $(RUN_PACKAGES)
 $(STAMP): PACKAGES := $(ALL_PACKAGES)
 $(RUN_STAMP) $(STAMP): requirements.lock $(EDITABLE) $(BUILD_INPUTS) $(MISSING_MODULES)
-	@$(MAKE) --no-print-directory --silent $(if $(findstring -j,$(MAKEFLAGS)),,--jobs) $(NATIVE) $(PACKAGES)
+	@$(MAKE) $(IN_PARALLEL) $(NATIVE) $(PACKAGES)
 	@touch $@
 
 $(INSTALLER): requirements.lock | $(BIN)/python
@@ -266,6 +267,10 @@ $(ALL_PACKAGES): $(RUN_PACKAGES)
 $(EDITABLE): pyproject.toml | $(INSTALLER)
 	@LOCKSTEP_BUILD_ONLY=none $(INSTALL) --no-build-isolation --editable .
 	@touch $@
+
+.PHONY: cached-modules
+cached-modules: $(INSTALLER)
+	@LOCKSTEP_BUILD_CACHED_ONLY=1 $(BUILD)
 
 # A missing module is tried again each time, since its compiler or headers may have come.
 .PHONY: $(MODULES)

@@ -100,7 +100,7 @@ def test_make_demo_compiles_nothing_and_fills_the_first_trade_of_the_readme(tmp_
     for name in ("Makefile", "requirements.lock"):
         shutil.copy(ROOT / name, clone)
     shell.run(f"mkdir .venv; export PYTHONPATH={clone}")
-    borrowed = f"BIN={Path(sys.executable).parent} RUN_PACKAGES= EDITABLE="
+    borrowed = f"BIN={Path(sys.executable).parent} INSTALLER= RUN_PACKAGES= EDITABLE="
     try:
         status, output = shell.run(f"make demo {borrowed} ARGS='--detach --port 0'")
         assert status == 0, output
