@@ -21,7 +21,9 @@ from exchange.model.batches.level_notes import (
 from exchange.model.event import Accepted, Event, LevelChanged, Trade
 from exchange.model.layout import CodecError
 from exchange.model.money.risk_event import TradeFees, VariationSettled
+from exchange.model.versions.rules_version import RulesActivated
 from exchange.model.wire.codec import (
+    BATCH_HEAD_SIZE,
     encode_batch,
     encode_command,
     encode_entry,
@@ -160,3 +162,17 @@ def _noted(notes: LevelNotes, batches: list[EventBatch]) -> list[ChangedLevel]:
     found = notes.take()
     assert len(found) == count
     return found
+
+
+@pytest.mark.parametrize(
+    "offset", [4, BATCH_HEAD_SIZE + 2, BATCH_HEAD_SIZE + 3], ids=["count", "kind", "version"]
+)
+def test_without_native_code_the_kinds_of_a_damaged_batch_are_refused(monkeypatch, offset):
+    monkeypatch.setattr(event_scan, "NATIVE_SCAN", False)
+    raw = bytearray(encode_batch(1, START_NS, 1, [encode_event(RulesActivated(12, 11), 0)]))
+    assert EventBatch(bytes(raw)).kinds == event_scan.kinds_of(RulesActivated).mask
+
+    raw[offset] = 255
+
+    with pytest.raises(CodecError):
+        EventBatch(bytes(raw)).of_kinds(event_scan.kinds_of())
