@@ -10,7 +10,8 @@ from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 def has_edition(state: State, values: tuple[bytes, ...]) -> bool:
     """Whether the edition's record has one of these values. Rules version 11 knows only 0.4."""
-    record = state.records.get((POLICIES, EDITION))
+    key = (POLICIES, EDITION)
+    record = state.records.get(key)
     if record is None or state.rules_version < RULES_11:
         return False
     if state.rules_version < RULES_12 and record.value != b'"0.4"':
