@@ -391,6 +391,8 @@ def resumed_sessions(v):
     yield "sign in", partial(v.rest, "", "POST /auth/sign-in", sign_in)
     v.session, logon = log_on(v)
     yield "FIX logon", lambda: logon
+    if (v.folder / "bucket").exists():  # the log is pruned beyond this session's last report
+        assert v.session.read()["148"] == "Reports may be missing"
     if not has_forked(v):
         yield "FIX resend", partial(v.session.ask, "35=2|7=2|16=4", 3)
     if last := v.notes.get("fix_last_report"):

@@ -148,9 +148,9 @@ class Fix:
         frame = f"8=FIX.4.4|9={len(body)}|{body}".replace("|", "\x01").encode()
         self._connection.sendall(frame + b"10=%03d\x01" % (sum(frame) % 256))
         self.next_out += 1
-        return [self._read() for _ in range(count)]
+        return [self.read() for _ in range(count)]
 
-    def _read(self):
+    def read(self):
         while not (end := re.search(r"\x0110=\d{3}\x01", self._received)):
             part = self._connection.recv(1 << 16)
             assert part, "the gateway closed the connection"
