@@ -38,9 +38,13 @@ def test_a_maker_that_crosses_the_spread_1481_times_a_second_is_stopped_within_7
     assert (count, reason) == (10_000, "KILL_SWITCH_ENGAGED")
 
 
-async def test_the_equity_template_lends_against_its_own_book_until_marks_are_supplied(tmp_path):
+async def test_doctor_asks_for_marks_once_the_equity_template_has_a_margin_account(tmp_path):
     async with venue(tmp_path, "clearing", demo=False) as v:
         await exctl(v, "apply", "-f", TEMPLATES / "equity.toml", "--yes")
+        assert [one async for one in margin_prices(v.admin)] == []
+        lending = tmp_path / "lending.toml"
+        lending.write_text((TEMPLATES / "equity.toml").read_text().replace('"cash"', '"margin"'))
+        await exctl(v, "apply", "-f", lending, "--yes")
         (finding,) = [one async for one in margin_prices(v.admin)]
         assert not finding.serious
         assert "INDEX" not in str(finding)
