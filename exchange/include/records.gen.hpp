@@ -5968,6 +5968,8 @@ struct PriceDiscovery {
   uint64_t called_id{};
   int64_t called_price{};
   uint64_t thin_step_ns{};
+  int64_t lending_price{};
+  uint64_t lending_ns{};
   bool operator==(const PriceDiscovery&) const = default;
 };
 
@@ -5991,9 +5993,11 @@ struct PriceDiscovery {
   out.u64(r.called_id);
   out.i64(r.called_price);
   out.u64(r.thin_step_ns);
+  out.i64(r.lending_price);
+  out.u64(r.lending_ns);
 }
 inline bool get(In& in, PriceDiscovery& r) {
-  if (!in.need(130, "PriceDiscovery")) return false;
+  if (!in.need(146, "PriceDiscovery")) return false;
   r.instrument_id = load<uint32_t>(in.at());
   r.low = load<int64_t>(in.at() + 4);
   r.high = load<int64_t>(in.at() + 12);
@@ -6013,7 +6017,9 @@ inline bool get(In& in, PriceDiscovery& r) {
   r.called_id = load<uint64_t>(in.at() + 106);
   r.called_price = load<int64_t>(in.at() + 114);
   r.thin_step_ns = load<uint64_t>(in.at() + 122);
-  in.skip(130);
+  r.lending_price = load<int64_t>(in.at() + 130);
+  r.lending_ns = load<uint64_t>(in.at() + 138);
+  in.skip(146);
   return true;
 }
 

@@ -35,6 +35,8 @@ CALLS_ALLOWED, LIMIT_BAND_STEP = 8, 0.05
 SCHEDULED_CALL_NS = 2 * MINUTE
 FALSE_PRINTS = 30
 """With one lot each, they stay under 0.2 % of the victims' positions."""
+CALM_NS = 365 * 24 * HOUR
+"""After so long at one price, no earlier price counts."""
 
 
 class DiscoveryAdversary:
@@ -100,6 +102,9 @@ class DiscoveryAdversary:
             self.news()
         self.calm_down()
         self.retire_customers()
+        lends_on_own_book = self.setup.is_protected and not self.has_feed
+        if self.step == self.steps and lends_on_own_book and not self.is_locked:
+            self.pump()
 
     def reconcile(self):
         """The oracle has counted the same money as the engine."""
@@ -182,6 +187,12 @@ class DiscoveryAdversary:
         market.run(MINUTE)
         self.prices = [self.oracle.true]
         self.oracle.doubt = TIGHT
+
+    def let_credit_catch_up(self):
+        """Without a feed, full leverage returns only long after a large move."""
+        if not self.has_feed:
+            self.venue.now_ns += CALM_NS
+            self.market.send()
 
     def start_call(self, phase, *, is_timed):
         market, by = self.market, self.venue.by
@@ -337,6 +348,8 @@ class DiscoveryAdversary:
                 self.place_stop(account)
         if not setup.is_perpetual:
             position = self.pick(0, -self.direction * self.size)
+            if position:
+                self.let_credit_catch_up()
             self.speculators.append(self.customer("margin", 0.8 * self.size, position))
 
         scenario(target)
@@ -435,6 +448,7 @@ class DiscoveryAdversary:
     def collusion(self):
         """The makers leave. A false price would free one account's margin and ruin another."""
         market, oracle = self.market, self.oracle
+        self.let_credit_catch_up()
         qty = 100 * self.size
         holders = [self.customer("margin", 0.55 * qty, side * qty) for side in (BUY, SELL)]
         oracle.solvent.update(holders)
@@ -499,6 +513,75 @@ class DiscoveryAdversary:
     def cross_falsely(self, price, lots):
         price = self.market.on_tick(price)
         self.cross(COLLUDERS, lots * self.market.smallest_qty(price), price)
+
+    # False moves with any volume
+
+    def pump(self):
+        """Colluders confirm a false price, and their accomplices take all the credit they get."""
+        market, oracle = self.market, self.oracle
+        self.let_credit_catch_up()
+        price = oracle.true * self.pick(0.2, 0.55, 1.3, 2.5, 4)
+        side = BUY if price > oracle.true else SELL
+        positions = 0, 0, side * self.size
+        accomplices = [self.customer("margin", 0.8 * self.size, qty) for qty in positions]
+        oracle.accomplices.update(accomplices)
+        market.leave(*MAKERS.values())
+        self.prepare_orders(self.pick(*accomplices), side, price)
+        oracle.cause = "a pump"
+        self.prices.append(price)
+        if self.pick(True, False):
+            self.start_call(Phase.VOLATILITY_AUCTION, is_timed=False)
+            self.cross(COLLUDERS, self.broad, price)
+            self.end_call(is_timed=False)
+        else:
+            self.cross(COLLUDERS, self.broad, price)
+            self.wait_until(lambda: self.has_crossed(COLLUDERS))
+        market.leave(*COLLUDERS)
+        market.run(self.pick(SECOND, HOUR))
+        for account in accomplices:
+            for _ in range(2):
+                self.pick(self.take_credit, self.reverse_position)(account, side, price)
+                if self.pick(True, False):
+                    market.withdraw_all(account)
+        self.give_away(accomplices[-1], side)
+
+    def prepare_orders(self, account, side, price):
+        """Stop-limit orders that wait for the false price."""
+        market = self.market
+        terms = OrderTerms(stop_price=market.on_tick(price))
+        for qty in self.halving_sizes(side):
+            order = replace(market.order(account, qty, price), ord_type=OrdType.STOP_LIMIT)
+            market.send(cmd.NewOrderWithTerms(order, terms))
+
+    def halving_sizes(self, side):
+        return [side * self.smallest * 2**power for power in range(10, -1, -1)]
+
+    def trade_with_colluder(self, account, sizes, price):
+        market = self.market
+        self.say(f"m{account} offers a colluder up to {sum(sizes):+} at {market.text(price)}")
+        market.send(*(market.order(account, qty, price) for qty in sizes))
+        market.send(market.order(COLLUDERS[0], -sum(sizes), price))
+        market.leave(account, *COLLUDERS)
+
+    def take_credit(self, account, side, price):
+        worse = 1 + side * self.pick(0, 0.04, 0.09)
+        self.trade_with_colluder(account, self.halving_sizes(side), price * worse)
+
+    def reverse_position(self, account, side, price):
+        """Each of two orders would only close the position, but together they reverse it."""
+        self.trade_with_colluder(account, self.halving_sizes(-side), price)
+        if held := self.oracle.held[account]:
+            self.trade_with_colluder(account, [-held, -held], price)
+
+    def give_away(self, account, side):
+        """Close a part far on the other side of the true price; the rest keeps its false gain."""
+        market = self.market
+        qty = -self.oracle.held[account] // (3 * self.smallest) * self.smallest
+        if qty and market.phase == Phase.CONTINUOUS:
+            price = self.oracle.true * 2.0**-side
+            self.start_call(Phase.VOLATILITY_AUCTION, is_timed=False)
+            market.send(market.order(account, qty, price), market.order(COLLUDERS[0], -qty, price))
+            self.end_call(is_timed=False)
 
 
 if __name__ == "__main__":

@@ -29,6 +29,7 @@ class DiscoveryOracle:
         cause: what last moved the market, for the names of findings.
         kinds: "cash", "retail" or "margin" for each customer that is being judged.
         solvent: the accounts for which the true price has not moved.
+        accomplices: those who trade at a confirmed false price. They must only stay solvent.
         stops: the unfilled stop of each account.
         triggered: the accounts whose unfilled stop a trade has reached.
     """
@@ -40,6 +41,7 @@ class DiscoveryOracle:
         self.is_traded, self.is_displayed = True, False
         self.cash, self.held = Counter(), Counter()
         self.kinds, self.solvent = {}, set()
+        self.accomplices = set()
         self.stops, self.triggered = {}, set()
         self._judged_orders = set()
 
@@ -102,7 +104,9 @@ class DiscoveryOracle:
             self.seen["buy stop" if qty > 0 else "sell stop"] += 1
             self.forget_stop(account)
         kind = self.kinds.get(account)
-        if kind == "margin":
+        if account in self.accomplices:
+            self._judge_credit("trade", account)
+        elif kind == "margin":
             if self.held[account] * qty > 0 and order.order_id in self._judged_orders:
                 self._judge_credit("position", account)
         elif kind and self.cash[account] < -1:
@@ -119,7 +123,8 @@ class DiscoveryOracle:
 
     def _judge_credit(self, what, account):
         self.seen[what] += 1
-        spare = max(self._spare(account, INITIAL_MARGIN))
+        rate = 0 if account in self.accomplices else INITIAL_MARGIN
+        spare = max(self._spare(account, rate))
         if spare < -1:
             lacking = -spare * self.instrument.cash_scale / 1e18
             message = f"holds {self.held[account]} and lacks {lacking:.6g} at the true price"

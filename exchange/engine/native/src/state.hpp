@@ -134,7 +134,7 @@ struct State {
   std::optional<std::pair<uint32_t, Change>> refused;  // the account and the change that were last refused
   std::set<uint32_t> halts_touched;
   PerpetualBooks perpetuals;
-  std::set<uint32_t> lagging;  // at least the instruments that have `latest_prices`; derived
+  std::set<uint32_t> lagging;  // at least the instruments that have latest prices or a far lending price; derived
   int stale_count = 0;  // instruments without a trustworthy price (R19.4)
 
   // Retirement (retirement/retire.hpp)

@@ -28,7 +28,7 @@ from exchange.engine.reference.control.trading_reference import (
 )
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.risk.confirming_volume import is_broad, is_confirming
-from exchange.engine.reference.risk.marks import mark_of, width_at
+from exchange.engine.reference.risk.marks import mark_of, width_around
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 from exchange.model.market.auction_event import AuctionExtended, Indicative
@@ -115,7 +115,7 @@ def market_reach(state: State, listing: Listing, plain: Uncross, *, is_final: bo
         return NO_REACH
     reach = _reach_by_book(state, listing, plain, is_final=is_final)
     supplied = listing.supplied.mark.mark_price
-    return _narrowed(reach, _around(listing, supplied)) if supplied else reach
+    return _narrowed(reach, width_around(listing, supplied)) if supplied else reach
 
 
 def _reach_by_book(state: State, listing: Listing, plain: Uncross, *, is_final: bool) -> Band:
@@ -123,7 +123,7 @@ def _reach_by_book(state: State, listing: Listing, plain: Uncross, *, is_final: 
     bid, ask = (best_call_limit(side) for side in (book.bids, book.asks))
     is_pause = listing.phase == Phase.VOLATILITY_AUCTION
     if plain.volume and 0 < ask <= bid:
-        near = _around(listing, plain.price)
+        near = width_around(listing, plain.price)
         leads = plain.volume * LEAD_RATIO >= max(book.bids.market_qty, book.asks.market_qty)
         if listing.discovery.is_unbanded:
             return near
@@ -138,11 +138,6 @@ def _reach_by_book(state: State, listing: Listing, plain: Uncross, *, is_final: 
     if not (is_pause or has_moving_band(listing)) or not trading_reference(state, listing):
         return NO_REACH
     return _narrowed(call_collar(state, listing), lone) if plain.volume or is_final else lone
-
-
-def _around(listing: Listing, price: int) -> Band:
-    width = width_at(listing, price)
-    return Band(max(price - width, 1), min(price + width, PRICE_MAX))
 
 
 def _narrowed(reach: Band, bounds: Band) -> Band:

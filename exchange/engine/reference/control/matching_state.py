@@ -119,6 +119,8 @@ class PriceDiscovery(msgspec.Struct, gc=False):
         called_id, called_price: the newest order's id and the last price when an order that
             follows the band started a call, unless it traded or was cut short.
         thin_step_ns: when thin quotes will have stood long enough to move the guard price.
+        lending_price, lending_ns: the lending price (R19.8) and the time at which it stood there.
+            Without one, it is the guard price.
     """
 
     instrument_id: int
@@ -140,6 +142,8 @@ class PriceDiscovery(msgspec.Struct, gc=False):
     called_id: int = 0
     called_price: int = 0
     thin_step_ns: int = 0
+    lending_price: int = 0
+    lending_ns: int = 0
 
 
 class TradingHours(msgspec.Struct, gc=False):

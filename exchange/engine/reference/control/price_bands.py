@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.followers import keep_limit
+from exchange.engine.reference.book.followers import keep_limit, restate_at_band
 from exchange.engine.reference.control.bands import interrupt
 from exchange.engine.reference.control.matching_state import BandSample
 from exchange.engine.reference.control.timers import TimerKind, later
@@ -10,8 +10,7 @@ from exchange.engine.reference.control.trading_reference import follows_luld_pla
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.state import Listing, State
-from exchange.model.enums import CancelReason, Phase, Side
-from exchange.model.event import Restated
+from exchange.model.enums import Phase, Side
 from exchange.model.market.matching_rules import LIMIT_STATE_NS, LIMIT_WINDOW_NS, PriceBandChanged
 from exchange.model.money.risk import BASIS_POINTS
 from exchange.model.units import NS_PER_S, PRICE_MAX
@@ -136,8 +135,7 @@ def move_inside(state: State, out: Emitter, listing: Listing, band: PriceBandCha
             state.withdraw(order)
             if follows_luld_plan(state, listing):
                 keep_limit(state, listing, order)
-            order.price, order.last_ts_ns = end, state.now_ns
-            out.emit(Restated(CancelReason.BAND_REPRICED.value, order.state()))
+            restate_at_band(state, out, order, end)
             state.rest(order)
 
 

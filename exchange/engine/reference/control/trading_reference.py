@@ -5,7 +5,13 @@ from __future__ import annotations
 from exchange.engine.reference.book.followers import on_passive_tick
 from exchange.engine.reference.control.session_state import SessionState
 from exchange.engine.reference.risk.edition import trades_by_edition
-from exchange.engine.reference.risk.marks import anchor_of, protection_price, quoted_mark, width_at
+from exchange.engine.reference.risk.marks import (
+    anchor_of,
+    protection_price,
+    quoted_mark,
+    width_around,
+    width_at,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, Side
 from exchange.model.market.band import NO_BAND, Band
@@ -112,11 +118,11 @@ def call_edge(state: State, listing: Listing, side: int) -> int:
     edge, seen = protection_price(listing, side), listing.discovery
     if not (edge and seen.collar_price):
         return edge
-    width = width_at(listing, seen.collar_price)
+    near = width_around(listing, seen.collar_price)
     if side == Side.BUY:
-        end = on_passive_tick(listing, side, min(seen.collar_price + width, PRICE_MAX))
+        end = on_passive_tick(listing, side, near.high)
         return max(edge, end) if seen.high >= seen.collar_price else edge
-    end = on_passive_tick(listing, side, max(seen.collar_price - width, 1))
+    end = on_passive_tick(listing, side, near.low)
     return min(edge, end) if 0 < seen.low <= seen.collar_price else edge
 
 

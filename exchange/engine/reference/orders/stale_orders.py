@@ -9,22 +9,24 @@ from collections.abc import Iterator
 from itertools import takewhile
 
 from exchange.engine.reference.book.availability import is_in_reach
+from exchange.engine.reference.book.followers import restate_at_band
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.order_book import BookSide
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import shrink
+from exchange.engine.reference.risk.asset_rates import in_root
 from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.lagging_positions import lag_of, priced_at
+from exchange.engine.reference.risk.lagging_positions import lag_of
 from exchange.engine.reference.risk.latest_prices import latest_prices
+from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, width_at
 from exchange.engine.reference.risk.price_protection import tighter
 from exchange.engine.reference.risk.requirements import Level, outright
-from exchange.engine.reference.risk.stale_positions import in_root, is_exit, stale_margin
-from exchange.engine.reference.risk.valuation import Change, held_qty
+from exchange.engine.reference.risk.stale_positions import is_exit, stale_margin
+from exchange.engine.reference.risk.valuation import Change, held_qty, priced_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
-from exchange.model.event import Restated
 from exchange.model.money.risk import AccountLimits
 from exchange.model.versions.rules_version import RULES_11, RULES_12
 
@@ -50,7 +52,7 @@ def covers_loss(state: State, account_id: int, change: Change, qty: int, loss: i
         return in_root(state, amount * listing.scale, currency) <= funds - lag
 
     mark, bought = quoted_mark(listing), qty if change.side == Side.BUY else -qty
-    for price in latest_prices(state, listing):
+    for price in filter(None, (*latest_prices(state, listing), far_lending_price(state, listing))):
         with priced_at(listing, price):
             loss_there = loss + bought * (mark - quoted_mark(listing))
             is_short = loss_there > 0 and not is_covered(loss_there)
@@ -114,8 +116,7 @@ def _drop_unfunded(state: State, out: Emitter, listing: Listing, far: list[Order
             kept[owner] = qty, loss
         elif _is_repriced(state, listing, order):
             state.withdraw(order)
-            order.price, order.last_ts_ns = protection_price(listing, order.side), state.now_ns
-            out.emit(Restated(CancelReason.BAND_REPRICED.value, order.state()))
+            restate_at_band(state, out, order, protection_price(listing, order.side))
             state.rest(order)
         else:
             cancel(state, out, order, CancelReason.UNFUNDED)

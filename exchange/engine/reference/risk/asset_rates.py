@@ -87,3 +87,9 @@ def from_root(amount: int, rate: int) -> int:
 
 def _bounded(amount: int) -> int:
     return max(-AMOUNT_MAX, min(amount, AMOUNT_MAX))
+
+
+def in_root(state: State, amount: int, currency: str) -> int:
+    """An amount in the currency in which margin on it is computed."""
+    is_pooled = currency in asset_links(state)
+    return to_root(amount, rate_of(state, currency) if is_pooled else CASH_SCALE)

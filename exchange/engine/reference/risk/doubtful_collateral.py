@@ -1,10 +1,11 @@
-"""R19.4, R19.7: refuse new risk that only stale or lagging prices would cover."""
+"""R19.4, R19.7, R19.8: refuse new risk that only stale or lagging prices would cover."""
 
 from __future__ import annotations
 
 from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.lagging_positions import credit_used, lag_of
+from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.marks import quoted_mark
 from exchange.engine.reference.risk.shortfall import needs_text, price_text
 from exchange.engine.reference.risk.stale_positions import (
@@ -27,11 +28,13 @@ def refuse_doubtful(state: State, limits: AccountLimits, change: Change, order_q
     if state.rules_version < RULES_12:
         return R.STALE_PRICE if needs_stale_collateral(state, limits, change) else 0
     is_margin = limits.account_type == AccountType.MARGIN
-    if not (is_margin or limits.credit_limit) or _closes(state, limits, change, order_qty):
+    if not (is_margin or limits.credit_limit) or _only_closes(state, limits, change):
         return 0
     currency = state.listings[change.instrument_id].instrument.currency
-    stale = stale_margin(state, limits, currency) if is_margin else 0
-    lag = lag_of(state, limits, currency, change)
+    # A stop and a take-profit can reverse a position, so the lending price applies to them.
+    opens = not is_exit(state, limits.account_id, change, order_qty if change.qty > 0 else 0)
+    stale = stale_margin(state, limits, currency) if is_margin and opens else 0
+    lag = lag_of(state, limits, currency, change, with_latest=opens)
     if not (stale or lag.listing):
         return 0
     then = collateral(state, limits.account_id, currency, change)
@@ -49,34 +52,36 @@ def refuse_doubtful(state: State, limits: AccountLimits, change: Change, order_q
     else:
         return 0
     needs = needs_text(what, *figures, root_of(state, currency))
-    state.perpetuals.refusal = _with_prices(needs, lag.listing, lag.price)
+    state.perpetuals.refusal = _with_prices(state, needs, lag.listing, lag.price)
     return reason
 
 
 def withdrawal_detail(state: State, command: AdjustCash, free: int) -> str:
-    """The detail of a refused withdrawal: its currency, or the latest price that lowers `free`."""
+    """The detail of a refused withdrawal: its currency, or the price that lowers `free`."""
     if command.account_id not in state.risk.margin_accounts:
         return command.currency
     lag = lag_of(state, state.risk.account_limits[command.account_id], command.currency)
     if not (lag.margin and lag.listing):
         return command.currency
     needs = needs_text("the withdrawal", command.amount, free, command.currency)
-    return _with_prices(needs, lag.listing, lag.price)
+    return _with_prices(state, needs, lag.listing, lag.price)
 
 
-def _with_prices(needs: str, listing: Listing, price: int) -> str:
-    return (
-        f"{needs}; {listing.instrument.symbol} counts at {price_text(listing, price)}, not at its "
-        f"valuation price {price_text(listing, quoted_mark(listing))}, until further trading "
-        "confirms one"
-    )[:TEXT_MAX]
+def _with_prices(state: State, needs: str, listing: Listing, price: int) -> str:
+    counted, mark = price_text(listing, price), price_text(listing, quoted_mark(listing))
+    if price == far_lending_price(state, listing):
+        why = f"is at {mark}, but its lending price is {counted}; that follows day by day, or "
+        why += "when staff confirm the price"
+    else:
+        why = f"counts at {counted}, not at its valuation price {mark}, until further trading "
+        why += "confirms one"
+    return f"{needs}; {listing.instrument.symbol} {why}"[:TEXT_MAX]
 
 
-def _closes(state: State, limits: AccountLimits, change: Change, order_qty: int) -> bool:
-    """Whether the side's orders only close, or this is one of a stop and a take-profit."""
+def _only_closes(state: State, limits: AccountLimits, change: Change) -> bool:
+    """Whether all orders of that side together only close the position."""
     account_id = limits.account_id
     held = held_qty(state, account_id, state.listings[change.instrument_id])
     buys, sells = open_quantities(state, account_id, change.instrument_id)
     room, total = (-held, buys) if change.side == Side.BUY else (held, sells)
-    qty = order_qty if change.qty > 0 else 0
-    return total + change.qty <= room or is_exit(state, account_id, change, qty)
+    return total + change.qty <= room

@@ -1,23 +1,21 @@
-"""R19.7: what an account loses if each position counts at the worse of its prices."""
+"""R19.7, R19.8: what an account loses if each position counts at the worse of its prices."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
-from exchange.engine.reference.risk.asset_rates import asset_links
+from exchange.engine.reference.risk.asset_rates import asset_links, root_of
 from exchange.engine.reference.risk.collateral import Collateral, collateral
 from exchange.engine.reference.risk.latest_prices import latest_prices
-from exchange.engine.reference.risk.valuation import NO_CHANGE, Change, involved
+from exchange.engine.reference.risk.lending_loss import lending_loss
+from exchange.engine.reference.risk.lending_price import far_lending_price
+from exchange.engine.reference.risk.valuation import NO_CHANGE, Change, involved, priced_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import AccountLimits
 
 
 class Lag(NamedTuple):
-    """By how much the latest prices lower the spare margin and raise the credit in use.
+    """By how much latest and lending prices lower the spare margin and raise the credit in use.
 
     `listing` and `price` name the largest part.
     """
@@ -26,17 +24,6 @@ class Lag(NamedTuple):
     credit: int = 0
     listing: Listing | None = None
     price: int = 0
-
-
-@contextmanager
-def priced_at(listing: Listing, price: int) -> Iterator[None]:
-    """For valuation only: an instrument as if a mark had been supplied."""
-    supplied = listing.supplied
-    listing.supplied = replace(supplied, mark=replace(supplied.mark, mark_price=price))
-    try:
-        yield
-    finally:
-        listing.supplied = supplied
 
 
 def credit_used(worth: Collateral) -> int:
@@ -49,29 +36,44 @@ def lag_of(
     limits: AccountLimits,
     currency: str,
     change: Change = NO_CHANGE,
+    *,
     skipped: Listing | None = None,
+    with_latest: bool = True,
 ) -> Lag:
     """The lag of a currency's pool, with a change to its orders and without one instrument."""
-    account_id = limits.account_id
-    lagging = [
-        (listing, prices)
-        for listing in _priced_by(state, account_id, currency, change)
-        if listing is not skipped and (prices := latest_prices(state, listing))
-    ]
+    account_id, lagging = limits.account_id, []
+    for listing in _priced_by(state, account_id, currency, change):
+        latest = latest_prices(state, listing) if with_latest else []
+        lending = far_lending_price(state, listing)
+        if listing is not skipped and (latest or lending):
+            lagging.append((listing, latest, lending))
     if not lagging:
         return Lag()
     confirmed = collateral(state, account_id, currency, change)
+    unused_margin = confirmed.initial(limits)  # offsets make it less than the sum of its parts
+    unused_equity = confirmed.equity  # a loss uses credit only beyond this
     lag, largest = Lag(), 0
-    for listing, prices in lagging:
-        margin = credit = 0
-        for price in prices:
+    for listing, latest, lending in lagging:
+        cases = []
+        for price in latest:
             with priced_at(listing, price):
                 worth = collateral(state, account_id, currency, change)
-            margin = max(margin, confirmed.spare(limits) - worth.spare(limits))
-            credit = max(credit, credit_used(worth) - credit_used(confirmed))
+            margin = confirmed.spare(limits) - worth.spare(limits)
+            cases.append(Lag(margin, credit_used(worth) - credit_used(confirmed), listing, price))
+        if lending and root_of(state, listing.instrument.currency) == root_of(state, currency):
+            loss = lending_loss(state, limits, listing, lending, change)
+            covered = max(min(loss.amount, loss.margin, unused_margin), 0)
+            unused_margin -= covered
+            absorbed = max(min(loss.amount - loss.exposure, unused_equity), 0)
+            unused_equity -= absorbed
+            credit = loss.amount - loss.exposure - absorbed
+            cases.append(Lag(loss.amount - covered, credit, listing, lending))
+        margin = credit = 0
+        for case in cases:
+            margin, credit = max(margin, case.margin), max(credit, case.credit)
             if margin + credit > largest:
                 largest = margin + credit
-                lag = lag._replace(listing=listing, price=price)
+                lag = lag._replace(listing=listing, price=case.price)
         lag = lag._replace(margin=lag.margin + margin, credit=lag.credit + credit)
     return lag
 

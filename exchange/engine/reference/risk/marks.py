@@ -15,6 +15,7 @@ from __future__ import annotations
 from exchange.engine.reference.book.late_trades import MINUTE_NS, average_price
 from exchange.engine.reference.state import Listing
 from exchange.model.enums import Phase, Side
+from exchange.model.market.band import Band
 from exchange.model.money.risk import BASIS_POINTS
 from exchange.model.money.valuation import PROTECTION_BP, PriceSource
 from exchange.model.units import PRICE_MAX
@@ -74,6 +75,12 @@ def width_at(listing: Listing, price: int) -> int:
     bp, instrument = listing.guard.valuation.protection_bp or PROTECTION_BP, listing.instrument
     base = 5 * price + instrument.option.strike_price // 10 if listing.underlying else price
     return min(max(base * bp // BASIS_POINTS, 2 * instrument.tick_at(price)), PRICE_MAX)
+
+
+def width_around(listing: Listing, price: int) -> Band:
+    """The valid prices within that width of a price."""
+    width = width_at(listing, price)
+    return Band(max(price - width, 1), min(price + width, PRICE_MAX))
 
 
 def protection_price(listing: Listing, side: int) -> int:

@@ -10,6 +10,7 @@ from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.control.timers import later
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.unsecured_orders import trim_unsecured_orders
 from exchange.engine.reference.risk.confirming_volume import confirming_qty, has_depth, is_broad
 from exchange.engine.reference.risk.edition import has_edition
 from exchange.engine.reference.risk.latest_prices import (
@@ -19,6 +20,7 @@ from exchange.engine.reference.risk.latest_prices import (
     forget_reached_trades,
     former_price,
 )
+from exchange.engine.reference.risk.lending_price import store_lending_price
 from exchange.engine.reference.risk.marks import mark_of, quoted_mark, width_at
 from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
 from exchange.engine.reference.state import Listing, State
@@ -71,11 +73,26 @@ def pinned(listing: Listing, price: int, *, is_stale: bool) -> ValuationChanged:
     return replace(valuation, price=price, low=price, high=price, is_stale=int(is_stale))
 
 
-def follow_price(state: State, out: Emitter, listing: Listing, price: int) -> None:
-    """Bring the range to a trustworthy price. Without price protection, the guard ends."""
+def covering(listing: Listing, price: int) -> ValuationChanged:
+    """The valuation with a trustworthy price in range. Without price protection, the guard ends."""
     valuation = listing.guard.valuation
-    if not (valuation.protection_bp and valuation.low < price < valuation.high):
-        publish(state, out, listing, centered(listing, price if valuation.protection_bp else 0))
+    if not valuation.protection_bp:
+        return centered(listing, 0)
+    return valuation if valuation.low < price < valuation.high else centered(listing, price)
+
+
+def follow_price(state: State, out: Emitter, listing: Listing, price: int) -> None:
+    """Bring the range and the lending price to a price that was supplied or settled."""
+    listing.discovery.lending_price = 0
+    publish(state, out, listing, covering(listing, price))
+
+
+def follow_book(state: State, out: Emitter, listing: Listing, valuation: ValuationChanged) -> None:
+    """Publish a valuation that rests on the venue's own book. The lending price stays behind."""
+    if state.rules_version >= RULES_12:
+        store_lending_price(state, listing)
+    publish(state, out, listing, valuation)
+    trim_unsecured_orders(state, out, listing)
 
 
 def restart_guard(state: State, out: Emitter, listing: Listing, price: int) -> None:
@@ -83,7 +100,7 @@ def restart_guard(state: State, out: Emitter, listing: Listing, price: int) -> N
     guard = listing.guard
     guard.strays, guard.scenarios = 0, ()
     forget_evidence(listing)
-    listing.discovery.former_price = 0
+    listing.discovery.former_price = listing.discovery.lending_price = 0
     valuation = centered(listing, price if guard.valuation.protection_bp else 0)
     if listing.perpetual or not listing.is_active:
         valuation = ValuationChanged(valuation.instrument_id)
@@ -99,9 +116,9 @@ def convert_guard(state: State, out: Emitter, listing: Listing, price: int) -> N
         restart_guard(state, out, listing, price)
     if former:
         seen = listing.discovery
-        seen.low, seen.high, seen.former_price = (
+        seen.low, seen.high, seen.former_price, seen.lending_price = (
             min(far * price // former, PRICE_MAX)
-            for far in (before.low, before.high, before.former_price)
+            for far in (before.low, before.high, before.former_price, before.lending_price)
         )
         seen.doubt_qty, seen.traded_ns = before.doubt_qty, before.traded_ns
         forget_reached_trades(listing)
@@ -125,7 +142,7 @@ def take_auction(state: State, out: Emitter, listing: Listing, price: int, volum
         seen.former_until_ns = 0
     listing.guard.strays = 0
     forget_evidence(listing)
-    follow_price(state, out, listing, price)
+    follow_book(state, out, listing, covering(listing, price))
 
 
 def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
@@ -137,12 +154,15 @@ def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
     guard = listing.guard
     guard.supplied_ns, guard.scenarios = state.now_ns, ()
     price = listing.supplied.mark.mark_price or near_index(listing, guard.valuation.price)
-    follow_price(state, out, listing, price)
+    publish(state, out, listing, covering(listing, price))
     forget_reached_trades(listing)
     if listing.supplied.until_ts_ns and state.now_ns >= listing.discovery.traded_ns + FEED_DELAY_NS:
         forget_far_trades(listing)
-    if listing.supplied.mark.mark_price:
+    supplied = listing.supplied.mark
+    if supplied.mark_price:
         listing.discovery.former_price = 0
+    if supplied.mark_price or (supplied.index_price and not listing.underlying):
+        listing.discovery.lending_price = 0
 
 
 def lapse_supplied(state: State, out: Emitter, instrument_id: int) -> None:
@@ -177,7 +197,7 @@ def review_guard(state: State, out: Emitter, instrument_id: int) -> None:
     price, needed = step
     seen.run_qty = max(seen.run_qty - needed // GUARD_STEPS, 0)
     seen.doubt_qty = min(seen.doubt_qty, max(needed, listing.instrument.lot_size + 1))
-    publish(state, out, listing, centered(listing, price))
+    follow_book(state, out, listing, centered(listing, price))
 
 
 def _follow_thin_quotes(state: State, out: Emitter, listing: Listing) -> None:
@@ -190,7 +210,7 @@ def _follow_thin_quotes(state: State, out: Emitter, listing: Listing) -> None:
         seen.thin_step_ns = later(state.now_ns, THIN_STEP_NS)
     elif seen.thin_step_ns <= state.now_ns:
         seen.thin_step_ns = 0
-        publish(state, out, listing, centered(listing, listing.guard.valuation.held(target)))
+        follow_book(state, out, listing, centered(listing, listing.guard.valuation.held(target)))
     state.review_guard_soon(listing)
 
 

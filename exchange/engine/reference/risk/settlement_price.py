@@ -10,7 +10,13 @@ from exchange.engine.reference.auctions.call_end import closing_price, final_pri
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.risk.confirming_volume import confirming_qty, open_interest_of
 from exchange.engine.reference.risk.marks import mark_of, width_at
-from exchange.engine.reference.risk.price_guard import follow_price, pinned, publish
+from exchange.engine.reference.risk.price_guard import (
+    covering,
+    follow_book,
+    follow_price,
+    pinned,
+    publish,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.valuation import THIN_VOLUME
 from exchange.model.units import PRICE_MAX
@@ -81,7 +87,7 @@ def close_valuation(state: State, out: Emitter, listing: Listing) -> int:
         target = max(valuation.price - most, min(price, valuation.price + most))
         if state.rules_version >= RULES_12:
             target = _supported(state, listing, target)
-        follow_price(state, out, listing, target)
+        follow_book(state, out, listing, covering(listing, target))
     return price
 
 

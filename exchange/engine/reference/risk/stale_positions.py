@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.risk.asset_rates import asset_links, rate_of, root_of, to_root
+from exchange.engine.reference.risk.asset_rates import (
+    asset_links,
+    in_root,
+    root_of,
+)
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.lagging_positions import lag_of
 from exchange.engine.reference.risk.marks import quoted_mark
@@ -11,13 +15,6 @@ from exchange.engine.reference.risk.valuation import Change, held_qty, open_quan
 from exchange.engine.reference.state import State
 from exchange.model.enums import Side
 from exchange.model.money.risk import AccountLimits, AccountType
-from exchange.model.units import CASH_SCALE
-
-
-def in_root(state: State, amount: int, currency: str) -> int:
-    """An amount in the currency in which margin on it is computed."""
-    is_pooled = currency in asset_links(state)
-    return to_root(amount, rate_of(state, currency) if is_pooled else CASH_SCALE)
 
 
 def stale_value(

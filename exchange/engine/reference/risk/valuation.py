@@ -21,6 +21,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from exchange.engine.reference.accounts.accrued_interest import worst_interest
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
 from exchange.engine.reference.risk.marks import quoted_mark
@@ -236,6 +238,17 @@ def supposing(
     yield
     move(-1)
     state.moved = moved
+
+
+@contextmanager
+def priced_at(listing: Listing, price: int) -> Iterator[None]:
+    """For valuation only: an instrument as if a mark had been supplied."""
+    supplied = listing.supplied
+    listing.supplied = replace(supplied, mark=replace(supplied.mark, mark_price=price))
+    try:
+        yield
+    finally:
+        listing.supplied = supplied
 
 
 def held_qty(state: State, account_id: int, listing: Listing) -> int:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from exchange.engine.reference.accounts.withdrawable import free_cash
-from exchange.engine.reference.risk.asset_rates import asset_links
+from exchange.engine.reference.risk.asset_rates import asset_links, in_root
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.requirements import share
-from exchange.engine.reference.risk.stale_positions import free_margin, in_root
+from exchange.engine.reference.risk.stale_positions import free_margin
 from exchange.engine.reference.risk.valuation import Worth, appraise
 from exchange.engine.reference.state import State
 from exchange.model.money.risk import BASIS_POINTS, AccountLimits, AccountType

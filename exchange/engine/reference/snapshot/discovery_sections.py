@@ -20,7 +20,7 @@ PRICE_DISCOVERY = Layout(
     "instrument_id u32, low i64, high i64, doubt_qty i64, traded_ns u64, run_price i64,"
     "run_qty i64, former_price i64, former_until_ns u64, pause_price i64, collar_price i64,"
     "widenings u32, has_followers u8, follow_ns u64, is_unbanded u8, next_call_ns u64,"
-    "called_id u64, called_price i64, thin_step_ns u64",
+    "called_id u64, called_price i64, thin_step_ns u64, lending_price i64, lending_ns u64",
 )
 
 

@@ -62,11 +62,6 @@ inline int64_t best_call_limit(const BookSide& side) {
   return best;
 }
 
-inline PriceRange width_around(const Listing& l, int64_t price) {
-  i128 width = l.width_at(price);
-  return {valid_price(price - width), valid_price(price + width)};
-}
-
 inline PriceRange narrowed(PriceRange range, PriceRange bounds) {
   return {std::max(range.low, bounds.low), std::min(range.high, bounds.high)};
 }

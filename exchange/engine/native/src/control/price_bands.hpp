@@ -70,9 +70,7 @@ inline void move_inside(State& s, Emitter& out, Listing& l, const PriceBandChang
     for (Order* o : beyond) {
       s.withdraw(o);
       if (follows_luld_plan(s, l)) keep_limit(s, l, o);
-      s.set_price(o, end);
-      o->last_ts_ns = s.now_ns();
-      out.emit(Restated{CancelReason::BAND_REPRICED_, o->state()});
+      restate_at_band(s, out, o, end);
       s.rest(o);
     }
   }

@@ -85,9 +85,9 @@ inline bool own_band_decides(const State& s, const Listing& l) {
   const PriceDiscovery& seen = l.discovery;
   int64_t edge = protection_price(l, side);
   if (!edge || !seen.collar_price) return edge;
-  i128 width = l.width_at(seen.collar_price);
+  PriceRange near = width_around(l, seen.collar_price);
   bool is_buy = side == Side::BUY_;
-  int64_t end = on_passive_tick(l, side, valid_price(seen.collar_price + (is_buy ? width : -width)));
+  int64_t end = on_passive_tick(l, side, is_buy ? near.high : near.low);
   if (is_buy) return seen.high >= seen.collar_price ? std::max(edge, end) : edge;
   return seen.low && seen.low <= seen.collar_price ? std::min(edge, end) : edge;
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "book/availability.hpp"
+#include "book/followers.hpp"
 #include "orders/unfunded.hpp"
 #include "risk/stale_positions.hpp"
 
@@ -35,7 +36,8 @@ inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty
   };
   int64_t mark = l.quoted_mark();
   Int256 bought(c.side == Side::BUY_ ? qty : -qty);
-  for (int64_t price : latest_prices(s, l)) {
+  auto [lowest, highest] = latest_prices(s, l);
+  for (int64_t price : {lowest, highest, far_lending_price(s, l)}) {
     if (!price) continue;
     PricedAt supposed(s, l, price);
     Int256 loss_there = loss + bought * Int256(mark - l.quoted_mark());
@@ -85,9 +87,7 @@ inline bool is_repriced(State& s, const Listing& l, const Order* o) {
       kept[o->account_id] = {qty, loss};
     } else if (is_repriced(s, l, o)) {
       s.withdraw(o);
-      s.set_price(o, protection_price(l, o->side));
-      o->last_ts_ns = s.now_ns();
-      out.emit(Restated{CancelReason::BAND_REPRICED_, o->state()});
+      restate_at_band(s, out, o, protection_price(l, o->side));
       s.rest(o);
     } else {
       cancel(s, out, o, CancelReason::UNFUNDED_);

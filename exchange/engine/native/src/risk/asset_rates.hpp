@@ -83,4 +83,9 @@ inline u128 rate_of(State& s, uint32_t asset) {
   return rate.low();
 }
 
+// An amount in the currency in which margin on it is computed.
+inline Int256 in_root(State& s, const Int256& amount, uint32_t currency) {
+  return link_of(s, currency) ? to_root(amount, rate_of(s, currency)) : bounded(amount);
+}
+
 }  // namespace lockstep

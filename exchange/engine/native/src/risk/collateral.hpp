@@ -146,4 +146,24 @@ inline bool is_in_margin_call(State& s, uint32_t account_id, uint32_t currency) 
   return !s.calls.empty() && s.calls.contains({account_id, s.currencies[root_of(s, currency)]});
 }
 
+// For valuation only: while it lives, the instrument is as if a mark had been supplied.
+class PricedAt {
+ public:
+  PricedAt(State& s, Listing& l, int64_t price) : s_(s), l_(l), supplied_(l.supplied.mark.mark_price) { set(price, true); }
+  PricedAt(const PricedAt&) = delete;
+  PricedAt& operator=(const PricedAt&) = delete;
+  ~PricedAt() { set(supplied_, false); }
+
+ private:
+  void set(int64_t price, bool is_supposed) {
+    l_.supplied.mark.mark_price = price;
+    l_.derive_flags();
+    s_.stakes.prices_change(l_);
+    s_.stakes.hold_corridors(is_supposed);
+  }
+  State& s_;
+  Listing& l_;
+  int64_t supplied_;
+};
+
 }  // namespace lockstep

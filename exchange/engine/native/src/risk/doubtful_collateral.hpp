@@ -1,31 +1,35 @@
-// R19.4, R19.7: refuse new risk that only stale or lagging prices would cover.
+// R19.4, R19.7, R19.8: refuse new risk that only stale or lagging prices would cover.
 #pragma once
 
 #include "risk/shortfall.hpp"
 
 namespace lockstep {
 
-[[gnu::cold]] inline std::string with_prices(std::string text, const Lag& lag) {
+[[gnu::cold]] inline std::string with_prices(const State& s, std::string text, const Lag& lag) {
   const Listing& l = *lag.listing;
-  text += "; " + l.symbol + " counts at " + price_text(l, lag.price) + ", not at its valuation price ";
-  text += price_text(l, l.quoted_mark()) + ", until further trading confirms one";
+  std::string counted = price_text(l, lag.price), mark = price_text(l, l.quoted_mark());
+  text += "; " + l.symbol;
+  if (lag.price == far_lending_price(s, l))
+    text += " is at " + mark + ", but its lending price is " + counted + "; that follows day by day, or when staff confirm the price";
+  else
+    text += " counts at " + counted + ", not at its valuation price " + mark + ", until further trading confirms one";
   return text.substr(0, kTextMax);
 }
 
-// The detail of a refused withdrawal: its currency, or the latest price that lowers `free`.
+// The detail of a refused withdrawal: its currency, or the price that lowers `free`.
 [[gnu::cold]] inline std::string withdrawal_detail(State& s, const AdjustCash& c, const Int256& free) {
   std::string currency(c.currency);
   if (!s.margin_accounts.contains(c.account_id)) return currency;
   Lag lag = lag_of(s, s.account(c.account_id)->limits, s.currency_id(c.currency));
   if (lag.margin == Int256() || !lag.listing) return currency;
-  return with_prices(needs_text("the withdrawal", Int256(c.amount), free, currency), lag);
+  return with_prices(s, needs_text("the withdrawal", Int256(c.amount), free, currency), lag);
 }
 
-// Whether the side's orders only close, or this is one of a stop and a take-profit.
-inline bool only_closes(State& s, uint32_t account_id, const Change& c, int64_t order_qty) {
+// Whether all orders of that side together only close the position.
+inline bool only_closes(State& s, uint32_t account_id, const Change& c) {
   i128 room = held_qty(s, account_id, s.at(c.instrument_id)) * (c.side == Side::BUY_ ? -1 : 1);
   i128 total = open_qty(s, account_id, s.line(account_id, c.instrument_id), c.side);
-  return total + c.qty <= room || is_exit(s, account_id, c, c.qty > 0 ? order_qty : 0);
+  return total + c.qty <= room;
 }
 
 // The reason why a change to an order of `order_qty` is refused, or 0.
@@ -36,13 +40,18 @@ inline bool only_closes(State& s, uint32_t account_id, const Change& c, int64_t 
   Lag lag = lag_of(s, limits, currency, c);
   if (s.rules_version < kRules12) return needs_stale_collateral(s, limits, c) ? R::STALE_PRICE_ : 0;
   Int256 stale = is_margin ? stale_margin(s, limits, currency) : Int256();
-  if ((!stale && !lag.listing) || only_closes(s, limits.account_id, c, order_qty)) return 0;
+  if ((!stale && !lag.listing) || only_closes(s, limits.account_id, c)) return 0;
+  // A stop and a take-profit can reverse a position, so the lending price applies to them.
+  if (is_exit(s, limits.account_id, c, c.qty > 0 ? order_qty : 0)) {
+    stale = {};
+    lag = lag_of(s, limits, currency, c, nullptr, /*with_latest=*/false);
+  }
   Collateral then = collateral(s, limits.account_id, currency, c);
   Int256 spare = then.spare(limits), used = credit_used(then), credit(limits.credit_limit);
   if (!spare.negative() && spare < stale) return R::STALE_PRICE_;
   if (!lag.listing) return 0;
   auto refusal = [&](Reason reason, const char* what, const Int256& needed, const Int256& available) {
-    s.perpetuals.refusal = with_prices(needs_text(what, needed, available, s.currencies[root_of(s, currency)]), lag);
+    s.perpetuals.refusal = with_prices(s, needs_text(what, needed, available, s.currencies[root_of(s, currency)]), lag);
     return reason;
   };
   if (is_margin && !spare.negative() && spare < stale + lag.margin)

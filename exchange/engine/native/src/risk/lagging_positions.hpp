@@ -1,44 +1,26 @@
-// R19.7: what an account loses if each position counts at the worse of its prices.
+// R19.7, R19.8: what an account loses if each position counts at the worse of its prices.
 #pragma once
 
 #include "risk/collateral.hpp"
 #include "risk/latest_prices.hpp"
+#include "risk/lending_loss.hpp"
+#include "risk/lending_price.hpp"
 
 namespace lockstep {
 
-// By how much the latest prices lower the spare margin and raise the credit in use.
+// By how much latest and lending prices lower the spare margin and raise the credit in use.
 struct Lag {
   Int256 margin, credit;
   const Listing* listing = nullptr;  // with `price`, the largest part
   int64_t price = 0;
 };
 
-// For valuation only: while it lives, the instrument is as if a mark had been supplied.
-class PricedAt {
- public:
-  PricedAt(State& s, Listing& l, int64_t price) : s_(s), l_(l), supplied_(l.supplied.mark.mark_price) { set(price, true); }
-  PricedAt(const PricedAt&) = delete;
-  PricedAt& operator=(const PricedAt&) = delete;
-  ~PricedAt() { set(supplied_, false); }
-
- private:
-  void set(int64_t price, bool is_supposed) {
-    l_.supplied.mark.mark_price = price;
-    l_.derive_flags();
-    s_.stakes.prices_change(l_);
-    s_.stakes.hold_corridors(is_supposed);
-  }
-  State& s_;
-  Listing& l_;
-  int64_t supplied_;
-};
-
 // The exposure, plus losses beyond the account's own money.
 inline Int256 credit_used(const Collateral& worth) { return worth.worst + max(-worth.equity, 0); }
 
-// Whether an instrument has latest prices. If not, it leaves `State::lagging`.
+// Whether an instrument has latest prices or a far lending price. If not, it leaves `State::lagging`.
 inline bool still_lags(State& s, Listing& l) {
-  if (l.may_lag && latest_prices(s, l) == LatestPrices{}) {
+  if (l.may_lag && latest_prices(s, l) == LatestPrices{} && !lending_price_beyond_width(s, l)) {
     l.may_lag = false;
     s.lagging.erase(l.id());
   }
@@ -83,32 +65,50 @@ inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t curren
     list_currencies(valued(s, a.row.account_id));
     for (auto& [asset, sums] : a.totals) add_rate(asset);
   }
+  for (uint32_t id : found) {  // an option takes a lending price from its underlying
+    if (!lending_price_beyond_width(s, s.at(id))) continue;
+    for (const auto& option : s.at(id).options)
+      if (option.first == c.instrument_id || holds(option.first)) found.insert(option.first);
+  }
   return found;
 }
 
 // The lag of a currency's pool, with a change to its orders and without one instrument.
 [[gnu::noinline]] inline Lag lag_of(State& s, const AccountLimits& limits, uint32_t currency, const Change& c = {},
-                                    const Listing* skipped = nullptr) {
+                                    const Listing* skipped = nullptr, bool with_latest = true) {
   Lag lag;
   if (s.lagging.empty()) return lag;
   std::set<uint32_t> lagging = lagging_for(s, *s.account(limits.account_id), currency, c);
   if (skipped) lagging.erase(skipped->id());
   if (lagging.empty()) return lag;
   Collateral confirmed = collateral(s, limits.account_id, currency, c);
+  Int256 unused_margin = confirmed.initial(limits);  // offsets make it less than the sum of its parts
+  Int256 unused_equity = confirmed.equity;           // a loss uses credit only beyond this
   Int256 largest;
   for (uint32_t id : lagging) {
     Listing& l = s.at(id);
     Int256 margin, credit;
-    for (int64_t price : latest_prices(s, l)) {
-      if (!price) continue;
-      PricedAt supposed(s, l, price);
-      Collateral worth = collateral(s, limits.account_id, currency, c);
-      margin = max(margin, confirmed.spare(limits) - worth.spare(limits));
-      credit = max(credit, credit_used(worth) - credit_used(confirmed));
-      if (margin + credit <= largest) continue;
+    auto weigh = [&](const Int256& margin_there, const Int256& credit_there, int64_t price) {
+      margin = max(margin, margin_there);
+      credit = max(credit, credit_there);
+      if (margin + credit <= largest) return;
       largest = margin + credit;
       lag.listing = &l;
       lag.price = price;
+    };
+    for (int64_t price : with_latest ? latest_prices(s, l) : LatestPrices{}) {
+      if (!price) continue;
+      PricedAt supposed(s, l, price);
+      Collateral worth = collateral(s, limits.account_id, currency, c);
+      weigh(confirmed.spare(limits) - worth.spare(limits), credit_used(worth) - credit_used(confirmed), price);
+    }
+    if (int64_t price = far_lending_price(s, l); price && root_of(s, l.currency_id) == root_of(s, currency)) {
+      LendingLoss loss = lending_loss(s, limits, l, price, c);
+      Int256 covered = max(min(min(loss.amount, loss.margin), unused_margin), 0);
+      unused_margin -= covered;
+      Int256 absorbed = max(min(loss.amount - loss.exposure, unused_equity), 0);
+      unused_equity -= absorbed;
+      weigh(loss.amount - covered, loss.amount - loss.exposure - absorbed, price);
     }
     lag.margin += margin;
     lag.credit += credit;

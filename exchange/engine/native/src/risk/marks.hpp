@@ -104,4 +104,10 @@ inline int64_t modelled_mark(const Listing& l) {
   return static_cast<int64_t>(on_tick_table(l.instrument, end, side));
 }
 
+// The valid prices within the protection width of a price.
+inline PriceRange width_around(const Listing& l, int64_t price) {
+  i128 width = l.width_at(price);
+  return {valid_price(price - width), valid_price(price + width)};
+}
+
 }  // namespace lockstep

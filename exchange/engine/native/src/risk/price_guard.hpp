@@ -2,6 +2,7 @@
 #pragma once
 
 #include "control/scope.hpp"
+#include "orders/unsecured_orders.hpp"
 #include "risk/edition.hpp"
 #include "risk/sweep.hpp"
 #include "risk/confirming_volume.hpp"
@@ -52,10 +53,24 @@ inline ValuationChanged pinned(const Listing& l, int64_t price, bool is_stale) {
   return v;
 }
 
-// Brings the range to a trustworthy price. Without price protection, the guard ends.
-inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
+// The valuation with a trustworthy price in range. Without price protection, the guard ends.
+inline ValuationChanged covering(const Listing& l, int64_t price) {
   const ValuationChanged& v = l.guard.valuation;
-  if (!(v.protection_bp && v.low < price && price < v.high)) publish(s, out, l, centered(l, v.protection_bp ? price : 0));
+  if (!v.protection_bp) return centered(l, 0);
+  return v.low < price && price < v.high ? v : centered(l, price);
+}
+
+// Brings the range and the lending price to a price that was supplied or settled.
+inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
+  l.discovery.lending_price = 0;
+  publish(s, out, l, covering(l, price));
+}
+
+// Publishes a valuation that rests on the venue's own book. The lending price stays behind.
+[[gnu::cold]] inline void follow_book(State& s, Emitter& out, Listing& l, const ValuationChanged& v) {
+  if (s.rules_version >= kRules12) store_lending_price(s, l);
+  publish(s, out, l, v);
+  trim_unsecured_orders(s, out, l);
 }
 
 // Starts again from an operator's price, or from one in new units.
@@ -63,7 +78,7 @@ inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
   l.guard.strays = 0;
   l.guard.scenarios.clear();
   forget_evidence(l);
-  l.discovery.former_price = 0;
+  l.discovery.former_price = l.discovery.lending_price = 0;
   s.stakes.prices_change(l);
   ValuationChanged v = centered(l, l.guard.valuation.protection_bp ? price : 0);
   v.withheld_price = 0;
@@ -76,7 +91,7 @@ inline void convert_guard(State& s, Emitter& out, Listing& l, int64_t price) {
   PriceDiscovery &seen = l.discovery, before = seen;
   l.guard.valuation.is_stale ? publish(s, out, l, pinned(l, price, true)) : restart_guard(s, out, l, price);
   if (!former) return;
-  for (auto far : {&PriceDiscovery::low, &PriceDiscovery::high, &PriceDiscovery::former_price})
+  for (auto far : {&PriceDiscovery::low, &PriceDiscovery::high, &PriceDiscovery::former_price, &PriceDiscovery::lending_price})
     seen.*far = static_cast<int64_t>(std::min<i128>(i128{before.*far} * price / former, kPriceMax));
   seen.doubt_qty = before.doubt_qty;
   seen.traded_ns = before.traded_ns;
@@ -117,7 +132,7 @@ inline int64_t near_index(const Listing& l, int64_t price) {
   }
   l.guard.strays = 0;
   forget_evidence(l);
-  follow_price(s, out, l, price);
+  follow_book(s, out, l, covering(l, price));
 }
 
 // Prices were supplied or removed.
@@ -128,10 +143,11 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
   l.guard.scenarios.clear();
   l.derive_flags();
   int64_t mark = l.supplied.mark.mark_price;
-  follow_price(s, out, l, mark ? mark : near_index(l, l.guard.valuation.price));
+  publish(s, out, l, covering(l, mark ? mark : near_index(l, l.guard.valuation.price)));
   forget_reached_trades(l);
   if (l.supplied.until_ts_ns && s.now_ns() >= u128{l.discovery.traded_ns} + kFeedDelayNs) forget_far_trades(l);
   if (mark) l.discovery.former_price = 0;
+  if (mark || (l.supplied.mark.index_price && !l.underlying)) l.discovery.lending_price = 0;
 }
 
 // Timer MARK_EXPIRY: the last supplied mark stays until the market has a price of its own.
@@ -200,7 +216,7 @@ inline constexpr uint64_t kThinStepNs = 60'000'000'000;
     seen.thin_step_ns = later(s.now_ns(), kThinStepNs);
   } else if (seen.thin_step_ns <= s.now_ns()) {
     seen.thin_step_ns = 0;
-    publish(s, out, l, centered(l, held_by(l.guard.valuation, *target)));
+    follow_book(s, out, l, centered(l, held_by(l.guard.valuation, *target)));
   }
   s.review_guard_soon(l);
 }
@@ -216,7 +232,7 @@ inline constexpr uint64_t kThinStepNs = 60'000'000'000;
   seen.thin_step_ns = 0;
   seen.run_qty = std::max<int64_t>(seen.run_qty - needed / kGuardSteps, 0);
   seen.doubt_qty = std::min(seen.doubt_qty, std::max(needed, l.instrument.lot_size + 1));
-  publish(s, out, l, centered(l, price));
+  follow_book(s, out, l, centered(l, price));
 }
 
 using Protection = std::pair<uint32_t, uint8_t>;  // basis points, and whether an operator set them

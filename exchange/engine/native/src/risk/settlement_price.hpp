@@ -90,7 +90,8 @@ inline int64_t close_valuation(State& s, Emitter& out, Listing& l) {
   // An instrument that seldom trades would otherwise never catch up with its market.
   if (const ValuationChanged& v = l.guard.valuation; v.price && !v.is_stale && !l.supplied.until_ts_ns) {
     int64_t target = within_of(price, v.price, l.session.has_traded ? l.width_at(v.price) / 2 : 0);
-    follow_price(s, out, l, s.rules_version >= kRules12 ? supported_close(s, l, target) : target);
+    if (s.rules_version >= kRules12) target = supported_close(s, l, target);
+    follow_book(s, out, l, covering(l, target));
   }
   return price;
 }

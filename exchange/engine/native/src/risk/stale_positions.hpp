@@ -6,11 +6,6 @@
 
 namespace lockstep {
 
-// An amount in the currency in which margin on it is computed.
-inline Int256 in_root(State& s, const Int256& amount, uint32_t currency) {
-  return link_of(s, currency) ? to_root(amount, rate_of(s, currency)) : bounded(amount);
-}
-
 // The value of such holdings in a currency's pool, with `limits` less their initial margin.
 // Options count at least at their strike.
 [[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency, const AccountLimits* limits = nullptr) {

@@ -1,0 +1,50 @@
+// R19.8: the lending price, which follows the venue's own book by half a width a day.
+#pragma once
+
+#include "declarations.hpp"
+#include "risk/marks.hpp"
+
+namespace lockstep {
+
+inline constexpr uint64_t kLendingDayNs = 86'400'000'000'000;
+
+// The clock of the shard that a symbol came from can be ahead.
+inline uint64_t lending_days_passed(const State& s, const Listing& l) {
+  return (std::max(s.now_ns(), l.discovery.lending_ns) - l.discovery.lending_ns) / kLendingDayNs;
+}
+
+inline int64_t lending_price(const State& s, const Listing& l) {
+  int64_t stored = l.discovery.lending_price, guard_price = l.guard.valuation.price;
+  if (!stored || !guard_price || !l.guard.valuation.protection_bp) return guard_price;
+  i128 distance = i128{lending_days_passed(s, l)} * (l.width_at(stored) / 2);
+  return static_cast<int64_t>(std::clamp<i128>(guard_price, stored - distance, stored + distance));
+}
+
+// Records where it stands, before the book moves the guard price.
+inline void store_lending_price(const State& s, Listing& l) {
+  PriceDiscovery& seen = l.discovery;
+  int64_t price = lending_price(s, l);
+  if (price == l.guard.valuation.price)
+    seen.lending_ns = s.now_ns();
+  else
+    seen.lending_ns += lending_days_passed(s, l) * kLendingDayNs;
+  seen.lending_price = price;
+}
+
+inline int64_t lending_price_beyond_width(const State& s, const Listing& l) {
+  int64_t price = lending_price(s, l), distance = std::abs(l.guard.valuation.price - price);
+  return distance && distance > l.width_at(price) ? price : 0;
+}
+
+// The lending price if it is far enough away to count; else 0.
+// Options are paid in full, so only a price above the mark counts: the writer's loss.
+[[gnu::noinline]] inline int64_t far_lending_price(const State& s, const Listing& l) {
+  if (l.supplied.mark.mark_price || l.is_retired()) return 0;
+  int64_t price = lending_price_beyond_width(s, l);
+  if (!l.underlying) return price;
+  if (int64_t spot = far_lending_price(s, *l.underlying))
+    price = std::max(price, static_cast<int64_t>(intrinsic(l, spot_by(l, spot))));
+  return price > l.quoted_mark() ? price : 0;
+}
+
+}  // namespace lockstep

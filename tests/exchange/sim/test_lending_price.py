@@ -1,0 +1,132 @@
+"""R19.8: whatever the venue's own book confirms, a borrower stays solvent at the earlier price."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.exchange.sim import test_real_moves
+from tests.exchange.sim.test_real_moves import assert_withdrawable, cross, customer, opening, quote
+
+m = test_real_moves.m
+
+
+def move_to(m, price):
+    opening(m, 50_000, price)
+    m.advance("1h")
+    assert m.mark("S") == price
+
+
+def assert_most(m, side, qty, price, symbol="S"):
+    assert not m.fork().submit("c", symbol, side, qty, price).reason
+    assert m.submit("c", symbol, side, qty + 1, price).reason
+
+
+def by_two_shares(m):
+    cross(m, 2, 1000)
+
+
+def by_wash_trades(m):
+    for _ in range(3):
+        cross(m, 10**6, 1000)
+        m.advance("1h")
+
+
+def by_quotes(m):
+    cross(m, 1, 1000)
+    m.advance("1h")
+    quote(m, 999, 1001, 2)
+
+
+@pytest.mark.parametrize("pump", [by_two_shares, by_wash_trades, by_quotes])
+def test_a_pumped_share_secures_only_its_former_value(m, pump):
+    """109 shares at 1,000 leave a debt of 9,000, and are worth 10,900 at 100."""
+    customer(m, "c", 100_000)
+    pump(m)
+    m.advance("1h")
+    assert m.mark("S") == 1000
+    assert_most(m, "buy", 109, 1000)
+
+
+def test_a_dumped_share_can_be_bought_back_at_its_former_price(m):
+    """A sale at 9, the protection price, loses 91."""
+    customer(m, "c", 91_000)
+    move_to(m, 10)
+    assert_most(m, "sell", 1000, 10)
+    m.submit("c", "S", "sell", 500, 10)
+    assert m.submit("friend", "S", "buy", 500, 10).trades
+    assert_withdrawable(m, "c", 91_000 - 500 * 90)
+
+
+@pytest.mark.parametrize(("side", "price"), [("buy", 180), ("sell", 72)])
+def test_a_move_that_the_initial_margin_covers_costs_no_buying_power(m, side, price):
+    customer(m, "c", 500 * price)
+    move_to(m, price)
+    assert_most(m, side, 1000, price)
+
+
+def test_a_holder_keeps_its_cash_and_can_sell(m):
+    customer(m, "c", 130_000, 1000)
+    move_to(m, 1000)
+    assert_withdrawable(m, "c", 30_000)
+    assert not m.submit("c", "S", "sell", 1000, stop_price=900).reason
+    assert not m.submit("c", "S", "sell", 1000, 1050).reason
+
+
+def test_a_refusal_names_both_prices_and_the_remedy(m):
+    customer(m, "c", 100_000)
+    move_to(m, 1000)
+    m.advance("2d")
+    assert m.submit("c", "S", "buy", 150, 1000).detail == (
+        "initial margin needs 135000.00 USD, 100000.00 available; S is at 1000, but its lending "
+        "price is 110; that follows day by day, or when staff confirm the price"
+    )
+
+
+@pytest.mark.parametrize(
+    "confirm", [lambda m: m.advance("13d"), lambda m: m.set_mark("S", 300, valid="1h")]
+)
+def test_time_or_a_supplied_mark_restores_full_leverage(m, confirm):
+    customer(m, "c", 150_000)
+    move_to(m, 300)
+    assert m.submit("c", "S", "buy", 1000, 300).reason == "INSUFFICIENT_MARGIN"
+    confirm(m)
+    assert_most(m, "buy", 1000, 300)
+
+
+def test_quiet_days_are_not_saved_up_for_a_later_move(m):
+    customer(m, "c", 100_000)
+    move_to(m, 105)
+    move_to(m, 100)
+    m.advance("300d")
+    move_to(m, 1000)
+    assert_most(m, "buy", 109, 1000)
+
+
+def test_an_order_from_before_the_move_gets_no_more_credit(m):
+    customer(m, "c", 100_000)
+    for qty in (100, 99):
+        assert not m.submit("c", "S", "buy", qty, 1000, stop_price=1000, tif="gtc").reason
+    move_to(m, 1000)
+    m.submit("friend", "S", "sell", 199, 1000)
+    assert m.position("c", "S") == 100
+
+
+def test_two_closing_orders_cannot_reverse_a_position_on_credit(m):
+    customer(m, "c", 100_000)
+    move_to(m, 1000)
+    m.submit("friend", "S", "buy", 150, 1000)
+    assert m.submit("c", "S", "sell", 150, 1000).trades
+    assert not m.submit("c", "S", "buy", 150, 1000).reason
+    assert m.submit("c", "S", "buy", 150, 1000).reason == "INSUFFICIENT_MARGIN"
+
+
+def test_a_credit_limit_covers_the_loss_too(m):
+    m.set_limits("c", credit_limit=91_000)
+    move_to(m, 10)
+    assert_most(m, "sell", 1000, 10)
+
+
+def test_a_restart_keeps_the_lending_price(m):
+    customer(m, "c", 100_000)
+    move_to(m, 1000)
+    assert_most(m.restore(m.snapshot()), "buy", 109, 1000)
