@@ -74,6 +74,7 @@ UNIT_TESTS = {
     R.AMBIGUOUS_CL_ORD_ID: "test_order_identity.py",
     R.SYMBOL_MOVED: "test_symbol_move.py",
     R.CANNOT_MOVE: "test_symbol_move.py",
+    R.INSTRUMENT_CHANGED: "test_conditional_transfer.py",
     CancelReason.MOVED: "test_symbol_move.py",
 }
 """Reasons that a unit test of the chapter reaches, and its file."""

@@ -204,9 +204,9 @@ enum : int { ACT_ACT_ = 1, ACT_360_ = 2, ACT_365_ = 3, THIRTY_360_ = 4, THIRTY_E
 constexpr bool is_DayCount(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace RejectReason {
-enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, NO_INDEX_PRICE_ = 355, ORDER_MISMATCH_ = 356, AMBIGUOUS_CL_ORD_ID_ = 357, STALE_PRICE_ = 358, INVALID_ORDER_LIST_ = 360, ORDER_LIST_REJECTED_ = 361, ORD_TYPE_NOT_CHANGEABLE_ = 362, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, ACCOUNT_REDUCE_ONLY_ = 430, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, NO_CANCEL_PERIOD_ = 509, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682, SYMBOL_MOVED_ = 683, CANNOT_MOVE_ = 684, NOT_EXERCISABLE_ = 685 };
+enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, NO_INDEX_PRICE_ = 355, ORDER_MISMATCH_ = 356, AMBIGUOUS_CL_ORD_ID_ = 357, STALE_PRICE_ = 358, INVALID_ORDER_LIST_ = 360, ORDER_LIST_REJECTED_ = 361, ORD_TYPE_NOT_CHANGEABLE_ = 362, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, ACCOUNT_REDUCE_ONLY_ = 430, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, NO_CANCEL_PERIOD_ = 509, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682, SYMBOL_MOVED_ = 683, CANNOT_MOVE_ = 684, NOT_EXERCISABLE_ = 685, INSTRUMENT_CHANGED_ = 686 };
 }
-constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 355 || v == 356 || v == 357 || v == 358 || v == 360 || v == 361 || v == 362 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 430 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 509 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682 || v == 683 || v == 684 || v == 685; }
+constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 355 || v == 356 || v == 357 || v == 358 || v == 360 || v == 361 || v == 362 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 430 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 509 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682 || v == 683 || v == 684 || v == 685 || v == 686; }
 
 namespace AccountType {
 enum : int { CASH_ = 1, MARGIN_ = 2 };
@@ -2519,16 +2519,36 @@ struct Transfer {
   std::string_view operator_{};
   std::string_view reason{};
   std::string_view settles{};
-  [[gnu::always_inline]] bool is_extended() const { return !settles.empty(); }
+  [[gnu::always_inline]] bool is_extended() const { return !settles.empty() || is_extended2(); }
+  uint32_t unchanged_id{};
+  uint64_t since_seq{};
+  [[gnu::always_inline]] bool is_extended2() const { return unchanged_id != uint32_t{} || since_seq != uint64_t{}; }
   bool operator==(const Transfer&) const = default;
 };
 
+[[gnu::always_inline]] inline void put_extension2(Pen& out, const Transfer& r) {
+  out.u32(r.unchanged_id);
+  out.u64(r.since_seq);
+}
+inline bool get_extension2(In& in, Transfer& r) {
+  if (!in.need(12, "Transfer")) return false;
+  r.unchanged_id = load<uint32_t>(in.at());
+  r.since_seq = load<uint64_t>(in.at() + 4);
+  in.skip(12);
+  return true;
+}
+
 [[gnu::always_inline]] inline void put_extension1(Pen& out, const Transfer& r) {
   out.str(r.settles);
+  if (!r.is_extended2()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension2(out, r);
 }
 inline bool get_extension1(In& in, Transfer& r) {
   if (!in.need(0, "Transfer")) return false;
   if (!in.str_apart(r.settles, 36, true, "settles")) return false;
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension2(in, r) && (r.is_extended2() || in.empty_extension("Transfer"));
   return true;
 }
 
@@ -6512,6 +6532,24 @@ inline bool get(In& in, DarkBookRow& r) {
   return true;
 }
 
+struct PairRow {
+  uint64_t key{};
+  uint64_t value{};
+  bool operator==(const PairRow&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const PairRow& r) {
+  out.u64(r.key);
+  out.u64(r.value);
+}
+inline bool get(In& in, PairRow& r) {
+  if (!in.need(16, "PairRow")) return false;
+  r.key = load<uint64_t>(in.at());
+  r.value = load<uint64_t>(in.at() + 8);
+  in.skip(16);
+  return true;
+}
+
 struct BracketExit {
   uint64_t parent_id{};
   uint64_t order_id{};
@@ -6607,24 +6645,6 @@ inline bool get(In& in, WindowRow& r) {
   r.day_first_trade_id = load<uint64_t>(in.at() + 24);
   in.skip(32);
   if (!get(in, r.id_window)) return false;
-  return true;
-}
-
-struct PairRow {
-  uint64_t key{};
-  uint64_t value{};
-  bool operator==(const PairRow&) const = default;
-};
-
-[[gnu::always_inline]] inline void put(Pen& out, const PairRow& r) {
-  out.u64(r.key);
-  out.u64(r.value);
-}
-inline bool get(In& in, PairRow& r) {
-  if (!in.need(16, "PairRow")) return false;
-  r.key = load<uint64_t>(in.at());
-  r.value = load<uint64_t>(in.at() + 8);
-  in.skip(16);
   return true;
 }
 

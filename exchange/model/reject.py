@@ -152,6 +152,7 @@ class RejectReason(IntEnum):
     SYMBOL_MOVED = 683
     CANNOT_MOVE = 684
     NOT_EXERCISABLE = 685
+    INSTRUMENT_CHANGED = 686
 
 
 TEXT: dict[RejectReason, str] = {
@@ -270,6 +271,8 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.SYMBOL_MOVED: "the symbol moves or has moved to another shard; send it again",
     RejectReason.CANNOT_MOVE: "the symbol cannot move",
     RejectReason.NOT_EXERCISABLE: "the option cannot be exercised",
+    RejectReason.INSTRUMENT_CHANGED: "the instrument has changed after since_seq; check the legs, "
+    "then send a new request with a later since_seq",
     RejectReason.ORDER_MISMATCH: "the order has another symbol, side or client order id than the "
     "request names",
     RejectReason.AMBIGUOUS_CL_ORD_ID: "several accounts or sessions use this client order id; name "

@@ -22,6 +22,7 @@ from exchange.model.store.namespaces import CLEARING_PROGRESS, EX_DATES
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from exchange.model.store.shard_transfer import MoveFunds
 from exchange.model.units import CASH_SCALE, LARGE_QTY_MAX
+from exchange.model.versions.rules_version import RULES_12
 from tests.recorder import ABC, START_NS
 
 MEMBERS = 5
@@ -231,6 +232,15 @@ class AssetMarket:
             c.MassCancel(member, 0, order.instrument_id, 0, names[0], self.pick(0, 1)),
         )
 
+    def conditional(self, transfer, number):
+        """The condition is current, outdated or ahead of the log, and may name no instrument."""
+        engine = self.engine()
+        if engine.rules_version < RULES_12:
+            return transfer
+        age = (1, 1, 1, 1, 100, 10_000, 0)[self.names % 7]
+        number = {0: 0, 1: 99}.get(self.names % 23, number)
+        return replace(transfer, unchanged_id=number, since_seq=max(engine.next_event_seq - age, 0))
+
     def money(self):
         account, asset, number = self.account(), self.pick(*ASSETS, "Y"), self.pick(*self.favoured)
         amount, by = self.qty() * CASH_SCALE, self.by()
@@ -250,7 +260,8 @@ class AssetMarket:
         return self.pick(
             *[rc.AdjustCash(account, self.pick(1, 1, 2), amount, *by, asset, "why")] * 3,
             rc.AdjustPosition(account, number, self.pick(1, 2), self.qty(), 1_000, *by, "why"),
-            *[Transfer(self.pick(0, 1), tuple(legs), *by, "why")] * 2,
+            transfer := Transfer(self.pick(0, 1), tuple(legs), *by, "why"),
+            self.conditional(transfer, number),
             SetWithdrawalHold(WithdrawalHold(account, self.pick(0, amount), asset), *by),
             rc.BustTrade(self.trades, *by, "why"),
             rc.CorrectTrade(self.trades, self.price(), 0, *by, "why"),

@@ -27,26 +27,40 @@ class TransferLeg(_message.Message):
     def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., amount: _Optional[str] = ..., symbol: _Optional[str] = ..., qty: _Optional[int] = ..., price: _Optional[int] = ...) -> None: ...
 
 class TransferRequest(_message.Message):
-    __slots__ = ("request_id", "legs", "reason", "allow_overdraft", "settles")
+    __slots__ = ("request_id", "legs", "reason", "allow_overdraft", "settles", "if_unchanged")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     LEGS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     ALLOW_OVERDRAFT_FIELD_NUMBER: _ClassVar[int]
     SETTLES_FIELD_NUMBER: _ClassVar[int]
+    IF_UNCHANGED_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     legs: _containers.RepeatedCompositeFieldContainer[TransferLeg]
     reason: str
     allow_overdraft: bool
     settles: str
-    def __init__(self, request_id: _Optional[str] = ..., legs: _Optional[_Iterable[_Union[TransferLeg, _Mapping]]] = ..., reason: _Optional[str] = ..., allow_overdraft: _Optional[bool] = ..., settles: _Optional[str] = ...) -> None: ...
+    if_unchanged: TransferCondition
+    def __init__(self, request_id: _Optional[str] = ..., legs: _Optional[_Iterable[_Union[TransferLeg, _Mapping]]] = ..., reason: _Optional[str] = ..., allow_overdraft: _Optional[bool] = ..., settles: _Optional[str] = ..., if_unchanged: _Optional[_Union[TransferCondition, _Mapping]] = ...) -> None: ...
+
+class TransferCondition(_message.Message):
+    __slots__ = ("symbol", "since_seq", "shard")
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    SINCE_SEQ_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    symbol: str
+    since_seq: int
+    shard: str
+    def __init__(self, symbol: _Optional[str] = ..., since_seq: _Optional[int] = ..., shard: _Optional[str] = ...) -> None: ...
 
 class TransferResponse(_message.Message):
-    __slots__ = ("header", "poss_dup")
+    __slots__ = ("header", "poss_dup", "next_since_seq")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     POSS_DUP_FIELD_NUMBER: _ClassVar[int]
+    NEXT_SINCE_SEQ_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     poss_dup: bool
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
+    next_since_seq: int
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ..., next_since_seq: _Optional[int] = ...) -> None: ...
 
 class SetWithdrawalHoldRequest(_message.Message):
     __slots__ = ("request_id", "member", "account", "asset", "amount")

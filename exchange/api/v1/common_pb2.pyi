@@ -352,6 +352,7 @@ class RejectReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REJECT_REASON_SYMBOL_MOVED: _ClassVar[RejectReason]
     REJECT_REASON_CANNOT_MOVE: _ClassVar[RejectReason]
     REJECT_REASON_NOT_EXERCISABLE: _ClassVar[RejectReason]
+    REJECT_REASON_INSTRUMENT_CHANGED: _ClassVar[RejectReason]
 
 class Liquidity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -675,6 +676,7 @@ REJECT_REASON_TRANSFER_UNBALANCED: RejectReason
 REJECT_REASON_SYMBOL_MOVED: RejectReason
 REJECT_REASON_CANNOT_MOVE: RejectReason
 REJECT_REASON_NOT_EXERCISABLE: RejectReason
+REJECT_REASON_INSTRUMENT_CHANGED: RejectReason
 LIQUIDITY_UNSPECIFIED: Liquidity
 LIQUIDITY_MAKER: Liquidity
 LIQUIDITY_TAKER: Liquidity

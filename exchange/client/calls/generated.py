@@ -542,6 +542,7 @@ class PlainCalls(ReferenceDataCalls):
         allow_overdraft: bool = False,
         settles: str = "",
         request_id: str | None = None,
+        if_unchanged: asset_service_pb2.TransferCondition | None = None,
     ) -> asset_service_pb2.TransferResponse:
         """Apply all legs or none. Each debit must be withdrawable, unless `allow_overdraft`."""
         request = asset_service_pb2.TransferRequest(
@@ -550,6 +551,7 @@ class PlainCalls(ReferenceDataCalls):
             allow_overdraft=allow_overdraft,
             settles=settles,
             request_id=request_id,
+            if_unchanged=if_unchanged,
         )
         return cast("asset_service_pb2.TransferResponse", await self.call(request))
 

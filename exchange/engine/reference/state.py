@@ -302,6 +302,7 @@ class State:
         self.risk = RiskBooks()
         self.perpetuals = PerpetualBooks()
         self.withdrawal_holds: dict[tuple[int, str], int] = {}
+        self.changed_seqs: dict[int, int] = {}  # by instrument, 0 = all: its last change (R12.2)
         self.records: SortedDict = SortedDict()
         self.record_bytes = 0
         self.brackets = BracketBook()

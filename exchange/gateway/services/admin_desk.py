@@ -21,6 +21,7 @@ from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.admin_outcome import (
     AdminOutcome,
+    accepted_seq,
     raise_if_refused,
     read_outcome,
     refusal,
@@ -110,15 +111,30 @@ class AdminDesk:
         try:
             log_index, outcome = await self._outcome(command, then, validate_only=validate_only)
         except ClientFault as refused:
-            directory = self._core.directory
-            named = named_refusal(with_value(refused, command, directory), command)
-            perpetuals = self._core.feeds.history.perpetuals.listed_at
-            named = perpetual_refusal(named, command, directory, perpetuals)
-            raise explained_refusal(named, command, directory) from refused
+            raise self._explained(refused, command) from refused
         answer = response()
         answer.header.CopyFrom(response_header(self._core, log_index))
         answer.poss_dup = outcome.poss_dup
         return answer, outcome
+
+    async def answer_with_seq(self, command: Command, response: type[A]) -> tuple[A, int]:
+        """As `answer`, with the seq of the acknowledgement; 0 for a retry."""
+        try:
+            outcome = await self._core.submit(encode_command(command), 1)
+            seq = accepted_seq(outcome)
+        except ClientFault as refused:
+            raise self._explained(refused, command) from refused
+        answer = response()
+        answer.header.CopyFrom(response_header(self._core, outcome.batch.head.log_index))
+        answer.poss_dup = not seq
+        return answer, seq
+
+    def _explained(self, refused: ClientFault, command: Command) -> ClientFault:
+        directory = self._core.directory
+        named = named_refusal(with_value(refused, command, directory), command)
+        perpetuals = self._core.feeds.history.perpetuals.listed_at
+        named = perpetual_refusal(named, command, directory, perpetuals)
+        return explained_refusal(named, command, directory)
 
     async def _outcome(
         self, command: Command, then: Command | None, *, validate_only: bool

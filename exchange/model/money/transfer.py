@@ -27,6 +27,7 @@ class Transfer(msgspec.Struct, frozen=True, gc=False):
     """Apply all legs or none. They sum to zero in each currency and instrument.
 
     `settles` names obligations (R16.6) that end with it, for the accounts of its legs.
+    With `unchanged_id`, it is refused if that instrument has changed after event `since_seq`.
     """
 
     allow_overdraft: int
@@ -35,6 +36,8 @@ class Transfer(msgspec.Struct, frozen=True, gc=False):
     operator: str
     reason: str
     settles: str = ""
+    unchanged_id: int = 0
+    since_seq: int = 0
 
 
 class WithdrawalHold(msgspec.Struct, frozen=True, gc=False):

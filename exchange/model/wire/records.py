@@ -219,9 +219,10 @@ COMMANDS: dict[int, Layout[Any]] = {
     ),
     C.TRANSFER: Layout(
         Transfer,
-        f"allow_overdraft u8, legs list, {_PER_CLASS} | settles id",
+        f"allow_overdraft u8, legs list, {_PER_CLASS} | settles id"
+        "| unchanged_id u32, since_seq u64",
         TRANSFER_LEG,
-        since=RULES_10,
+        since=[RULES_10, RULES_12],
     ),
     C.SET_WITHDRAWAL_HOLD: Layout(
         SetWithdrawalHold, "hold record, request_id id, operator name", WITHDRAWAL_HOLD

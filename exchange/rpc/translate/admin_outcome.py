@@ -37,6 +37,7 @@ _SENTENCES = {
     "is above the maximum of ": "leverage",
     "no isolated position ": "isolated",
     "insurance_account must ": "insurance_account",
+    "since_seq must ": "if_unchanged.since_seq",
 }
 """Details of INVALID_FIELD that are sentences, with the field that each is about."""
 
@@ -92,6 +93,15 @@ def read_outcome(outcome: Outcome, directory: Directory) -> AdminOutcome:
             case _:
                 pass
     return AdminOutcome(target_id, poss_dup, outcome.count_of(_ENDED), symbols, moved_seq)
+
+
+def accepted_seq(outcome: Outcome) -> int:
+    """The seq of one command's acknowledgement, or 0 for a retry; ClientFault if it was refused."""
+    raise_if_refused(outcome)
+    for record in outcome.of_kinds(_TOLD):
+        if isinstance(record.event, AdminAccepted) and not record.event.repeated:
+            return record.seq
+    return 0
 
 
 def refusal(number: int, at_fault: str) -> ClientFault:

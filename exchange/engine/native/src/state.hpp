@@ -116,6 +116,7 @@ struct State {
   std::set<uint32_t> reducing;  // derived: the accounts that can only reduce
   uint32_t shares = 1;          // derived: among how many shards a limit is divided
   std::map<Key, u128> withdrawal_holds;  // by account and currency
+  std::map<uint64_t, uint64_t> changed_seqs;  // by instrument, 0 = all: its last change (R12.2)
   RecordTable records;
   BracketBook brackets;
   QuoteBook quotes;

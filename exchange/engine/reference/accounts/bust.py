@@ -18,6 +18,7 @@ from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
 from exchange.engine.reference.accounts.trade_booking import book_trade, unbook_trade
 from exchange.engine.reference.book.last_price import revise_last_price
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.instrument_changes import note_change
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.brackets import revise_exits
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
@@ -137,6 +138,7 @@ def _record(state: State, trade_id: int) -> TradeRecord:
 def _bust(state: State, out: Emitter, command: BustTrade) -> None:
     record = _record(state, command.trade_id)
     record.status = TradeStatus.BUSTED.value
+    note_change(state, out, record.instrument_id)
     with revising(state, out, record):
         unbook_trade(state, out, record)
     count_pnl(state, record, -1)
@@ -187,6 +189,7 @@ def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
     record = _record(state, command.trade_id)
     former = (record.price, record.qty)
     former_fees = (record.buy_fee, record.sell_fee)
+    note_change(state, out, record.instrument_id)
     with revising(state, out, record):
         unbook_trade(state, out, record)
         count_pnl(state, record, -1)

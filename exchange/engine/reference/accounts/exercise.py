@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from exchange.engine.reference.accounts.transfer import book_leg
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.instrument_changes import note_change
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
 from exchange.engine.reference.risk.asset_rates import root_of
@@ -196,6 +197,7 @@ def _exercise(state: State, out: Emitter, command: ExerciseOption) -> None:
     if delivery is None:
         return
     assigned = _assignments(state, number, command.qty)
+    note_change(state, out, number)
     why = (command.operator, command.reason)
     for account_id, qty in [
         (command.account_id, command.qty),

@@ -31,6 +31,7 @@ from exchange.engine.reference.auctions.call_end import final_price
 from exchange.engine.reference.book.late_trades import LateMinute, average_price
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.instrument_changes import note_change
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
@@ -117,6 +118,7 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     convert_session(state, listing, lambda price: _kept(listing, command, price))
     _split_volume(state, out, command)
     state.risk.finish_trades(instrument_id)
+    note_change(state, out, instrument_id)
     if state.rules_version >= RULES_10:
         _split_limits(state, out, listing, command)
         _split_margin(out, listing, command)

@@ -9,6 +9,7 @@ from exchange.engine.reference.accounts.trade_booking import close_out
 from exchange.engine.reference.accounts.uncleared import refuse_uncleared
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.instrument_changes import judge_unchanged, note_change
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
@@ -43,6 +44,14 @@ def _judge(state: State, command: Transfer) -> Verdict:
         return refuse(R.REASON_REQUIRED)
     if not 1 <= len(command.legs) <= LEGS_MAX:
         return refuse(R.INVALID_FIELD, "legs")
+    if command.unchanged_id or command.since_seq:
+        verdict = judge_unchanged(state, command.unchanged_id, command.since_seq)
+        if verdict.reason:
+            return verdict
+    return _judge_legs(state, command)
+
+
+def _judge_legs(state: State, command: Transfer) -> Verdict:
     sums: Counter[tuple[int, int, str]] = Counter()
     positions: Counter[tuple[int, int]] = Counter()
     for number, leg in enumerate(command.legs):
@@ -148,6 +157,8 @@ def book_leg(state: State, out: Emitter, leg: TransferLeg, why: tuple[str, str])
 
 
 def _transfer(state: State, out: Emitter, command: Transfer) -> None:
+    if command.unchanged_id:
+        note_change(state, out, command.unchanged_id)
     legs = [leg for leg in command.legs if leg.account_id != OUTSIDE]
     perpetuals = state.perpetuals.contracts
     for leg in legs:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.book.followers import adopt_held_stops
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.inherited_copies import adopt_sub_accounts
+from exchange.engine.reference.control.instrument_changes import ALL_INSTRUMENTS, note_change
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.retirement.retire import start_retiring
 from exchange.engine.reference.risk.limits_in_force import derive_all_limits
@@ -51,6 +52,7 @@ def _activate(state: State, out: Emitter, command: ActivateRules) -> None:
     if previous < RULES_11 <= command.version:
         adopt_sub_accounts(state, out)
     if previous < RULES_12 <= command.version:
+        note_change(state, out, ALL_INSTRUMENTS)
         for listing in state.listings.values():
             adopt_held_stops(state, listing)
     state.perpetuals.touched.update(state.perpetuals.pools())  # some may need a warning

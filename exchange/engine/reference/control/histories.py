@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from exchange.engine.reference.control.instrument_changes import ALL_INSTRUMENTS, note_change
 from exchange.engine.reference.control.record_store import write_record
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.origin import Origin
@@ -36,6 +37,7 @@ def start_history(state: State, out: Emitter, command: StartHistory, before_ns: 
     )
     state.next_event_seq = fork.first_seq
     out.emit(HistoryStarted(fork))
+    note_change(state, out, ALL_INSTRUMENTS)
     while state.risk.trades:
         retire_trades(state, out, min(len(state.risk.trades), TRADES_PER_EVENT))
     state.last_order_id = state.last_trade_id = fork.first_id - 1

@@ -20,6 +20,7 @@ from exchange.engine.reference.accounts.trade_booking import settle_finally
 from exchange.engine.reference.auctions.call_end import final_price, publish_closing_price
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
+from exchange.engine.reference.control.instrument_changes import note_change
 from exchange.engine.reference.control.instrument_terms import (
     apply_terms,
     outdated_orders,
@@ -111,6 +112,7 @@ def _create_instrument(state: State, out: Emitter, command: CreateInstrument) ->
     schedule_expiry(state, instrument)
     state.link_option(state.add_listing(instrument))
     out.emit(InstrumentChanged(1, instrument))
+    note_change(state, out, instrument.instrument_id)
     take_edition(state, out, state.listings[instrument.instrument_id])
 
 
@@ -257,6 +259,7 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
         listing.session.trail.clear()
         listing.session.dynamic_base = 0
     out.emit(InstrumentChanged(0, instrument))
+    note_change(state, out, instrument.instrument_id)
     apply_terms(state, out, listing, former, command.operator)
     if is_stated:
         _take_stated_price(state, out, listing, withheld)

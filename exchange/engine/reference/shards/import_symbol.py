@@ -14,6 +14,7 @@ from exchange.engine.reference.control import record_store
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.day_end import expire_day_orders, roll_over
 from exchange.engine.reference.control.halts import may_reopen, reopen
+from exchange.engine.reference.control.instrument_changes import note_change
 from exchange.engine.reference.control.instrument_terms import expire_instrument, schedule_expiry
 from exchange.engine.reference.control.matching_state import TradingHours
 from exchange.engine.reference.control.phase import close_listings
@@ -164,6 +165,7 @@ def _list(state: State, out: Emitter, head: MovedSymbol) -> Listing:
     state.asset_links = None
     schedule_expiry(state, listing.instrument)
     out.emit(e.InstrumentChanged(int(is_new), listing.instrument))
+    note_change(state, out, listing.instrument.instrument_id)
     return listing
 
 

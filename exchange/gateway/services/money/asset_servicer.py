@@ -6,9 +6,11 @@ from bisect import bisect_left
 from collections.abc import Sequence
 from functools import partial
 
+from msgspec.structs import replace
+
 from exchange.api.v1 import asset_service_pb2 as pb
 from exchange.engine.port import Engine
-from exchange.errors import invalid
+from exchange.errors import ClientFault, invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
 from exchange.gateway.services.risk_pages import readable
 from exchange.model.command import Command
@@ -58,7 +60,12 @@ class AssetServicer:
         if not (call.principal.is_service and call.principal.gateway == "clearing"):
             refuse_handout(self._core.directory, legs)
         command = Transfer(int(request.allow_overdraft), legs, reason=reason, settles=settles, **by)
-        return await self._desk.answer(command, pb.TransferResponse)
+        if not request.HasField("if_unchanged"):
+            return await self._desk.answer(command, pb.TransferResponse)
+        conditional = self._conditional(command, request.if_unchanged)
+        response, seq = await self._desk.answer_with_seq(conditional, pb.TransferResponse)
+        response.next_since_seq = seq
+        return response
 
     async def BookPayment(
         self, request: pb.BookPaymentRequest, call: Call
@@ -148,6 +155,20 @@ class AssetServicer:
         directory = self._core.directory
         member_id = named_member(directory, check.required_name(member, "member")).member_id
         return named_account(directory, member_id, account).account_id
+
+    def _conditional(self, command: Command, condition: pb.TransferCondition) -> Command:
+        """A sequence number means nothing on another shard, where a move may have routed it."""
+        directory = self._core.directory
+        if condition.shard != directory.shards.own:
+            raise ClientFault(
+                "INSTRUMENT_CHANGED",
+                f"if_unchanged.shard is {condition.shard[:40]!r}, but the request reached shard "
+                f"{directory.shards.own!r}; use the symbol's shard for both",
+            )
+        instrument = named_instrument(directory, condition.symbol, "if_unchanged.symbol")
+        return replace(
+            command, unchanged_id=instrument.instrument_id, since_seq=condition.since_seq
+        )
 
     def _leg(self, leg: pb.TransferLeg, field: str) -> TransferLeg:
         is_inside = leg.member or leg.account

@@ -4,6 +4,7 @@
 #include "control/admin.hpp"
 #include "book/last_price.hpp"
 #include "accounts/trade_booking.hpp"
+#include "control/instrument_changes.hpp"
 #include "orders/brackets.hpp"
 #include "orders/unfunded.hpp"
 
@@ -115,6 +116,7 @@ inline Verdict judge(State& s, const BustTrade& c) {
 inline void effect(State& s, Emitter& out, const BustTrade& c) {
   TradeRecord r = *s.trades.find(c.trade_id);
   r.status = kBusted;
+  note_change(s, out, r.instrument_id);
   s.trades.change(r);
   perp::revising(s, out, r, [&] { unbook_trade(s, out, r); });
   count_pnl(s, r, -1);
@@ -141,6 +143,7 @@ inline Verdict judge(State& s, const CorrectTrade& c) {
 }
 inline void effect(State& s, Emitter& out, const CorrectTrade& c) {
   TradeRecord former = *s.trades.find(c.trade_id), r = former;
+  note_change(s, out, r.instrument_id);
   perp::revising(s, out, r, [&] {
     unbook_trade(s, out, r);
     count_pnl(s, r, -1);

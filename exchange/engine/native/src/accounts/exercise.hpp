@@ -2,6 +2,7 @@
 #pragma once
 
 #include "accounts/transfer.hpp"
+#include "control/instrument_changes.hpp"
 #include "risk/shortfall.hpp"
 
 namespace lockstep {
@@ -139,6 +140,7 @@ inline std::map<uint32_t, int64_t> assignments(const State& s, uint32_t instrume
 
 [[gnu::cold]] inline void effect(State& s, Emitter& out, const ExerciseOption& c) {
   const Proceeds p = *proceeds_of(s, c);
+  note_change(s, out, c.instrument_id);
   Why why{c.operator_, c.reason};
   auto book = [&](uint32_t account_id, int64_t qty) {
     Int256 amount = p.amount(qty);

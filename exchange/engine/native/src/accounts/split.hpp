@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "auctions/call_end.hpp"
+#include "control/instrument_changes.hpp"
 #include "control/scope.hpp"
 #include "risk/pre_trade.hpp"
 #include "risk/price_guard.hpp"
@@ -163,6 +164,7 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
     if (changed) out.emit(RiskReferenceChanged{RiskReference{l.id(), now}});
   }
   s.trades.finish(l.id());
+  note_change(s, out, l.id());
   if (s.rules_version >= kRules10) {
     split_limits(s, out, l, c);
     split_margin(s, out, l, c);

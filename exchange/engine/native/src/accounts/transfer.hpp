@@ -3,6 +3,7 @@
 #pragma once
 
 #include "accounts/cash.hpp"
+#include "control/instrument_changes.hpp"
 #include "orders/unfunded.hpp"
 #include "perpetuals/transfers.hpp"
 
@@ -68,6 +69,8 @@ inline Verdict judge_funds(State& s, const Transfer& c) {
 inline Verdict judge(State& s, const Transfer& c) {
   if (c.reason.empty()) return refuse(R::REASON_REQUIRED_);
   if (c.legs.empty() || c.legs.size() > kLegsMax) return refuse(R::INVALID_FIELD_, "legs");
+  if (c.unchanged_id || c.since_seq)
+    if (Verdict v = judge_unchanged(s, c.unchanged_id, c.since_seq); v.reason) return v;
   std::map<std::tuple<uint32_t, int64_t, std::string_view>, Int256> sums;
   std::map<std::pair<uint32_t, uint32_t>, i128> positions;
   for (const TransferLeg& leg : c.legs) {
@@ -114,6 +117,7 @@ inline void oblige(State& s, Emitter& out, const ObligationChanged& e) {
 }
 
 inline void effect(State& s, Emitter& out, const Transfer& c) {
+  if (c.unchanged_id) note_change(s, out, c.unchanged_id);
   Why why{c.operator_, c.reason};
   std::set<uint32_t> debited;
   auto is_perpetual = [&](const TransferLeg& leg) { return leg.instrument_id && s.at(leg.instrument_id).perpetual; };

@@ -3,6 +3,7 @@
 
 #include "control/inherited_copies.hpp"
 #include "control/admin.hpp"
+#include "control/instrument_changes.hpp"
 #include "retirement/retire.hpp"
 #include "risk/sweep.hpp"
 #include "risk/price_guard.hpp"
@@ -32,6 +33,7 @@ inline void effect(State& s, Emitter& out, const ActivateRules& c) {
   if (c.version >= kRules11) derive_all_limits(s);
   if (previous < kRules11 && c.version >= kRules11) adopt_sub_accounts(s, out);
   if (previous < kRules12 && c.version >= kRules12) {
+    note_change(s, out, kAllInstruments);
     for (auto& l : s.listings) {
       adopt_held_stops(s, *l);
       s.note_lag(*l);

@@ -1,6 +1,7 @@
 // R17: a new history, after a restore or a DR promotion. exchange/model/store/histories.py has the figures.
 #pragma once
 
+#include "control/instrument_changes.hpp"
 #include "control/record_store.hpp"
 #include "retirement/retire.hpp"
 
@@ -33,6 +34,7 @@ inline std::string json_of(const Fork& f) {
             c.halted != 0, c.given_up};
   h.next_event_seq = fork.first_seq;
   out.emit(HistoryStarted{fork});
+  note_change(s, out, kAllInstruments);
   while (s.trades.size()) retire_trades(s, out, std::min<size_t>(s.trades.size(), kTradesPerEvent));
   h.last_order_id = h.last_trade_id = fork.first_id - 1;
   s.trades.begin(fork.first_id);

@@ -1,6 +1,7 @@
 // R1.2: instruments, members and accounts are created, changed and retired.
 #pragma once
 
+#include "control/instrument_changes.hpp"
 #include "control/sub_accounts.hpp"
 #include "auctions/call_end.hpp"
 #include "control/instrument_fields.hpp"
@@ -33,6 +34,7 @@ inline void effect(State& s, Emitter& out, const CreateInstrument& c) {
   Listing& l = *s.add_listing(i);
   s.link_option(l);
   out.emit(InstrumentChanged{1, l.instrument});
+  note_change(s, out, l.id());
   take_edition(s, out, l);
 }
 constexpr uint32_t kBasicFields = (1u << 16) - 1, kAllFields = (1u << 28) - 1;
@@ -175,6 +177,7 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   bool is_converted = converts(now, former);
   s.put_instrument(l, now);
   out.emit(InstrumentChanged{0, l->instrument});
+  note_change(s, out, l->id());
   apply_terms(s, out, *l, former, c.operator_);
   if (is_stated) take_stated_price(s, out, *l, withheld);
   if (!is_converted) take_back(*l, aside);

@@ -4,6 +4,7 @@
 #include <unordered_set>
 
 #include "control/halts.hpp"
+#include "control/instrument_changes.hpp"
 #include "orders/id_reuse.hpp"
 #include "orders/missed_cancels.hpp"
 #include "shards/parcel.hpp"
@@ -86,6 +87,7 @@ class Import {
     Listing& listed = known ? *known : *s.add_listing(i);
     schedule_expiry(s, i);
     out.emit(InstrumentChanged{!known, i});
+    note_change(s, out, listed.id());
     return listed;
   }
   template <class Row>

@@ -379,6 +379,7 @@ class SnapshotReader {
     State& s = *state_;
     section<StoredRecord>([&](const StoredRecord& r) { s.put_record(r); });
     section<WithdrawalHold>([&](const WithdrawalHold& r) { s.store_hold(r); });
+    if (s.rules_version >= kRules12) section<PairRow>([&](const PairRow& r) { s.changed_seqs[r.key] = r.value; });
   }
 
   void load_instrument_risk() {

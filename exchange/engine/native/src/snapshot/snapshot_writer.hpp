@@ -443,6 +443,7 @@ class SnapshotWriter {
     begin();
     for (auto& [key, amount] : s_.withdrawal_holds) row(WithdrawalHold{key.first, amount, key.second});
     end();
+    if (s_.rules_version >= kRules12) pairs(s_.changed_seqs);
   }
 
   // One section of the rows that `rows_of` writes for each instrument.
