@@ -1,11 +1,12 @@
 """Send the busts of open incidents to the engines.
 
-It runs between the agent's other commands, so none of clearing's splits or exercises can come
-between the check of a trade and its transfer. A trade stays pending until the log has its outcome.
+The engine refuses a late bust if its instrument has changed since the trade was checked, and the
+next batch checks it again. A trade stays pending until the log has its outcome.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Container
 from functools import partial
 from itertools import islice
@@ -13,7 +14,7 @@ from typing import NamedTuple
 
 from exchange.api.v1 import incident_service_pb2 as pb
 from exchange.client import InvalidRequestError, RefusedError, new_id
-from exchange.model.store.shards import shard_number
+from exchange.model.store.shards import WRONG_SHARD, shard_number
 from exchange.services.clearing.accounts.forced_trades import forced_sides
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.ledger import Books
@@ -25,6 +26,9 @@ from exchange.services.clearing.sender import Sender
 BATCH = 50
 REFUSAL_BYTES_MAX = 280
 """The refusals of a batch fit one record."""
+RETRY_S = 1.0
+
+_CHECK_AGAIN = frozenset({"INSTRUMENT_CHANGED", "SYMBOL_MOVED", WRONG_SHARD})
 
 
 class _Step(NamedTuple):
@@ -33,6 +37,7 @@ class _Step(NamedTuple):
     incident_id: str
     trade_id: int
     reason: str
+    instrument: int
     shard: int
     legs: list[Leg]
     refusal: str
@@ -44,46 +49,66 @@ class Executor:
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx
         self._forgotten: set[int] = set()  # trades whose day has ended since their preview
+        self._retry: asyncio.TimerHandle | None = None
 
     async def send_batch(self) -> None:
         """Bust the next trades of the oldest incident that has any on a running shard."""
         keeper = self._keeper
         up = self._running_shards()
         await keeper.sync()  # the engine forgets request ids, so only the log says what was sent
+        seen = keeper.positions
+        if self._ctx.is_sharded:  # a symbol that has just arrived may have changed before it left
+            await keeper.sync()
         up &= self._running_shards()
         steps = await keeper.look(partial(self._next_steps, up=up))
         if not steps:
             return
         refused = pb.ClearingIncidentRefusals(request_id=new_id(), incident_id=steps[0].incident_id)
+        since_seqs = {step.instrument: seen[step.shard].seq for step in steps}
+        overtaken: set[int] = set()
         for step in steps:
-            if refusal := step.refusal or await self._send(step):
+            if step.instrument in overtaken:
+                continue
+            refusal = step.refusal or await self._send(step, since_seqs)
+            if refusal is None:
+                overtaken.add(step.instrument)
+            elif refusal:
                 shortened = refusal.encode()[:REFUSAL_BYTES_MAX].decode(errors="ignore")
                 refused.trades.add(trade_id=step.trade_id, refusal=shortened)
         if refused.trades:
             await keeper.submit(refused)
-        keeper.changed.set()
+        if overtaken:  # a move can take long, and each attempt is logged
+            if self._retry:
+                self._retry.cancel()
+            self._retry = asyncio.get_running_loop().call_later(RETRY_S, keeper.changed.set)
+        else:
+            keeper.changed.set()
 
     def _running_shards(self) -> set[int]:
         return {shard.number for shard in self._ctx.shards if not shard.is_down}
 
-    async def _send(self, step: _Step) -> str:
-        """The engine's refusal, or ""."""
+    async def _send(self, step: _Step, since_seqs: dict[int, int]) -> str | None:
+        """The engine's refusal, or ""; None if the trade must be checked again."""
         try:
             if step.legs:
-                await self._transfer(step)
+                key = step.instrument
+                since_seqs[key] = await self._transfer(step, since_seqs[key])
             else:
                 await self._ctx.client.bust_trade(step.trade_id, step.reason)
         except (RefusedError, InvalidRequestError) as error:
+            if step.legs and error.reason in _CHECK_AGAIN:
+                return None
             if error.reason != "UNKNOWN_TRADE":
                 return error.message
             self._forgotten.add(step.trade_id)
         return ""
 
-    async def _transfer(self, step: _Step) -> None:
-        key = late_bust.command_key(step.trade_id, step.incident_id)
+    async def _transfer(self, step: _Step, since_seq: int) -> int:
+        key = late_bust.command_key(step.trade_id)
         effect = Effect(0, "transfer", f"bust of trade {step.trade_id}: {step.reason}")
         effect.legs = step.legs
-        await Sender(self._ctx, self._keeper.market, key, effect).transfer(shard=step.shard)
+        sender = Sender(self._ctx, self._keeper.market, key, effect)
+        return await sender.transfer_if_unchanged(step.instrument, step.shard, since_seq)
 
     def _next_steps(self, books: Books, up: Container[int]) -> list[_Step]:
         incidents = sorted(books.incidents.values(), key=lambda one: one.number)
@@ -102,7 +127,7 @@ class Executor:
         elif approved.is_late or trade.id in self._forgotten:
             legs, refusal = late_bust.reversal(books, trade), finality.refusal(trade)
         shard = books.market.traded_on.get(trade.instrument, 0)
-        return _Step(incident.id, trade.id, incident.reason, shard, legs, refusal)
+        return _Step(incident.id, trade.id, incident.reason, trade.instrument, shard, legs, refusal)
 
 
 def _next_trades(books: Books, incident: Incident, up: Container[int]) -> list[TradeRow]:

@@ -8,7 +8,13 @@ from fractions import Fraction
 from typing import Any
 
 from exchange.api.v1 import common_pb2, risk_service_pb2
-from exchange.api.v1.asset_service_pb2 import AmountOwed, ApplyExerciseRequest, TransferLeg
+from exchange.api.v1.asset_service_pb2 import (
+    AmountOwed,
+    ApplyExerciseRequest,
+    TransferCondition,
+    TransferLeg,
+    TransferResponse,
+)
 from exchange.client import kill_target
 from exchange.feeds.market.adjustments import adjustment_record
 from exchange.model.enums import InstrumentStatus
@@ -38,6 +44,26 @@ class Sender:
         the shard of its `option`.
         """
         shard = self._market.traded_on.get(option, shard)
+        await self._transfer(shard, settles=settles, is_funded=is_funded)
+
+    async def transfer_if_unchanged(self, instrument: int, shard: int, since_seq: int) -> int:
+        """As `transfer`, unless an instrument has changed after an event of its shard.
+
+        Returns the `since_seq` for the next such transfer. It is never queued as an action.
+        """
+        condition = TransferCondition(
+            symbol=self._symbol(instrument), since_seq=since_seq, shard=self._shard(shard).name
+        )
+        return (await self._transfer(shard, condition=condition)).next_since_seq or since_seq
+
+    async def _transfer(
+        self,
+        shard: int,
+        *,
+        settles: str = "",
+        is_funded: bool = False,
+        condition: TransferCondition | None = None,
+    ) -> TransferResponse:
         outside: Counter[tuple[str, int]] = Counter()
         for leg in self._legs:
             outside[leg.unit, leg.price] -= leg.amount
@@ -47,8 +73,13 @@ class Sender:
         to = self._ctx.shard_of(security.symbol) if security else self._shard(shard)
         if self._ctx.is_sharded and not is_funded:
             await cover_debits(self._ctx, self._market, to, self._legs, self._reason)
-        await to.client.transfer(
-            legs, self._reason, allow_overdraft=True, settles=settles, request_id=self._id
+        return await to.client.transfer(
+            legs,
+            self._reason,
+            allow_overdraft=True,
+            settles=settles,
+            request_id=self._id,
+            if_unchanged=condition,
         )
 
     async def declare_owed(

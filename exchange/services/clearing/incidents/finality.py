@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.former_terms import reads_differently
 from exchange.model.units import NS_PER_S
+from exchange.model.versions.rules_version import RULES_12
 from exchange.services.clearing.accounts.forced_trades import FORCED_FLAGS_MIN, forced_sides
 from exchange.services.clearing.assets.ex_date_holds import being_changed
 from exchange.services.clearing.books.history import Selection
@@ -65,6 +66,17 @@ class Finality:
             or self._settlement(trade)
             or self._exercise(trade)
             or self._liquidation(trade)
+            or self._older_rules(trade)
+        )
+
+    def _older_rules(self, trade: TradeRow) -> str:
+        shard = self._books.market.traded_on.get(trade.instrument, 0)
+        version = self._books.engine_rules.get(shard, 0)
+        if version >= RULES_12:
+            return ""
+        return (
+            f"a late bust needs rules version {RULES_12} and this market runs version "
+            f"{version or '9 or older'}: run `exctl cluster upgrade`"
         )
 
     def _instrument_event(self, trade: TradeRow) -> str:

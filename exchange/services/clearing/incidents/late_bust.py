@@ -3,14 +3,15 @@
 The books follow that transfer and not the incident. A refused transfer therefore changes nothing,
 and rebuilt books know of the bust even if another shard has lost the incident's record.
 
-A transfer can arrive after a split, a retirement or another bust of its trade. The books then leave
-it out and queue its opposite, which gives the same balances as a refusal in time.
+The transfer is conditional (R12.2): the engine refuses it if a split, a retirement or another bust
+in its instrument arrives first. That, and not the request id, prevents a second reversal.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from secrets import token_hex
 
 from exchange.model import event as ev
 from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
@@ -27,9 +28,9 @@ from exchange.services.clearing.incidents.finality import changed_units
 _REQUEST_ID = re.compile(r"undo-([0-9]{1,19})-[0-9a-f]{8}\.0")
 
 
-def command_key(trade_id: int, incident_id: str) -> str:
-    """The key of the transfer, to which `Sender` appends the attempt."""
-    return f"undo-{trade_id}-{incident_id}"
+def command_key(trade_id: int) -> str:
+    """A new key for each attempt, as the engine remembers a refusal. `Sender` appends ".0"."""
+    return f"undo-{trade_id}-{token_hex(4)}"
 
 
 def reversal(books: Books, trade: TradeRow) -> list[Leg]:
@@ -47,22 +48,14 @@ def reversal(books: Books, trade: TradeRow) -> list[Leg]:
 
 
 def follow(books: Books, request_id: str, shard: int, events: Sequence[ev.Event]) -> bool:
-    """Whether a command is a trade's reversal. If so, book it as a bust or take it back."""
+    """Whether a command is a trade's reversal. If so, book it as a bust."""
     named = _REQUEST_ID.fullmatch(request_id)
     trade = books.history.trade(int(named[1])) if named else None
-    if trade is None or not (moved := sorted(_moved(books, shard, events))):  # a retry moves none
+    if trade is None or trade.status == "busted" or changed_units(books, trade):
+        return False
+    if sorted(_moved(books, shard, events)) != sorted(reversal(books, trade)):
         return False
     incident = register.waiting_for(books, trade.id)
-    if moved != sorted(reversal(books, trade)):
-        if incident and request_id.startswith(command_key(trade.id, incident.id)):
-            refusal = f"another command has used the request id {request_id}; select it again"
-            register.resolve(books, trade.id, refusal=refusal)
-        return False
-    if refusal := "it was busted" if trade.status == "busted" else changed_units(books, trade):
-        back = [leg._replace(amount=-leg.amount) for leg in moved]
-        books.queue_transfer(f"reversal of {request_id}: {refusal}", back, {"shard": shard})
-        register.resolve(books, trade.id, refusal=refusal)
-        return True
     orders = incident.pending[trade.id].orders if incident else orders_of(books, [trade])[trade.id]
     trades.rebook(books, trade, orders)
     corporate_actions.declare_owed(books)

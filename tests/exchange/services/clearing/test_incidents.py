@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
+from unittest.mock import AsyncMock
 
 import pytest
 import sqlalchemy as sa
@@ -10,6 +12,8 @@ import sqlalchemy as sa
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.client import ClientError
 from exchange.client.messages import AccountLimits, FeeSchedule, Mark, TransferLeg
+from exchange.model.versions.rules_version import RULES_11
+from exchange.node.market.active_rules import ActiveRules
 from exchange.rpc.catalogue import request_for
 from exchange.services.clearing.books.stored import Stored
 from exchange.services.clearing.books.tables import JOURNAL, MIGRATIONS
@@ -252,28 +256,32 @@ async def test_shards_bust_each_trade_once_through_a_crash_and_a_restore(tmp_pat
 
 def before_transfers(monkeypatch, *actions):
     """Run one action between the check and the arrival of each of clearing's next transfers."""
-    left, transfer = list(actions), Sender.transfer
+    left, transfer = list(actions), Sender.transfer_if_unchanged
 
-    async def overtaken(self, **terms):
+    async def overtaken(self, *terms):
         if left:
             await left.pop(0)()
-        await transfer(self, **terms)
+        return await transfer(self, *terms)
 
-    monkeypatch.setattr(Sender, "transfer", overtaken)
+    monkeypatch.setattr(Sender, "transfer_if_unchanged", overtaken)
 
 
 @pytest.mark.parametrize(
     ("ratios", "shares", "cash"),
     [([(2, 1)], "30", "-1503"), ([(1, 4)], "3", "-1203"), ([(2, 1), (3, 1)], "90", "-1503")],
 )
-async def test_a_bust_that_splits_overtake_is_taken_back(desk, monkeypatch, ratios, shares, cash):
+async def test_a_bust_that_splits_overtake_is_refused(desk, monkeypatch, ratios, shares, cash):
     await desk.admin.set_fee_schedule(FeeSchedule(maker_ppm=2000, taker_ppm=2000))
     await desk.trade("alice bob 10 ABC 100")
     await desk.trade("alice bob 5 ABC 100")
     await end_day(desk)
     await desk.admin.close_session()
-    splits = [partial(desk.admin.apply_ex_date, "ABC", "split", ratio=one) for one in ratios]
-    before_transfers(monkeypatch, *splits)
+
+    async def split():
+        for ratio in ratios:
+            await desk.admin.apply_ex_date("ABC", "split", ratio=ratio)
+
+    before_transfers(monkeypatch, split)
     await bust(desk)
     for _ in range(2):
         assert await desk.balances("alice") == {"ABC": shares, "USD": cash}
@@ -284,7 +292,29 @@ async def test_a_bust_that_splits_overtake_is_taken_back(desk, monkeypatch, rati
         await desk.venue.restart("clearing")
 
 
-async def test_a_bust_that_a_retirement_overtakes_is_taken_back(desk, monkeypatch):
+async def test_an_overtaken_bust_leaves_no_refund_to_withdraw(desk, monkeypatch):
+    await desk.cash("alice", "1000")
+    limits = AccountLimits(account_type="ACCOUNT_TYPE_CASH")
+    await desk.admin.set_account_limits("alice", "alice", limits)
+    await desk.trade("alice bob 10 ABC 100")
+    await end_day(desk)
+    await desk.admin.close_session()
+    transfer = Sender.transfer_if_unchanged
+
+    async def then_withdraw(self, *terms):
+        try:
+            return await transfer(self, *terms)
+        finally:
+            with suppress(ClientError):
+                await desk.cash("alice", "-1000")
+
+    monkeypatch.setattr(Sender, "transfer_if_unchanged", then_withdraw)
+    before_transfers(monkeypatch, partial(desk.admin.apply_ex_date, "ABC", "split", ratio=(2, 1)))
+    assert await bust(desk) == ["refused False"]
+    assert await desk.balances("alice") == {"ABC": "20"}
+
+
+async def test_a_bust_that_a_retirement_overtakes_is_refused(desk, monkeypatch):
     await desk.trade("alice bob 10 ABC 100")
     await end_day(desk)
     retired = Instrument(symbol="ABC", status="INSTRUMENT_STATUS_RETIRED")
@@ -306,7 +336,10 @@ async def test_a_dividend_that_overtakes_a_bust_is_taken_back(desk, monkeypatch)
     await desk.reconcile()
 
 
-async def test_a_second_transfer_for_a_busted_trade_is_taken_back(desk, monkeypatch):
+@pytest.mark.parametrize("is_delayed", [False, True])
+async def test_a_transfer_from_before_a_crash_and_its_successor_pay_once(
+    desk, monkeypatch, is_delayed
+):
     await desk.trade("alice bob 10 ABC 100")
     await end_day(desk)
     legs = []
@@ -314,11 +347,76 @@ async def test_a_second_transfer_for_a_busted_trade_is_taken_back(desk, monkeypa
         leg = partial(TransferLeg, member=name, account=name)
         legs += [leg(symbol="ABC", qty=-10 * sign, price=100 * 10**9)]
         legs += [leg(asset="USD", amount=str(1000 * sign))]
-    terms = {"allow_overdraft": True, "request_id": "undo-1-00000000.0"}
-    before_transfers(monkeypatch, partial(desk.admin.transfer, legs, "a lost incident", **terms))
+    condition = {"symbol": "ABC", "since_seq": (await desk.admin.status()).last_seq}
+    terms = {"allow_overdraft": True, "request_id": "undo-1-00000000.0", "if_unchanged": condition}
+    earlier = partial(desk.admin.transfer, legs, "in flight", **terms)
+    if not is_delayed:
+        before_transfers(monkeypatch, earlier)
     assert await bust(desk) == ["busted True"]
+    if is_delayed:
+        assert await refusal(earlier()) == "INSTRUMENT_CHANGED"
+    else:
+        retry = await earlier()
+        assert (retry.poss_dup, retry.next_since_seq) == (True, 0)
     assert await desk.balances("alice") == {}
-    await desk.reconcile()
+    for why, wrong in {
+        "shard is 's2'": {"shard": "s2"},
+        "NOPE": {"symbol": "NOPE"},
+        "at most .* not 1000000": {"since_seq": 10**6},
+    }.items():
+        with pytest.raises(ClientError, match=why):
+            await earlier(request_id=None, if_unchanged=condition | wrong)
+
+
+async def test_a_harmless_change_costs_one_more_attempt(desk, monkeypatch):
+    for _ in range(3):
+        await desk.trade("alice bob 10 ABC 100")
+    await end_day(desk)
+    repriced, attempt = Instrument(symbol="ABC", reference_price=99 * 10**9), AsyncMock()
+    reprice = partial(desk.admin.update_instrument, repriced, ["reference_price"])
+    before_transfers(monkeypatch, reprice, *[attempt] * 9)
+    assert await bust(desk) == ["busted True"] * 3
+    assert attempt.await_count == 3
+
+
+@pytest.mark.parametrize(
+    ("symbol", "moves", "is_split"),
+    [("ABC", 1, False), ("ABC", 1, True), ("ABC", 2, True), ("ETH-USD", 1, False)],
+)
+async def test_a_move_overtakes_a_bust(tmp_path, monkeypatch, symbol, moves, is_split):
+    async with open_desk(tmp_path, "shards", start=sharded) as desk:
+        desk.client = lambda member: desk.venue.client(member, routed=True)
+        await desk.add("ETH-USD", "crypto", "100", base_asset="ETH", qty_decimals=3)
+        await desk.configure(instruments={"ETH-USD": {"cycle": "T+1"}})
+        await desk.trade(f"alice bob 10 {symbol} 100")
+        await end_day(desk)
+        await desk.admin.close_session(symbol)
+
+        async def move():
+            await desk.admin.move_symbol(symbol)
+            if is_split:
+                await desk.admin.apply_ex_date(symbol, "split", ratio=(2, 1))
+            for _ in range(1, moves):
+                await desk.admin.move_symbol(symbol)
+
+        before_transfers(monkeypatch, move)
+        await bust(desk)
+        assert await outcomes(desk, "refusal") == ["ABC was split since" if is_split else ""]
+        assert await desk.balances("alice") == ({"ABC": "20", "USD": "-1000"} if is_split else {})
+
+
+async def test_a_late_bust_needs_rules_12(tmp_path, monkeypatch):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: RULES_11)
+    async with open_desk(tmp_path, edition=None) as desk:
+        await desk.trade("alice bob 10 ABC 100")
+        await end_day(desk)
+        (trade,) = (await preview(desk)).trades
+        assert trade.refusal.endswith("runs version 11: run `exctl cluster upgrade`")
+        legs = [TransferLeg(asset="USD", amount=amount) for amount in ("1", "-1")]
+        sent = desk.admin.transfer(legs, "why", if_unchanged={"symbol": "ABC"})
+        assert await refusal(sent) == "RULES_VERSION_TOO_OLD"
+        await desk.admin.upgrade_rules()
+        assert await bust(desk) == ["busted True"]
 
 
 async def test_a_deposit_with_a_similar_request_id_does_not_stop_a_bust(desk, monkeypatch):
