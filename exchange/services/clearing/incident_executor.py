@@ -48,7 +48,7 @@ class Executor:
 
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx
-        self._forgotten: set[int] = set()  # trades whose day has ended since their preview
+        self._forgotten: set[int] = set()  # pending trades that their engine no longer has
         self._retry: asyncio.TimerHandle | None = None
 
     async def send_batch(self) -> None:
@@ -90,18 +90,25 @@ class Executor:
     async def _send(self, step: _Step, since_seqs: dict[int, int]) -> str | None:
         """The engine's refusal, or ""; None if the trade must be checked again."""
         try:
+            if await self._bust(step):
+                return ""
+            self._forgotten.add(step.trade_id)
             if step.legs:
                 key = step.instrument
                 since_seqs[key] = await self._transfer(step, since_seqs[key])
-            else:
-                await self._ctx.client.bust_trade(step.trade_id, step.reason)
         except (RefusedError, InvalidRequestError) as error:
-            if step.legs and error.reason in _CHECK_AGAIN:
-                return None
-            if error.reason != "UNKNOWN_TRADE":
-                return error.message
-            self._forgotten.add(step.trade_id)
+            return None if step.legs and error.reason in _CHECK_AGAIN else error.message
         return ""
+
+    async def _bust(self, step: _Step) -> bool:
+        """Whether the engine still had the trade. A restore can bring back one that was late."""
+        try:
+            await self._ctx.client.bust_trade(step.trade_id, step.reason)
+        except (RefusedError, InvalidRequestError) as error:
+            if error.reason != "UNKNOWN_TRADE":
+                raise
+            return False
+        return True
 
     async def _transfer(self, step: _Step, since_seq: int) -> int:
         key = late_bust.command_key(step.trade_id)

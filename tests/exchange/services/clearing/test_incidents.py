@@ -368,6 +368,47 @@ async def test_a_transfer_from_before_a_crash_and_its_successor_pay_once(
             await earlier(request_id=None, if_unchanged=condition | wrong)
 
 
+async def test_a_settlement_that_overtakes_a_bust_is_reversed(desk, monkeypatch):
+    await desk.cash("alice", "1000")
+    await desk.shares("bob", "ABC", 10)
+    await desk.trade("alice bob 10 ABC 100")
+    await end_day(desk)
+
+    async def settle():
+        set_clock(desk.path, january(12))
+        await desk.admin.close_session()
+
+        async def is_settled():
+            return await desk.balances("alice", "settled") == {"ABC": "10"}
+
+        await eventually(is_settled)
+
+    before_transfers(monkeypatch, settle)
+    assert await bust(desk) == ["busted True"]
+    await desk.go(18)
+    assert await desk.balances("alice", "settled") == {"USD": "1000"}
+    assert await desk.balances("bob", "settled") == {"ABC": "10"}
+    await desk.reconcile()
+
+
+async def test_a_restored_shard_that_knows_the_trade_again_busts_it_once(tmp_path, allowance):
+    async with open_desk(tmp_path, "shards", start=sharded) as desk:
+        v = desk.venue
+        desk.client = lambda member: v.client(member, routed=True)
+        await desk.trade("alice bob 2 XYZ 25")
+        point = v.shards["s2"].fork_point()
+        await end_day(desk)
+        (trade,) = (await preview(desk)).trades
+        assert trade.late
+        await desk.admin.call(await request(desk))
+        await v.shards["s2"].fork(point)
+        allowance += range(100)
+        await v.rewound()
+        assert await outcomes(desk, "status") == ["busted"]
+        assert await refusal(desk.admin.bust_trade(trade.trade_id, "again")) == "TRADE_BUSTED"
+        assert await desk.balances("alice") == {}
+
+
 async def test_a_harmless_change_costs_one_more_attempt(desk, monkeypatch):
     for _ in range(3):
         await desk.trade("alice bob 10 ABC 100")
