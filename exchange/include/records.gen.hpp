@@ -7540,6 +7540,7 @@ struct InstrumentRiskRow {
   uint64_t priced_ns{};
   int64_t lowest{};
   int64_t highest{};
+  int64_t lending_price{};
   bool operator==(const InstrumentRiskRow&) const = default;
 };
 
@@ -7550,6 +7551,7 @@ struct InstrumentRiskRow {
   out.u64(r.priced_ns);
   out.i64(r.lowest);
   out.i64(r.highest);
+  out.i64(r.lending_price);
   put(out, r.margin);
   put(out, r.supplied);
   put(out, r.rules);
@@ -7557,14 +7559,15 @@ struct InstrumentRiskRow {
   put(out, r.valuation);
 }
 inline bool get(In& in, InstrumentRiskRow& r) {
-  if (!in.need(34, "InstrumentRiskRow")) return false;
+  if (!in.need(42, "InstrumentRiskRow")) return false;
   r.mark = load<int64_t>(in.at());
   r.is_ipo = load<uint8_t>(in.at() + 8);
   r.source = load<uint8_t>(in.at() + 9);
   r.priced_ns = load<uint64_t>(in.at() + 10);
   r.lowest = load<int64_t>(in.at() + 18);
   r.highest = load<int64_t>(in.at() + 26);
-  in.skip(34);
+  r.lending_price = load<int64_t>(in.at() + 34);
+  in.skip(42);
   if (!get(in, r.margin)) return false;
   if (!get(in, r.supplied)) return false;
   if (!get(in, r.rules)) return false;

@@ -141,6 +141,9 @@ def band_protect(
 def band_prices(app: App, symbols: tuple[str, ...], member: str | None) -> None:
     """Show valuation prices with their source and age, and the protection prices around them.
 
+    A lending price is shown while it limits new credit after a large move. To approve the move, run
+    `exctl instrument update SYMBOL --reference-price PRICE`.
+
     \b
     Example:
       exctl band prices ABC
@@ -156,5 +159,6 @@ def band_prices(app: App, symbols: tuple[str, ...], member: str | None) -> None:
             "lowest sale": lambda row: row.lowest_sale,
             "highest buy": lambda row: row.highest_buy,
             "withheld settlement": lambda row: row.withheld_price,
+            "lending price": lambda row: row.lending_price,
         },
     )

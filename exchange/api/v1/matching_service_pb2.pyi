@@ -120,7 +120,7 @@ class ReleaseIpoResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
 
 class Valuation(_message.Message):
-    __slots__ = ("symbol", "price", "source", "price_time", "is_stale", "protection_bp", "is_explicit", "lowest_sale", "highest_buy", "withheld_price", "awaits_corporate_action")
+    __slots__ = ("symbol", "price", "source", "price_time", "is_stale", "protection_bp", "is_explicit", "lowest_sale", "highest_buy", "withheld_price", "awaits_corporate_action", "lending_price")
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     PRICE_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
@@ -132,6 +132,7 @@ class Valuation(_message.Message):
     HIGHEST_BUY_FIELD_NUMBER: _ClassVar[int]
     WITHHELD_PRICE_FIELD_NUMBER: _ClassVar[int]
     AWAITS_CORPORATE_ACTION_FIELD_NUMBER: _ClassVar[int]
+    LENDING_PRICE_FIELD_NUMBER: _ClassVar[int]
     symbol: str
     price: str
     source: str
@@ -143,7 +144,8 @@ class Valuation(_message.Message):
     highest_buy: str
     withheld_price: str
     awaits_corporate_action: bool
-    def __init__(self, symbol: _Optional[str] = ..., price: _Optional[str] = ..., source: _Optional[str] = ..., price_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_stale: _Optional[bool] = ..., protection_bp: _Optional[int] = ..., is_explicit: _Optional[bool] = ..., lowest_sale: _Optional[str] = ..., highest_buy: _Optional[str] = ..., withheld_price: _Optional[str] = ..., awaits_corporate_action: _Optional[bool] = ...) -> None: ...
+    lending_price: str
+    def __init__(self, symbol: _Optional[str] = ..., price: _Optional[str] = ..., source: _Optional[str] = ..., price_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., is_stale: _Optional[bool] = ..., protection_bp: _Optional[int] = ..., is_explicit: _Optional[bool] = ..., lowest_sale: _Optional[str] = ..., highest_buy: _Optional[str] = ..., withheld_price: _Optional[str] = ..., awaits_corporate_action: _Optional[bool] = ..., lending_price: _Optional[str] = ...) -> None: ...
 
 class SetPriceProtectionRequest(_message.Message):
     __slots__ = ("request_id", "symbol", "protection_bp", "use_default")

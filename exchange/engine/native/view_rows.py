@@ -152,6 +152,7 @@ class InstrumentRiskRow(msgspec.Struct, frozen=True, gc=False):
     priced_ns: int
     lowest: int
     highest: int
+    lending_price: int
 
 
 class RunawayRow(msgspec.Struct, frozen=True, gc=False):
@@ -204,7 +205,7 @@ VENUE_CASH = Layout(VenueCashRow, "amount i256, currency name")
 INSTRUMENT_RISK: Layout[InstrumentRiskRow] = Layout(
     InstrumentRiskRow,
     "margin record, mark i64, supplied record, rules record, band record, is_ipo u8,"
-    "valuation record, source u8, priced_ns u64, lowest i64, highest i64",
+    "valuation record, source u8, priced_ns u64, lowest i64, highest i64, lending_price i64",
     *(m.MARGIN_TERMS, m.MARK_CHANGED, m.MATCHING_RULES, m.PRICE_BAND, m.VALUATION),
 )
 RUNAWAY: Layout[RunawayRow] = Layout(

@@ -168,6 +168,7 @@ def describe_valuation(view: InstrumentRiskView, instrument: Instrument) -> matc
         lowest_sale=_price(view.lowest, scale),
         highest_buy=_price(view.highest, scale),
         withheld_price=_price(guard.withheld_price, scale),
+        lending_price=_price(view.lending_price, scale),
     )
     if view.priced_ns:
         message.price_time.FromNanoseconds(view.priced_ns)

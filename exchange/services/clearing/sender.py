@@ -179,11 +179,12 @@ class Sender:
         await self._update(instrument, reference_price=price)
 
     async def reprice_unless_stale(self, instrument: int, price: int) -> bool:
-        """Return True if nothing is sent: the engine has lowered a stale price by itself."""
+        """Return True if nothing is sent: the engine has lowered a doubtful price by itself."""
         (valuation,) = await self._client.valuations([self._symbol(instrument)])
-        if not valuation.is_stale:
+        is_doubtful = valuation.is_stale or bool(valuation.lending_price)
+        if not is_doubtful:
             await self.reprice(instrument, price)
-        return valuation.is_stale
+        return is_doubtful
 
     async def retire(self, instrument: int, price: int) -> None:
         """Retire an instrument; `price` is a future's final settlement price, or 0."""

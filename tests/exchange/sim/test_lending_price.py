@@ -4,16 +4,36 @@ from __future__ import annotations
 
 import pytest
 
+from exchange.model.enums import ExerciseStyle, OptionType
+from exchange.model.market.instrument import OptionTerms
 from tests.exchange.sim import test_real_moves
-from tests.exchange.sim.test_real_moves import assert_withdrawable, cross, customer, opening, quote
+from tests.exchange.sim.test_bad_day import trade
+from tests.exchange.sim.test_real_moves import assert_withdrawable, cross, customer, quote
 
 m = test_real_moves.m
 
 
-def move_to(m, price):
-    opening(m, 50_000, price)
+def move_to(m, price, symbol="S"):
+    m.set_phase(symbol, "halted")
+    m.set_phase(symbol, "opening_auction")
+    m.submit("seller", symbol, "sell", 50_000, price)
+    m.submit("buyer", symbol, "buy", 50_000, price)
+    m.set_phase(symbol, "continuous")
     m.advance("1h")
-    assert m.mark("S") == price
+    assert m.mark(symbol) == price
+
+
+def add(m, symbol, price, **terms):
+    m.add_instrument(symbol, reference_price=price, **terms)
+    m.set_price_protection(symbol)
+
+
+def add_pairs(m, **prices):
+    for name, price in prices.items():
+        base, currency = name.split("_")
+        add(
+            m, f"{base}-{currency}", price, asset_class="crypto", base_asset=base, currency=currency
+        )
 
 
 def assert_most(m, side, qty, price, symbol="S"):
@@ -77,8 +97,8 @@ def test_a_refusal_names_both_prices_and_the_remedy(m):
     move_to(m, 1000)
     m.advance("2d")
     assert m.submit("c", "S", "buy", 150, 1000).detail == (
-        "initial margin needs 135000.00 USD, 100000.00 available; S is at 1000, but its lending "
-        "price is 110; that follows day by day, or when staff confirm the price"
+        "initial margin needs 135000.00 USD, 100000.00 available; S is at 1000, but credit is "
+        "based on its lending price 110 until the move has lasted or staff approve it"
     )
 
 
@@ -130,3 +150,72 @@ def test_a_restart_keeps_the_lending_price(m):
     customer(m, "c", 100_000)
     move_to(m, 1000)
     assert_most(m.restore(m.snapshot()), "buy", 109, 1000)
+
+
+def test_a_withdrawal_without_the_cash_does_not_blame_the_lending_price(m):
+    customer(m, "c", 100_000, 1000)
+    move_to(m, 300)
+    with pytest.raises(ValueError, match="insufficient") as refused:
+        m.deposit("c", -1)
+    assert "lending" not in str(refused.value)
+
+
+@pytest.mark.parametrize("stop_price", [90, 40])
+@pytest.mark.parametrize("terms", [{}, {"flags": "reduce_only"}])
+def test_a_fall_ends_a_take_profit_before_a_stop(m, stop_price, terms):
+    customer(m, "c", 60_000, 1000, initial_margin_bp=2000, maintenance_margin_bp=1000)
+    m.submit("c", "S", "sell", 1000, 100, **terms)
+    stop = m.submit("c", "S", "sell", 1000, stop_price=stop_price)
+    cross(m, 1, 90)
+    move_to(m, 55)
+    assert [(one.order_id, one.open) for one in m.open_orders("c")] == [(stop.order_id, 1000)]
+
+
+def test_coins_close_in_any_of_their_pairs_but_only_once(m):
+    add_pairs(m, BTC_USD=100, EUR_USD=1, BTC_EUR=100)
+    customer(m, "c", 100_000)
+    move_to(m, 10, "BTC-USD")
+    move_to(m, 10, "BTC-EUR")
+    trade(m, "c", "friend", "BTC-USD 9000 10")
+    assert not m.submit("c", "BTC-EUR", "sell", 9000, 10).reason
+    assert m.submit("c", "BTC-USD", "sell", 9000, 10).reason == "INSUFFICIENT_MARGIN"
+
+
+def test_collateral_is_not_given_away_in_a_pair_that_fell_alone(m):
+    add_pairs(m, BTC_USD=100, EUR_USD=1, BTC_EUR=100)
+    customer(m, "c", 91_000)
+    trade(m, "c", "friend", "BTC-USD 2000 100")
+    move_to(m, 10, "BTC-EUR")
+    assert_most(m, "sell", 1000, 10, "BTC-EUR")
+
+
+@pytest.mark.parametrize(("price", "most"), [(1, 2000), (10, 70)])
+def test_a_dumped_currency_lends_no_more_than_before(m, price, most):
+    add_pairs(m, BTC_USD=100, ETH_BTC=1)
+    customer(m, "c", 100_000)
+    move_to(m, price, "ETH-BTC")
+    assert_most(m, "buy", most, price, "ETH-BTC")
+    move_to(m, 10, "BTC-USD")
+    assert_most(m, "buy", most, price, "ETH-BTC")
+
+
+def test_a_settlement_without_open_interest_approves_nothing(m):
+    add(m, "F", 100, asset_class="future")
+    customer(m, "c", 100_000)
+    move_to(m, 1000, "F")
+    trade(m, "seller", "buyer", "F 50000 1000")
+    m.end_day()
+    m.set_phase("F", "continuous")
+    assert_most(m, "buy", 109, 1000, "F")
+
+
+def test_an_exercise_keeps_to_the_credit_limit_at_the_lending_price(m):
+    share = m.instrument("S").instrument_id
+    put = OptionTerms(share, 10 * 10**9, OptionType.PUT, ExerciseStyle.AMERICAN)
+    add(m, "P", 1, asset_class="option", option=put, expiry_ts_ns=m.now_ns + 10**17)
+    m.set_limits("c", credit_limit=100_000)
+    move_to(m, 10)
+    trade(m, "c", "friend", "P 8000 1")
+    with pytest.raises(ValueError, match="CREDIT_LIMIT_EXCEEDED"):
+        m.exercise("c", "P", 8000)
+    m.exercise("c", "P", 900)

@@ -231,7 +231,7 @@ class Queries {
     if (const Listing* l = s_.listing(id))
       row(InstrumentRiskRow{l->margin, l->quoted_mark(), l->supplied, l->matching.rules, l->matching.band, l->matching.is_ipo,
                             l->guard.valuation, source_of(*l).first, source_of(*l).second, protection_price(*l, Side::SELL_),
-                            protection_price(*l, Side::BUY_)});
+                            protection_price(*l, Side::BUY_), far_lending_price(s_, *l)});
   }
   void obligations(uint32_t account_id) {
     auto show = [&](const ObligationChanged& r) { row(r); };

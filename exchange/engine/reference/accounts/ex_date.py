@@ -15,6 +15,7 @@ from exchange.engine.reference.control.price_bands import restart_band
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
+from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.price_guard import convert_guard
 from exchange.engine.reference.risk.price_protection import reach_of
 from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
@@ -190,15 +191,22 @@ def _lower_prices(state: State, out: Emitter, listing: Listing, dividend: int) -
         listing.last_price = lowered(listing.last_price)
         out.emit(LastPriceAdjusted(listing.instrument.instrument_id, listing.last_price))
         convert_session(state, listing, lowered)
-    if listing.guard.valuation.is_stale:  # a reference price from clearing would be trusted
-        tick = listing.instrument.tick_size
-        reference = lowered(listing.guard.valuation.price) // tick * tick
-        listing.instrument = replace(listing.instrument, reference_price=reference)
-        out.emit(InstrumentChanged(0, listing.instrument))
-    convert_guard(state, out, listing, lowered(listing.guard.valuation.price))
+    # Clearing sends no reference price for a doubtful price, because it would be trusted.
+    price = lowered(listing.guard.valuation.price)
+    if is_stale := listing.guard.valuation.is_stale:
+        _set_reference(out, listing, price)
+    convert_guard(state, out, listing, lowered)
+    if price and not is_stale and far_lending_price(state, listing):
+        _set_reference(out, listing, price)
     take_back(listing, aside)
     restart_band(listing)
     schedule_sweep(state)
+
+
+def _set_reference(out: Emitter, listing: Listing, price: int) -> None:
+    tick = listing.instrument.tick_size
+    listing.instrument = replace(listing.instrument, reference_price=price // tick * tick)
+    out.emit(InstrumentChanged(0, listing.instrument))
 
 
 def _restate(state: State, out: Emitter, listing: Listing, order: Order, to: Adjusted) -> None:

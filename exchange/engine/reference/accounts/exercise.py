@@ -12,7 +12,7 @@ from exchange.engine.reference.orders.unfunded import cancel_unfunded
 from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.family_limits import above_family_position, family_credit
-from exchange.engine.reference.risk.lagging_positions import lag_of
+from exchange.engine.reference.risk.lagging_positions import credit_used, lag_of
 from exchange.engine.reference.risk.limits_in_force import position_limit
 from exchange.engine.reference.risk.marks import intrinsic, spot_of, strike_of
 from exchange.engine.reference.risk.offsets import weight_of
@@ -143,15 +143,16 @@ def _judge_funds(state: State, limits: AccountLimits, delivery: _Delivery, qty: 
     now = collateral(state, account_id, root)
     with supposing(state, account_id, delivery.trades(qty)):
         then = collateral(state, account_id, root)
-        lag = lag_of(state, limits, root).margin
-    used, used_now = (one.worst + max(-one.equity, 0) for one in (then, now))
+        lag = lag_of(state, limits, root)
+    lag_now = lag_of(state, limits, root)
+    used, used_now = credit_used(then) + lag.credit, credit_used(now) + lag_now.credit
     others, limit = family_credit(state, account_id, delivery.option)
     if used > used_now and (0 < limits.credit_limit < used or 0 < limit < used + others):
         text = credit_shortfall(state, limits, delivery.option, "after it", used)
         return refuse(R.CREDIT_LIMIT_EXCEEDED, text)
-    spare_now = now.spare(limits) - lag_of(state, limits, root).margin
-    if limits.account_type == AccountType.MARGIN and then.spare(limits) - lag < min(spare_now, 0):
-        figures = (then.initial(limits) + then.fees + lag, then.equity)
+    spare, spare_now = then.spare(limits) - lag.margin, now.spare(limits) - lag_now.margin
+    if limits.account_type == AccountType.MARGIN and spare < min(spare_now, 0):
+        figures = (then.initial(limits) + then.fees + lag.margin, then.equity)
         text = cash_shortfall(state, limits, "initial margin after it", figures, root)
         return refuse(R.INSUFFICIENT_MARGIN, text)
     return Verdict()

@@ -127,7 +127,7 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     for option in listing.options.values():
         option.option_state.split_num, option.option_state.split_den = _ratio_after(option, command)
     expire_supplied(state, out, instrument_id)
-    convert_guard(state, out, listing, _kept(listing, command, listing.guard.valuation.price))
+    convert_guard(state, out, listing, lambda price: _kept(listing, command, price))
     take_back(listing, aside, ratio)
     schedule_sweep(state)
 

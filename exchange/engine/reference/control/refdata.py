@@ -37,6 +37,7 @@ from exchange.engine.reference.perpetuals.contracts import (
     judge_update,
     settle_perpetual,
 )
+from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.limits_in_force import derive_limits, put_account_limits
 from exchange.engine.reference.risk.margin import settle_variation
 from exchange.engine.reference.risk.price_guard import restart_guard, take_edition
@@ -136,7 +137,8 @@ def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict
     fault = instrument.fault(state.rules_version) or terms_fault(state, instrument, former)
     if fault:
         return refuse(R.INVALID_FIELD, fault)
-    approves = listing.guard.valuation.withheld_price and _names_price(listing, command)
+    awaits_approval = listing.guard.valuation.withheld_price or far_lending_price(state, listing)
+    approves = awaits_approval and _names_price(listing, command)
     if instrument == former and not (approves or _names_closing_price(listing, command)):
         return refuse(R.NO_CHANGE)
     if listing.perpetual:

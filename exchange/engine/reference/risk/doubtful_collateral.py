@@ -5,6 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.lagging_positions import credit_used, lag_of
+from exchange.engine.reference.risk.lending_loss import only_closes
 from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.marks import quoted_mark
 from exchange.engine.reference.risk.shortfall import needs_text, price_text
@@ -13,9 +14,8 @@ from exchange.engine.reference.risk.stale_positions import (
     needs_stale_collateral,
     stale_margin,
 )
-from exchange.engine.reference.risk.valuation import Change, held_qty, open_quantities
+from exchange.engine.reference.risk.valuation import Change
 from exchange.engine.reference.state import Listing, State
-from exchange.model.enums import Side
 from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.money.risk_command import AdjustCash
 from exchange.model.reject import RejectReason as R
@@ -28,7 +28,7 @@ def refuse_doubtful(state: State, limits: AccountLimits, change: Change, order_q
     if state.rules_version < RULES_12:
         return R.STALE_PRICE if needs_stale_collateral(state, limits, change) else 0
     is_margin = limits.account_type == AccountType.MARGIN
-    if not (is_margin or limits.credit_limit) or _only_closes(state, limits, change):
+    if not (is_margin or limits.credit_limit) or only_closes(state, limits.account_id, change):
         return 0
     currency = state.listings[change.instrument_id].instrument.currency
     # A stop and a take-profit can reverse a position, so the lending price applies to them.
@@ -58,7 +58,8 @@ def refuse_doubtful(state: State, limits: AccountLimits, change: Change, order_q
 
 def withdrawal_detail(state: State, command: AdjustCash, free: int) -> str:
     """The detail of a refused withdrawal: its currency, or the price that lowers `free`."""
-    if command.account_id not in state.risk.margin_accounts:
+    lacks_cash = command.amount > state.risk.balance(command.account_id, command.currency)
+    if lacks_cash or command.account_id not in state.risk.margin_accounts:
         return command.currency
     lag = lag_of(state, state.risk.account_limits[command.account_id], command.currency)
     if not (lag.margin and lag.listing):
@@ -70,18 +71,9 @@ def withdrawal_detail(state: State, command: AdjustCash, free: int) -> str:
 def _with_prices(state: State, needs: str, listing: Listing, price: int) -> str:
     counted, mark = price_text(listing, price), price_text(listing, quoted_mark(listing))
     if price == far_lending_price(state, listing):
-        why = f"is at {mark}, but its lending price is {counted}; that follows day by day, or "
-        why += "when staff confirm the price"
+        why = f"is at {mark}, but credit is based on its lending price {counted} until the move "
+        why += "has lasted or staff approve it"
     else:
         why = f"counts at {counted}, not at its valuation price {mark}, until further trading "
         why += "confirms one"
     return f"{needs}; {listing.instrument.symbol} {why}"[:TEXT_MAX]
-
-
-def _only_closes(state: State, limits: AccountLimits, change: Change) -> bool:
-    """Whether all orders of that side together only close the position."""
-    account_id = limits.account_id
-    held = held_qty(state, account_id, state.listings[change.instrument_id])
-    buys, sells = open_quantities(state, account_id, change.instrument_id)
-    room, total = (-held, buys) if change.side == Side.BUY else (held, sells)
-    return total + change.qty <= room

@@ -6,6 +6,7 @@ Nothing is netted between the accounts, since each can close its side without th
 from __future__ import annotations
 
 from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.lagging_positions import lag_of
 from exchange.engine.reference.risk.limits_in_force import position_limit
 from exchange.engine.reference.risk.valuation import (
     NO_CHANGE,
@@ -78,8 +79,10 @@ def _credit(
 ) -> tuple[int, int]:
     """An account's worst case and its loss, as R8.11 counts them for an order in an instrument."""
     pair, currency = listing.instrument.base_asset, listing.instrument.currency
+    limits = state.risk.account_limits.get(account_id)
+    lag = lag_of(state, limits, currency, change).credit if limits else 0
     if pair or account_id in state.risk.margin_accounts:
         pool = collateral(state, account_id, currency, change)
-        return pool.worst, max(-pool.equity, 0)
+        return pool.worst, max(-pool.equity, 0) + lag
     worth = appraise(state, account_id, currency, change)
-    return worth.worst, max(-worth.equity, 0)
+    return worth.worst, max(-worth.equity, 0) + lag

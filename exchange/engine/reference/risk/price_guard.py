@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from copy import copy
 
 from msgspec.structs import replace
@@ -82,7 +83,7 @@ def covering(listing: Listing, price: int) -> ValuationChanged:
 
 
 def follow_price(state: State, out: Emitter, listing: Listing, price: int) -> None:
-    """Bring the range and the lending price to a price that was supplied or settled."""
+    """Bring the range and the lending price to a price from outside."""
     listing.discovery.lending_price = 0
     publish(state, out, listing, covering(listing, price))
 
@@ -107,9 +108,12 @@ def restart_guard(state: State, out: Emitter, listing: Listing, price: int) -> N
     publish(state, out, listing, replace(valuation, withheld_price=0))
 
 
-def convert_guard(state: State, out: Emitter, listing: Listing, price: int) -> None:
+def convert_guard(
+    state: State, out: Emitter, listing: Listing, convert: Callable[[int], int]
+) -> None:
     """Go on after a split or dividend. A stale price stays stale."""
     former, before = listing.guard.valuation.price, copy(listing.discovery)
+    price = convert(former)
     if listing.guard.valuation.is_stale:
         publish(state, out, listing, pinned(listing, price, is_stale=True))
     else:
@@ -117,7 +121,7 @@ def convert_guard(state: State, out: Emitter, listing: Listing, price: int) -> N
     if former:
         seen = listing.discovery
         seen.low, seen.high, seen.former_price, seen.lending_price = (
-            min(far * price // former, PRICE_MAX)
+            convert(far)
             for far in (before.low, before.high, before.former_price, before.lending_price)
         )
         seen.doubt_qty, seen.traded_ns = before.doubt_qty, before.traded_ns

@@ -13,7 +13,6 @@ from exchange.engine.reference.risk.marks import mark_of, width_at
 from exchange.engine.reference.risk.price_guard import (
     covering,
     follow_book,
-    follow_price,
     pinned,
     publish,
 )
@@ -107,5 +106,5 @@ def _close_future(state: State, out: Emitter, listing: Listing) -> int:
     publish(state, out, listing, replace(valuation, withheld_price=price if doubted_by else 0))
     if doubted_by:
         return 0
-    follow_price(state, out, listing, price)
+    follow_book(state, out, listing, covering(listing, price))
     return price

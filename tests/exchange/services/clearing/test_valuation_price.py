@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from exchange.client.messages import Mark
+from exchange.client.messages import Instrument, Mark
 from exchange.model.units import DAY_NS
 from tests.exchange.services.clearing.rig import january
 from tests.service_rig import refusal
@@ -185,6 +185,24 @@ async def test_a_stale_price_stays_stale_over_a_dividend(desk, day, protection_b
     assert await desk.balances("mm1") == {}
     await mark(desk, "90")
     assert await desk.balances("mm1") == {"ABC": "10", "USD": "-900"}
+
+
+async def test_an_operator_approves_a_move_but_a_close_and_a_dividend_do_not(desk):
+    async def prices():
+        (row,) = await desk.admin.valuations(["ABC"])
+        return row.price, row.lending_price
+
+    await desk.admin.set_price_protection("ABC", 1000)
+    await desk.admin.set_phase("ABC", "closing_auction")
+    await cross(desk, 5, "300")
+    await desk.admin.close_session()
+    await desk.announce("ABC", "cash_dividend", 10, amount="2")
+    await desk.go(january(10, 9))
+    assert await prices() == ("298", "98")
+    same = Instrument(symbol="ABC", reference_price=298 * 10**9)
+    assert (await desk.admin.get_instrument("ABC")).reference_price == same.reference_price
+    await desk.admin.update_instrument(same, ["reference_price"])
+    assert await prices() == ("298", "")
 
 
 async def test_a_stale_price_stays_stale_over_a_split_and_a_dividend(desk):

@@ -115,11 +115,17 @@ inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
     out.emit(LastPriceAdjusted{l.id(), l.last_price});
     convert_session(s, l, lowered);
   }
-  if (l.guard.valuation.is_stale) {  // a reference price from clearing would be trusted
-    l.instrument.reference_price = lowered(l.guard.valuation.price) / l.instrument.tick_size * l.instrument.tick_size;
+  // Clearing sends no reference price for a doubtful price, because it would be trusted.
+  int64_t price = lowered(l.guard.valuation.price);
+  auto set_reference = [&] {
+    l.instrument.reference_price = price / l.instrument.tick_size * l.instrument.tick_size;
+    s.stakes.prices_change(l);
     out.emit(InstrumentChanged{0, l.instrument});
-  }
-  convert_guard(s, out, l, lowered(l.guard.valuation.price));
+  };
+  bool is_stale = l.guard.valuation.is_stale;
+  if (is_stale) set_reference();
+  convert_guard(s, out, l, lowered);
+  if (price && !is_stale && far_lending_price(s, l)) set_reference();
   take_back(l, aside, 1, 1);
   restart_band(l);
   schedule_sweep(s);

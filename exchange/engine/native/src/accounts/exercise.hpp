@@ -80,19 +80,20 @@ inline Verdict judge_funds(State& s, const AccountLimits& limits, const Proceeds
   if (limits.account_type == AccountType::CASH_ && bought)
     if (Verdict v = judge_delivery(s, limits, p, qty); v.reason) return v;
   Collateral now = collateral(s, account_id, root), then;
-  Int256 spare_now = now.spare(limits) - lag_of(s, limits, root).margin, lag;
+  Lag lag_now = lag_of(s, limits, root), lag;
+  Int256 spare_now = now.spare(limits) - lag_now.margin;
   {
     Supposing exercised(s, account_id, p.purchases(qty));
     then = collateral(s, account_id, root);
-    lag = lag_of(s, limits, root).margin;
+    lag = lag_of(s, limits, root);
   }
   auto [others, limit] = family_credit(s, account_id, *p.option);
-  Int256 used = credit_used(then);
-  if (used > credit_used(now) && ((limits.credit_limit && used > Int256(limits.credit_limit)) || (limit && used + others > limit)))
+  Int256 used = credit_used(then) + lag.credit, used_now = credit_used(now) + lag_now.credit;
+  if (used > used_now && ((limits.credit_limit && used > Int256(limits.credit_limit)) || (limit && used + others > limit)))
     return refuse(R::CREDIT_LIMIT_EXCEEDED_, credit_shortfall(s, limits, *p.option, "after it", used));
-  if (limits.account_type == AccountType::MARGIN_ && then.spare(limits) - lag < min(spare_now, 0))
+  if (limits.account_type == AccountType::MARGIN_ && then.spare(limits) - lag.margin < min(spare_now, 0))
     return refuse(R::INSUFFICIENT_MARGIN_, cash_shortfall(s, limits, "initial margin after it",
-                                                          then.initial(limits) + then.fees + lag, then.equity, root));
+                                                          then.initial(limits) + then.fees + lag.margin, then.equity, root));
   return permit();
 }
 

@@ -176,7 +176,7 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
     option->option_state.split_den = static_cast<uint32_t>(den);
   }
   expire_supplied(s, out, l);
-  convert_guard(s, out, l, kept_price(l, c, l.guard.valuation.price));
+  convert_guard(s, out, l, [&](int64_t before) { return kept_price(l, c, before); });
   take_back(l, aside, c.num, c.den);
   schedule_sweep(s);
 }

@@ -118,7 +118,7 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
   std::string fault = fault_of(i, s.rules_version);
   if (fault.empty()) fault = terms_fault(s, i, &former);
   if (!fault.empty()) return refuse(R::INVALID_FIELD_, fault);
-  bool approves = l->guard.valuation.withheld_price && names_price(*l, c);
+  bool approves = (l->guard.valuation.withheld_price || far_lending_price(s, *l)) && names_price(*l, c);
   if (i == former && !approves && !names_closing_price(*l, c)) return refuse(R::NO_CHANGE_);
   const char* with_positions = changed_units(i, former);
   if (l->perpetual) {

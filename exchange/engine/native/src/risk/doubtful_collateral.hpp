@@ -10,7 +10,7 @@ namespace lockstep {
   std::string counted = price_text(l, lag.price), mark = price_text(l, l.quoted_mark());
   text += "; " + l.symbol;
   if (lag.price == far_lending_price(s, l))
-    text += " is at " + mark + ", but its lending price is " + counted + "; that follows day by day, or when staff confirm the price";
+    text += " is at " + mark + ", but credit is based on its lending price " + counted + " until the move has lasted or staff approve it";
   else
     text += " counts at " + counted + ", not at its valuation price " + mark + ", until further trading confirms one";
   return text.substr(0, kTextMax);
@@ -20,16 +20,10 @@ namespace lockstep {
 [[gnu::cold]] inline std::string withdrawal_detail(State& s, const AdjustCash& c, const Int256& free) {
   std::string currency(c.currency);
   if (!s.margin_accounts.contains(c.account_id)) return currency;
+  if (Int256(c.amount) > s.balance(c.account_id, s.currency_id(c.currency))) return currency;
   Lag lag = lag_of(s, s.account(c.account_id)->limits, s.currency_id(c.currency));
   if (lag.margin == Int256() || !lag.listing) return currency;
   return with_prices(s, needs_text("the withdrawal", Int256(c.amount), free, currency), lag);
-}
-
-// Whether all orders of that side together only close the position.
-inline bool only_closes(State& s, uint32_t account_id, const Change& c) {
-  i128 room = held_qty(s, account_id, s.at(c.instrument_id)) * (c.side == Side::BUY_ ? -1 : 1);
-  i128 total = open_qty(s, account_id, s.line(account_id, c.instrument_id), c.side);
-  return total + c.qty <= room;
 }
 
 // The reason why a change to an order of `order_qty` is refused, or 0.

@@ -5,6 +5,7 @@
 
 #include "number_text.hpp"
 #include "risk/collateral.hpp"
+#include "risk/lagging_positions.hpp"
 #include "risk/limits_in_force.hpp"
 
 namespace lockstep {
@@ -37,12 +38,14 @@ inline std::string above_family_position(State& s, uint32_t account_id, const Li
 
 // An account's worst case and its loss, as R8.11 counts them for an order in an instrument.
 inline std::pair<Int256, Int256> credit_of(State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
-  if (l.is_pair || s.account(account_id)->limits.account_type == AccountType::MARGIN_) {
+  const AccountEntry& a = *s.account(account_id);
+  Int256 lag = a.has_limits ? lag_of(s, a.limits, l.currency_id, c).credit : Int256();
+  if (l.is_pair || a.limits.account_type == AccountType::MARGIN_) {
     Collateral pool = collateral(s, account_id, l.currency_id, c);
-    return {pool.worst, max(-pool.equity, 0)};
+    return {pool.worst, max(-pool.equity, 0) + lag};
   }
   Worth w = appraise_with(s, account_id, l.currency_id, c, Offsets::ignored);
-  return {w.worst, max(-w.equity, 0)};
+  return {w.worst, max(-w.equity, 0) + lag};
 }
 
 // The credit that an account's relatives use, and the family's limit; zeros without one.

@@ -60,7 +60,7 @@ inline ValuationChanged covering(const Listing& l, int64_t price) {
   return v.low < price && price < v.high ? v : centered(l, price);
 }
 
-// Brings the range and the lending price to a price that was supplied or settled.
+// Brings the range and the lending price to a price from outside.
 inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
   l.discovery.lending_price = 0;
   publish(s, out, l, covering(l, price));
@@ -86,15 +86,16 @@ inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
 }
 
 // Goes on after a split or dividend. A stale price stays stale.
-inline void convert_guard(State& s, Emitter& out, Listing& l, int64_t price) {
-  int64_t former = l.guard.valuation.price;
+inline void convert_guard(State& s, Emitter& out, Listing& l, auto convert) {
+  int64_t former = l.guard.valuation.price, price = convert(former);
   PriceDiscovery &seen = l.discovery, before = seen;
   l.guard.valuation.is_stale ? publish(s, out, l, pinned(l, price, true)) : restart_guard(s, out, l, price);
   if (!former) return;
   for (auto far : {&PriceDiscovery::low, &PriceDiscovery::high, &PriceDiscovery::former_price, &PriceDiscovery::lending_price})
-    seen.*far = static_cast<int64_t>(std::min<i128>(i128{before.*far} * price / former, kPriceMax));
+    seen.*far = convert(before.*far);
   seen.doubt_qty = before.doubt_qty;
   seen.traded_ns = before.traded_ns;
+  s.note_lag(l);
   forget_reached_trades(l);
 }
 

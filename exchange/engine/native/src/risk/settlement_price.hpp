@@ -71,7 +71,7 @@ inline int64_t close_future(State& s, Emitter& out, Listing& l) {
   v.withheld_price = doubted_by ? price : 0;
   publish(s, out, l, v);
   if (doubted_by) return 0;
-  follow_price(s, out, l, price);
+  follow_book(s, out, l, covering(l, price));
   return price;
 }
 
