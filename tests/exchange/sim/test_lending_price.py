@@ -5,7 +5,10 @@ from __future__ import annotations
 import pytest
 
 from exchange.model.enums import ExerciseStyle, OptionType
+from exchange.model.market.corporate_action import SplitInstrument
 from exchange.model.market.instrument import OptionTerms
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
+from exchange.model.store.shard_transfer import ExportSymbol
 from tests.exchange.sim import test_real_moves
 from tests.exchange.sim.test_bad_day import trade
 from tests.exchange.sim.test_real_moves import assert_withdrawable, cross, customer, quote
@@ -98,7 +101,7 @@ def test_a_refusal_names_both_prices_and_the_remedy(m):
     m.advance("2d")
     assert m.submit("c", "S", "buy", 150, 1000).detail == (
         "initial margin needs 135000.00 USD, 100000.00 available; S is at 1000, but credit is "
-        "based on its lending price 110 until the move has lasted or staff approve it"
+        "based on its lending price 110, which catches up daily or with staff approval"
     )
 
 
@@ -196,7 +199,7 @@ def test_a_dumped_currency_lends_no_more_than_before(m, price, most):
     move_to(m, price, "ETH-BTC")
     assert_most(m, "buy", most, price, "ETH-BTC")
     move_to(m, 10, "BTC-USD")
-    assert_most(m, "buy", most, price, "ETH-BTC")
+    assert m.submit("c", "ETH-BTC", "buy", most + 1, price).reason == "INSUFFICIENT_MARGIN"
 
 
 def test_a_settlement_without_open_interest_approves_nothing(m):
@@ -219,3 +222,66 @@ def test_an_exercise_keeps_to_the_credit_limit_at_the_lending_price(m):
     with pytest.raises(ValueError, match="CREDIT_LIMIT_EXCEEDED"):
         m.exercise("c", "P", 8000)
     m.exercise("c", "P", 900)
+
+
+def test_a_dumped_coin_is_withdrawn_at_its_former_rate(m):
+    """Of 100,500, a debt of 500 ETH takes 75,000 with its margin. That leaves 255 BTC at 100."""
+    add_pairs(m, BTC_USD=100, ETH_BTC=1)
+    customer(m, "c", 100_000)
+    move_to(m, 1, "BTC-USD")
+    trade(m, "friend", "c", "ETH-BTC 500 1")
+    with pytest.raises(ValueError, match="insufficient"):
+        m.deposit("c", -256, "BTC")
+    m.deposit("c", -255, "BTC")
+
+
+def test_an_account_below_its_initial_margin_gives_no_collateral_away(m):
+    add_pairs(m, BTC_USD=100, EUR_USD=1, BTC_EUR=100)
+    customer(m, "c", 100_000)
+    trade(m, "c", "friend", "BTC-EUR 2000 100")
+    move_to(m, 1, "BTC-EUR")
+    move_to(m, 99, "BTC-USD")
+    assert m.submit("c", "BTC-EUR", "sell", 1000, 1).reason == "INSUFFICIENT_MARGIN"
+    assert not m.submit("c", "BTC-USD", "sell", 2000, 99).reason
+
+
+def test_a_fall_ends_a_bid_that_spends_a_coin_before_its_stop(m):
+    add_pairs(m, BTC_USD=100, ETH_BTC=1)
+    customer(m, "c", 100_000)
+    trade(m, "c", "friend", "BTC-USD 1800 100")
+    assert not m.submit("c", "ETH-BTC", "buy", 9, 1).reason
+    m.submit("c", "BTC-USD", "sell", 1800, stop_price=60)
+    move_to(m, 70, "BTC-USD")
+    assert [(one.symbol, one.open) for one in m.open_orders("c")] == [("BTC-USD", 1800)]
+
+
+def test_a_stop_stays_in_a_pair_that_follows_a_supplied_rate(m):
+    add_pairs(m, BTC_USD=100, EUR_USD=1, BTC_EUR=100)
+    customer(m, "c", 100_000)
+    trade(m, "c", "friend", "BTC-USD 1900 100")
+    m.submit("c", "BTC-EUR", "sell", 1900, stop_price=60)
+    m.set_mark("BTC-USD", 75, valid="1d")
+    move_to(m, 75, "BTC-EUR")
+    assert [one.open for one in m.open_orders("c")] == [1900]
+
+
+def test_a_split_cannot_round_the_lending_price_away(m):
+    add(m, "P", "0.05")
+    customer(m, "c", 1000)
+    move_to(m, 10, "P")
+    m.end_day()
+    m.apply(SplitInstrument(m.instrument("P").instrument_id, 10, 1, "", "operator", "split"))
+    m.set_phase("P", "continuous")
+    assert_most(m, "buy", 1000, 1, "P")
+
+
+def test_a_symbol_stays_on_its_shard_while_its_lending_price_lags(m):
+    customer(m, "c", 100_000, -1000)
+    move_to(m, 10)
+    step = PutRecord(ANY_VERSION, "steps", "key", b"", "", "operator")
+    export = ExportSymbol(m.instrument("S").instrument_id, 0, step, "parcel", "", "operator", "why")
+    m.apply(export)
+    assert m.position("c", "S") == -1000
+    m.advance("30d")
+    m.apply(export)
+    assert m.position("c", "S") == 0

@@ -151,7 +151,8 @@ def _apply(state: State, out: Emitter, command: ApplyExDate) -> None:
     if not command.dividend:
         split_holdings(state, out, _as_split(command))
     listing = state.listings[command.instrument_id]
-    is_priced = listing.session.has_traded or listing.guard.valuation.is_stale
+    is_doubtful = listing.guard.valuation.is_stale or far_lending_price(state, listing)
+    is_priced = listing.session.has_traded or is_doubtful
     if command.dividend and is_priced and state.rules_version >= RULES_10:
         _lower_prices(state, out, listing, command.dividend)
     orders = [state.orders[one] for one in listing.book.queued_ids()]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.risk.asset_rates import asset_links, from_root, rate_of
 from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
 from exchange.engine.reference.risk.lagging_positions import lag_of
+from exchange.engine.reference.risk.lending_price import RateRange
 from exchange.engine.reference.risk.order_holds import is_frozen
 from exchange.engine.reference.risk.stale_positions import stale_margin
 from exchange.engine.reference.risk.valuation import Worth, appraise
@@ -43,4 +44,4 @@ def _free_on_margin(state: State, limits: AccountLimits, currency: str, worth: W
     own, rate = min(worth.cash, worth.equity) - worth.outgoing, rate_of(state, currency)
     if not whole.initial(limits) or (not rate and spare >= 0):
         return own
-    return min(own, from_root(spare, rate))
+    return min(own, from_root(spare, RateRange(state, currency).highest(rate)))

@@ -19,7 +19,7 @@ from exchange.engine.reference.risk.asset_rates import in_root
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.lagging_positions import lag_of
 from exchange.engine.reference.risk.latest_prices import latest_prices
-from exchange.engine.reference.risk.lending_price import far_lending_price
+from exchange.engine.reference.risk.lending_price import RateRange, far_lending_price
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, width_at
 from exchange.engine.reference.risk.price_protection import tighter
 from exchange.engine.reference.risk.requirements import Level, outright
@@ -49,7 +49,8 @@ def covers_loss(state: State, account_id: int, change: Change, qty: int, loss: i
         if qty <= closable(state, account_id, listing, change.side):
             freed = in_root(state, _freed(limits, listing, change.side, qty), currency)
             funds = min(funds + freed, worth.equity)
-        return in_root(state, amount * listing.scale, currency) <= funds - lag
+        lost = in_root(state, amount * listing.scale, currency)
+        return RateRange(state, currency, listing).highest(lost) <= funds - lag
 
     mark, bought = quoted_mark(listing), qty if change.side == Side.BUY else -qty
     for price in filter(None, (*latest_prices(state, listing), far_lending_price(state, listing))):

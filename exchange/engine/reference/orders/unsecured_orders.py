@@ -7,41 +7,52 @@ from collections.abc import Iterator
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.orders.unfunded import fit_to_position
+from exchange.engine.reference.orders.unfunded import shrink
+from exchange.engine.reference.risk.asset_rates import is_valued_by
 from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.family_limits import family_credit
 from exchange.engine.reference.risk.lagging_positions import credit_used, lag_of
-from exchange.engine.reference.risk.lending_loss import only_closes
 from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.valuation import Change
+from exchange.engine.reference.risk.pool_losses import opening_qty, pair_loss
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.risk import AccountType
 
 
 def trim_unsecured_orders(state: State, out: Emitter, moved: Listing) -> None:
-    """Review an instrument and its options after a move: newest orders first, and stops last."""
-    for listing in (moved, *(moved.options[number] for number in sorted(moved.options))):
-        if not (price := far_lending_price(state, listing)):
+    """Review the orders that a move affects: newest first, and stops last."""
+    secured: set[tuple[int, str]] = set()
+    for order in sorted(_exposed_orders(state, moved), key=_rank):
+        listing = state.listings[order.instrument_id]
+        key = order.account_id, listing.instrument.currency
+        if key in secured or not order.leaves_qty or order.is_suspended:
             continue
-        side = Side.BUY if price < quoted_mark(listing) else Side.SELL
-        secured: set[int] = set()
-        for order in sorted(_orders_in(state, listing, side), key=_rank):
-            if order.account_id in secured or not order.leaves_qty or order.is_suspended:
-                continue
-            if _is_secured(state, order.account_id, listing.instrument.currency):
-                secured.add(order.account_id)
-            else:
-                _trim(state, out, order)
+        if _is_secured(state, order.account_id, listing):
+            secured.add(key)
+        else:
+            _trim(state, out, order)
 
 
-def _orders_in(state: State, listing: Listing, side: int) -> Iterator[Order]:
-    """The orders of a side, and for a coin those of all its pairs."""
-    listings = [listing]
-    if coin := listing.instrument.base_asset:
-        listings = [one for one in state.listings.values() if one.instrument.base_asset == coin]
-    for one in listings:
-        yield from state.open_orders.select(instrument_id=one.instrument.instrument_id, side=side)
+def _exposed_orders(state: State, moved: Listing) -> Iterator[Order]:
+    """The losing side of an instrument and its options, and both sides of the pairs it values."""
+    if not far_lending_price(state, moved):
+        return
+    for listing in (moved, *moved.options.values()):
+        if not listing.instrument.base_asset and (price := far_lending_price(state, listing)):
+            side = Side.BUY if price < quoted_mark(listing) else Side.SELL
+            number = listing.instrument.instrument_id
+            yield from state.open_orders.select(instrument_id=number, side=side)
+    if moved.instrument.base_asset:
+        for number, pair in state.listings.items():
+            if _depends_on(state, pair, moved):
+                yield from state.open_orders.select(instrument_id=number)
+
+
+def _depends_on(state: State, pair: Listing, moved: Listing) -> bool:
+    coin, currency = pair.instrument.base_asset, pair.instrument.currency
+    is_valued = is_valued_by(state, coin, moved) or is_valued_by(state, currency, moved)
+    return pair is moved or (bool(coin) and is_valued)
 
 
 def _is_protective(order: Order) -> bool:
@@ -54,22 +65,33 @@ def _rank(order: Order) -> tuple[bool, bool, int]:
 
 
 def _trim(state: State, out: Emitter, order: Order) -> None:
-    fit_to_position(state, out, [order], CancelReason.UNFUNDED)
-    if not order.leaves_qty or (order.flags & OrderFlag.REDUCE_ONLY and _is_protective(order)):
-        return
-    if not only_closes(state, order.account_id, Change(order.instrument_id, order.side, 0, 0)):
+    """Lower an order to what closes the position. In a pair, even that can lose too much."""
+    owner, listing = order.account_id, state.listings[order.instrument_id]
+    if (excess := opening_qty(state, owner, listing, order.side)) > 0:
+        twin, lot = state.twin_of(order), listing.instrument.lot_size
+        largest = max(order.leaves_qty, twin.leaves_qty if twin else 0)
+        qty = max(largest - excess, 0) // lot * lot
+        shrink(state, out, order, qty, CancelReason.UNFUNDED)
+        if twin and twin.leaves_qty:
+            shrink(state, out, twin, qty, CancelReason.UNFUNDED)
+    loses = order.leaves_qty and pair_loss(state, owner, listing, order.side).amount
+    if loses and not _is_secured(state, owner, listing):
         cancel(state, out, order, CancelReason.UNFUNDED)
 
 
-def _is_secured(state: State, account_id: int, currency: str) -> bool:
+def _is_secured(state: State, account_id: int, listing: Listing) -> bool:
     limits = state.risk.account_limits.get(account_id)
     if limits is None:
         return True
     is_margin = limits.account_type == AccountType.MARGIN
     if not (is_margin or limits.credit_limit):
         return True
+    currency = listing.instrument.currency
     lag = lag_of(state, limits, currency, with_latest=False)
     worth = collateral(state, account_id, currency)
     if is_margin and lag.margin > max(worth.spare(limits), 0):
         return False
-    return not limits.credit_limit or lag.credit <= max(limits.credit_limit - credit_used(worth), 0)
+    used, (others, family_limit) = credit_used(worth), family_credit(state, account_id, listing)
+    is_over_own = 0 < limits.credit_limit < used + lag.credit
+    is_over_family = 0 < family_limit < used + lag.credit + others
+    return not (lag.credit and (is_over_own or is_over_family))

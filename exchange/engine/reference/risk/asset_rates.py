@@ -93,3 +93,11 @@ def in_root(state: State, amount: int, currency: str) -> int:
     """An amount in the currency in which margin on it is computed."""
     is_pooled = currency in asset_links(state)
     return to_root(amount, rate_of(state, currency) if is_pooled else CASH_SCALE)
+
+
+def is_valued_by(state: State, asset: str, pair: Listing) -> bool:
+    """Whether an asset's rate depends on a pair's price."""
+    link = asset_links(state).get(asset)
+    while link and link.pair and link.pair is not pair:
+        link = asset_links(state).get(link.parent)
+    return bool(link and link.pair)

@@ -75,7 +75,7 @@ def collateral(
         assets |= {listing.instrument.currency, listing.instrument.base_asset}
     root = root_of(state, currency)
     parts = [
-        _in_root(state, account_id, asset, change)
+        asset_collateral(state, account_id, asset, change)
         for asset in sorted(assets)
         if root_of(state, asset) == root
     ]
@@ -98,7 +98,8 @@ def owes_elsewhere(state: State, account_id: int, currency: str) -> bool:
     return any(pool.equity < pool.maintenance(limits) for pool in pools)
 
 
-def _in_root(state: State, account_id: int, asset: str, change: Change) -> Collateral:
+def asset_collateral(state: State, account_id: int, asset: str, change: Change) -> Collateral:
+    """One pooled asset's part, with what is traded in that currency."""
     worth, rate = appraise(state, account_id, asset, change), rate_of(state, asset)
     pair = asset_links(state)[asset].pair
     haircut_bp = pair.instrument.haircut_bp if pair else 0

@@ -5,9 +5,9 @@ from __future__ import annotations
 from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.lagging_positions import credit_used, lag_of
-from exchange.engine.reference.risk.lending_loss import only_closes
 from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.marks import quoted_mark
+from exchange.engine.reference.risk.pool_losses import only_closes, pair_loss
 from exchange.engine.reference.risk.shortfall import needs_text, price_text
 from exchange.engine.reference.risk.stale_positions import (
     is_exit,
@@ -30,7 +30,8 @@ def refuse_doubtful(state: State, limits: AccountLimits, change: Change, order_q
     is_margin = limits.account_type == AccountType.MARGIN
     if not (is_margin or limits.credit_limit) or only_closes(state, limits.account_id, change):
         return 0
-    currency = state.listings[change.instrument_id].instrument.currency
+    listing = state.listings[change.instrument_id]
+    currency = listing.instrument.currency
     # A stop and a take-profit can reverse a position, so the lending price applies to them.
     opens = not is_exit(state, limits.account_id, change, order_qty if change.qty > 0 else 0)
     stale = stale_margin(state, limits, currency) if is_margin and opens else 0
@@ -43,10 +44,13 @@ def refuse_doubtful(state: State, limits: AccountLimits, change: Change, order_q
         return R.STALE_PRICE
     if lag.listing is None:
         return 0
-    if is_margin and 0 <= spare < stale + lag.margin:
+    # Later checks refuse an account that is already over its limits, unless it repays in a pair.
+    loses = pair_loss(state, limits.account_id, listing, change.side, change).amount > 0
+    room = limits.credit_limit - used
+    if is_margin and (spare >= 0 or loses) and max(spare, 0) < stale + lag.margin:
         reason, what = R.INSUFFICIENT_MARGIN, "initial margin"
         figures = then.equity - spare + stale + lag.margin, then.equity
-    elif limits.credit_limit and used <= limits.credit_limit < used + lag.credit:
+    elif limits.credit_limit and (room >= 0 or loses) and max(room, 0) < lag.credit:
         reason, what = R.CREDIT_LIMIT_EXCEEDED, "credit"
         figures = used + lag.credit, limits.credit_limit
     else:
@@ -71,8 +75,8 @@ def withdrawal_detail(state: State, command: AdjustCash, free: int) -> str:
 def _with_prices(state: State, needs: str, listing: Listing, price: int) -> str:
     counted, mark = price_text(listing, price), price_text(listing, quoted_mark(listing))
     if price == far_lending_price(state, listing):
-        why = f"is at {mark}, but credit is based on its lending price {counted} until the move "
-        why += "has lasted or staff approve it"
+        why = f"is at {mark}, but credit is based on its lending price {counted}, which catches "
+        why += "up daily or with staff approval"
     else:
         why = f"counts at {counted}, not at its valuation price {mark}, until further trading "
         why += "confirms one"

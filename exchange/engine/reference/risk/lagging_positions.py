@@ -9,6 +9,7 @@ from exchange.engine.reference.risk.collateral import Collateral, collateral
 from exchange.engine.reference.risk.latest_prices import latest_prices
 from exchange.engine.reference.risk.lending_loss import lending_loss
 from exchange.engine.reference.risk.lending_price import far_lending_price
+from exchange.engine.reference.risk.pool_losses import pool_losses
 from exchange.engine.reference.risk.valuation import NO_CHANGE, Change, involved, priced_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import AccountLimits
@@ -50,8 +51,11 @@ def lag_of(
     if not lagging:
         return Lag()
     confirmed = collateral(state, account_id, currency, change)
-    unused_margin = confirmed.initial(limits)  # offsets make it less than the sum of its parts
+    # Offsets, or a lack of equity, leave less margin than the sum over the instruments.
+    unused_margin = min(confirmed.initial(limits), confirmed.equity)
     unused_equity = confirmed.equity  # a loss uses credit only beyond this
+    root = root_of(state, currency)
+    in_pairs = pool_losses(state, limits, root, change, skipped)
     lag, largest = Lag(), 0
     for listing, latest, lending in lagging:
         cases = []
@@ -60,8 +64,11 @@ def lag_of(
                 worth = collateral(state, account_id, currency, change)
             margin = confirmed.spare(limits) - worth.spare(limits)
             cases.append(Lag(margin, credit_used(worth) - credit_used(confirmed), listing, price))
-        if lending and root_of(state, listing.instrument.currency) == root_of(state, currency):
-            loss = lending_loss(state, limits, listing, lending, change)
+        if lending and root_of(state, listing.instrument.currency) == root:
+            if listing.instrument.base_asset:
+                loss = in_pairs[listing.instrument.instrument_id]
+            else:
+                loss = lending_loss(state, limits, listing, lending, change)
             covered = max(min(loss.amount, loss.margin, unused_margin), 0)
             unused_margin -= covered
             absorbed = max(min(loss.amount - loss.exposure, unused_equity), 0)

@@ -6,6 +6,7 @@ valuation, but only time or a price from outside makes it safe to lend against.
 
 from __future__ import annotations
 
+from exchange.engine.reference.risk.asset_rates import AMOUNT_MAX, asset_links
 from exchange.engine.reference.risk.marks import intrinsic, quoted_mark, spot_at, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.units import DAY_NS
@@ -55,3 +56,36 @@ def far_lending_price(state: State, listing: Listing) -> int:
         spot = spot_at(listing, underlying, max(spot - underlying.instrument.price_offset, 0))
         price = max(price, intrinsic(listing, spot))
     return price if price > quoted_mark(listing) else 0
+
+
+class RateRange:
+    """What a pooled asset is worth if each pair that values it may return to its lending price.
+
+    Attributes:
+        cause: the first such pair whose lending price is far, if any.
+    """
+
+    def __init__(self, state: State, asset: str, skipped: Listing | None = None) -> None:
+        self.cause: Listing | None = None
+        self._ratios: list[tuple[int, int]] = []
+        while (link := asset_links(state).get(asset)) and link.pair:
+            price, mark = far_lending_price(state, link.pair), quoted_mark(link.pair)
+            if price and mark and link.pair is not skipped:
+                self.cause = self.cause or link.pair
+                is_base = asset == link.pair.instrument.base_asset
+                self._ratios.append((price, mark) if is_base else (mark, price))
+            asset = link.parent
+
+    def lowest(self, value: int) -> int:
+        """The least that a value at the present rate can become."""
+        return self._scaled(value, upwards=False)
+
+    def highest(self, value: int) -> int:
+        """The most that a value at the present rate can become."""
+        return self._scaled(value, upwards=True)
+
+    def _scaled(self, value: int, *, upwards: bool) -> int:
+        for then, now in self._ratios:
+            if (then > now) == upwards:
+                value = min(min(value, AMOUNT_MAX) * then // now, AMOUNT_MAX)
+        return value

@@ -121,7 +121,7 @@ def convert_guard(
     if former:
         seen = listing.discovery
         seen.low, seen.high, seen.former_price, seen.lending_price = (
-            convert(far)
+            max(convert(far), 1) if far else 0
             for far in (before.low, before.high, before.former_price, before.lending_price)
         )
         seen.doubt_qty, seen.traded_ns = before.doubt_qty, before.traded_ns

@@ -24,8 +24,9 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.idempotency import NAMING
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.asset_rates import asset_links
+from exchange.engine.reference.risk.asset_rates import is_valued_by
 from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.risk.order_holds import has_holds_in
 from exchange.engine.reference.risk.price_guard import lapsed, restart_guard
@@ -111,6 +112,8 @@ def _obstacles(state: State, command: ExportSymbol) -> Iterator[str]:
             yield f"future {other.instrument.symbol} is in its spread group; take that out"
     if listing.margin.spread_group_id not in {0, number}:
         yield "it is in a spread group; take it out"
+    if state.risk.margin_accounts and far_lending_price(state, listing):
+        yield "its lending price lags a large move; approve that by setting its reference price"
     if listing.matching.is_ipo:
         yield "its IPO is not released"
     if ex_date_of(state, listing):
@@ -140,19 +143,12 @@ def _account_fault(state: State, listing: Listing, account_id: int, *, has_order
         return "is in debt; fund it" if owes and (position or has_orders) else ""
     if instrument.base_asset:
         assets = state.risk.cash.get(account_id, ())
-        needs_pair = has_orders or any(_is_valued_by(state, asset, listing) for asset in assets)
+        needs_pair = has_orders or any(is_valued_by(state, asset, listing) for asset in assets)
         return "needs the pair for its margin" if needs_pair else ""
     if not (position or has_orders):
         return ""
     is_short = collateral(state, account_id, instrument.currency).spare(limits) < 0
     return "is below its initial margin; fund it" if is_short else ""
-
-
-def _is_valued_by(state: State, asset: str, pair: Listing) -> bool:
-    link = asset_links(state).get(asset)
-    while link and link.pair and link.pair is not pair:
-        link = asset_links(state).get(link.parent)
-    return bool(link and link.pair)
 
 
 def _export(state: State, out: Emitter, command: ExportSymbol) -> None:

@@ -134,7 +134,8 @@ inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
   cancel_all(s, out, ended_by(s, c), CancelReason::CORPORATE_ACTION_);
   if (!c.dividend) split_holdings(s, out, as_split(c));
   Listing& l = *s.listing(c.instrument_id);
-  if (c.dividend && (l.session.has_traded || l.guard.valuation.is_stale) && s.rules_version >= kRules10) lower_prices(s, out, l, c.dividend);
+  bool is_doubtful = l.guard.valuation.is_stale || far_lending_price(s, l);
+  if (c.dividend && (l.session.has_traded || is_doubtful) && s.rules_version >= kRules10) lower_prices(s, out, l, c.dividend);
   std::vector<Order*> orders = queued_orders(l.book);
   // Bids first, so that the book never crosses; best price first, so that priority is kept.
   std::ranges::stable_sort(orders, {}, [](const Order* o) { return o->is_buy() ? -o->price : o->price; });

@@ -15,7 +15,8 @@ inline Int256 free_on_margin(State& s, const AccountLimits& limits, uint32_t cur
   Int256 own = min(w.cash, w.equity) - flow_with(s, limits.account_id, currency).outgoing;
   u128 rate = rate_of(s, currency);
   if (!whole.initial(limits) || (!rate && !spare.negative())) return own;
-  return min(own, from_root(spare, rate));
+  Int256 higher = RateRange(s, currency).highest(Int256(rate));
+  return min(own, from_root(spare, u128{higher.w[1]} << 64 | higher.w[0]));
 }
 
 inline Int256 free_cash(State& s, uint32_t account_id, uint32_t currency) {

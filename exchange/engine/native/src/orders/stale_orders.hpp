@@ -32,7 +32,8 @@ inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty
     Int256 funds = worth.spare(limits) - stale_margin(s, limits, l.currency_id);
     if (qty <= closable(s, account_id, l, c.side))
       funds = min(funds + in_root(s, freed_margin(limits, l, c.side, qty), l.currency_id), worth.equity);
-    return in_root(s, amount * l.scale, l.currency_id) <= funds - lag;
+    Int256 lost = in_root(s, amount * l.scale, l.currency_id);
+    return RateRange(s, l.currency_id, &l).highest(lost) <= funds - lag;
   };
   int64_t mark = l.quoted_mark();
   Int256 bought(c.side == Side::BUY_ ? qty : -qty);

@@ -2,58 +2,80 @@
 #pragma once
 
 #include "orders/unfunded.hpp"
+#include "risk/family_limits.hpp"
 #include "risk/lagging_positions.hpp"
 
 namespace lockstep {
 
-inline bool is_secured(State& s, uint32_t account_id, uint32_t currency) {
+inline bool is_secured(State& s, uint32_t account_id, const Listing& l) {
   const AccountLimits& limits = s.account(account_id)->limits;
   bool is_margin = limits.account_type == AccountType::MARGIN_;
-  if (!is_margin && !limits.credit_limit) return true;
-  Lag lag = lag_of(s, limits, currency, {}, nullptr, /*with_latest=*/false);
-  Collateral worth = collateral(s, account_id, currency);
+  Lag lag = lag_of(s, limits, l.currency_id, {}, nullptr, /*with_latest=*/false);
+  Collateral worth = collateral(s, account_id, l.currency_id);
   if (is_margin && lag.margin > max(worth.spare(limits), 0)) return false;
-  return !limits.credit_limit || lag.credit <= max(Int256(limits.credit_limit) - credit_used(worth), 0);
-}
-
-// The orders of a side, and for a coin those of all its pairs.
-inline std::vector<Order*> orders_on_side(State& s, const Listing& l, int side) {
-  if (!l.is_pair) return s.select(0, 0, l.id(), side);
-  std::vector<Order*> orders;
-  for (auto& one : s.listings)
-    if (one->is_pair && one->base_id == l.base_id) std::ranges::copy(s.select(0, 0, one->id(), side), std::back_inserter(orders));
-  return orders;
+  Int256 used = credit_used(worth) + lag.credit;
+  auto [others, family_limit] = family_credit(s, account_id, l);
+  bool is_over_own = limits.credit_limit && used > Int256(limits.credit_limit);
+  bool is_over_family = family_limit && used + others > family_limit;
+  return !(lag.credit && (is_over_own || is_over_family));
 }
 
 // Whether it is a stop, also a triggered one, or would take the other leg of an OCO along.
 inline bool is_protective(const Order* o) { return o->terms().stop_price || o->linked_id(); }
 
-inline void trim_unsecured(State& s, Emitter& out, Order* o) {
-  fit_to_position(s, out, {o}, CancelReason::UNFUNDED_);
-  if (!o->leaves_qty || (o->flags & OrderFlag::REDUCE_ONLY_ && is_protective(o))) return;
-  if (!only_closes(s, o->account_id, {o->instrument_id, o->side, 0, {}})) cancel(s, out, o, CancelReason::UNFUNDED_);
+inline bool is_borrower(const AccountLimits& limits) { return limits.account_type == AccountType::MARGIN_ || limits.credit_limit; }
+
+// The losing side of an instrument and its options, and both sides of the pairs it values.
+inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
+  std::vector<Order*> orders;
+  if (!far_lending_price(s, moved)) return orders;
+  auto add = [&](const Listing& l, int side) {
+    l.each_open([&](Order* o) {
+      if ((!side || o->side == side) && is_borrower(s.account(o->account_id)->limits)) orders.push_back(o);
+    });
+  };
+  auto add_losing_side = [&](const Listing& l) {
+    if (int64_t price = l.is_pair ? 0 : far_lending_price(s, l)) add(l, price < l.quoted_mark() ? Side::BUY_ : Side::SELL_);
+  };
+  add_losing_side(moved);
+  for (const auto& option : moved.options) add_losing_side(*option.second);
+  if (!moved.is_pair) return orders;
+  for (auto& pair : s.listings) {
+    if (!pair->is_pair) continue;
+    if (&*pair == &moved || is_valued_by(s, pair->base_id, moved) || is_valued_by(s, pair->currency_id, moved)) add(*pair, 0);
+  }
+  return orders;
 }
 
-// Reviews an instrument and its options after a move: newest orders first, and stops last.
+// Lowers an order to what closes the position. In a pair, even that can lose too much.
+inline void trim_unsecured(State& s, Emitter& out, Order* o) {
+  const Listing& l = s.at(o);
+  if (Int256 excess = opening_qty(s, o->account_id, l, o->side); excess > Int256()) {
+    Order* twin = s.twin_of(o);
+    int64_t largest = std::max(o->leaves_qty, twin ? twin->leaves_qty : 0), lot = l.instrument.lot_size;
+    int64_t qty = static_cast<int64_t>(max(Int256(largest) - excess, 0).w[0]) / lot * lot;
+    shrink(s, out, o, qty, CancelReason::UNFUNDED_);
+    if (twin && twin->leaves_qty) shrink(s, out, twin, qty, CancelReason::UNFUNDED_);
+  }
+  bool loses = o->leaves_qty && pair_loss(s, o->account_id, l, o->side).amount;
+  if (loses && !is_secured(s, o->account_id, l)) cancel(s, out, o, CancelReason::UNFUNDED_);
+}
+
+// Reviews the orders that a move affects: newest first, and stops last.
 [[gnu::cold]] inline void trim_unsecured_orders(State& s, Emitter& out, const Listing& moved) {
-  auto review = [&](const Listing& l) {
-    int64_t price = far_lending_price(s, l);
-    if (!price) return;
-    std::vector<Order*> orders = orders_on_side(s, l, price < l.quoted_mark() ? Side::BUY_ : Side::SELL_);
-    std::ranges::sort(orders, {}, [](const Order* o) {
-      return std::tuple(is_protective(o), o->flags & OrderFlag::REDUCE_ONLY_, ~o->order_id);
-    });
-    std::set<uint32_t> secured;
-    for (Order* o : orders) {
-      if (secured.contains(o->account_id) || !o->leaves_qty || o->is_suspended()) continue;
-      if (is_secured(s, o->account_id, l.currency_id))
-        secured.insert(o->account_id);
-      else
-        trim_unsecured(s, out, o);
-    }
-  };
-  review(moved);
-  for (const auto& option : moved.options) review(s.at(option.first));
+  std::vector<Order*> orders = exposed_orders(s, moved);
+  std::ranges::sort(orders, {}, [](const Order* o) {
+    return std::tuple(is_protective(o), o->flags & OrderFlag::REDUCE_ONLY_, ~o->order_id);
+  });
+  std::set<std::pair<uint32_t, uint32_t>> secured;
+  for (Order* o : orders) {
+    std::pair<uint32_t, uint32_t> key(o->account_id, s.at(o).currency_id);
+    if (secured.contains(key) || !o->leaves_qty || o->is_suspended()) continue;
+    if (is_secured(s, o->account_id, s.at(o)))
+      secured.insert(key);
+    else
+      trim_unsecured(s, out, o);
+  }
 }
 
 }  // namespace lockstep

@@ -88,4 +88,11 @@ inline Int256 in_root(State& s, const Int256& amount, uint32_t currency) {
   return link_of(s, currency) ? to_root(amount, rate_of(s, currency)) : bounded(amount);
 }
 
+// Whether an asset's rate depends on a pair's price.
+inline bool is_valued_by(State& s, uint32_t asset, const Listing& pair) {
+  for (const AssetLink* link = link_of(s, asset); link && link->pair; link = link_of(s, link->parent))
+    if (link->pair == &pair) return true;
+  return false;
+}
+
 }  // namespace lockstep

@@ -10,7 +10,7 @@ namespace lockstep {
   std::string counted = price_text(l, lag.price), mark = price_text(l, l.quoted_mark());
   text += "; " + l.symbol;
   if (lag.price == far_lending_price(s, l))
-    text += " is at " + mark + ", but credit is based on its lending price " + counted + " until the move has lasted or staff approve it";
+    text += " is at " + mark + ", but credit is based on its lending price " + counted + ", which catches up daily or with staff approval";
   else
     text += " counts at " + counted + ", not at its valuation price " + mark + ", until further trading confirms one";
   return text.substr(0, kTextMax);
@@ -48,9 +48,12 @@ namespace lockstep {
     s.perpetuals.refusal = with_prices(s, needs_text(what, needed, available, s.currencies[root_of(s, currency)]), lag);
     return reason;
   };
-  if (is_margin && !spare.negative() && spare < stale + lag.margin)
+  // Later checks refuse an account that is already over its limits, unless it repays in a pair.
+  bool loses = pair_loss(s, limits.account_id, s.at(c.instrument_id), c.side, c).amount > Int256();
+  Int256 room = credit - used;
+  if (is_margin && (!spare.negative() || loses) && max(spare, 0) < stale + lag.margin)
     return refusal(R::INSUFFICIENT_MARGIN_, "initial margin", then.equity - spare + stale + lag.margin, then.equity);
-  if (limits.credit_limit && used <= credit && credit < used + lag.credit)
+  if (limits.credit_limit && (!room.negative() || loses) && max(room, 0) < lag.credit)
     return refusal(R::CREDIT_LIMIT_EXCEEDED_, "credit", used + lag.credit, credit);
   return 0;
 }

@@ -3,8 +3,7 @@
 
 #include "risk/collateral.hpp"
 #include "risk/latest_prices.hpp"
-#include "risk/lending_loss.hpp"
-#include "risk/lending_price.hpp"
+#include "risk/pool_losses.hpp"
 
 namespace lockstep {
 
@@ -82,8 +81,10 @@ inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t curren
   if (skipped) lagging.erase(skipped->id());
   if (lagging.empty()) return lag;
   Collateral confirmed = collateral(s, limits.account_id, currency, c);
-  Int256 unused_margin = confirmed.initial(limits);  // offsets make it less than the sum of its parts
-  Int256 unused_equity = confirmed.equity;           // a loss uses credit only beyond this
+  // Offsets, or a lack of equity, leave less margin than the sum over the instruments.
+  Int256 unused_margin = min(confirmed.initial(limits), confirmed.equity);
+  Int256 unused_equity = confirmed.equity;  // a loss uses credit only beyond this
+  std::optional<PoolLosses> in_pairs;
   Int256 largest;
   for (uint32_t id : lagging) {
     Listing& l = s.at(id);
@@ -103,7 +104,8 @@ inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t curren
       weigh(confirmed.spare(limits) - worth.spare(limits), credit_used(worth) - credit_used(confirmed), price);
     }
     if (int64_t price = far_lending_price(s, l); price && root_of(s, l.currency_id) == root_of(s, currency)) {
-      LendingLoss loss = lending_loss(s, limits, l, price, c);
+      if (l.is_pair && !in_pairs) in_pairs = pool_losses(s, limits, root_of(s, currency), c, skipped);
+      LendingLoss loss = l.is_pair ? (*in_pairs)[id] : lending_loss(s, limits, l, price, c);
       Int256 covered = max(min(min(loss.amount, loss.margin), unused_margin), 0);
       unused_margin -= covered;
       Int256 absorbed = max(min(loss.amount - loss.exposure, unused_equity), 0);

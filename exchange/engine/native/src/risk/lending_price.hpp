@@ -2,6 +2,7 @@
 #pragma once
 
 #include "declarations.hpp"
+#include "risk/asset_rates.hpp"
 #include "risk/marks.hpp"
 
 namespace lockstep {
@@ -46,5 +47,31 @@ inline int64_t lending_price_beyond_width(const State& s, const Listing& l) {
     price = std::max(price, static_cast<int64_t>(intrinsic(l, spot_by(l, spot))));
   return price > l.quoted_mark() ? price : 0;
 }
+
+// What a pooled asset is worth if each pair that values it may return to its lending price.
+class RateRange {
+ public:
+  [[gnu::noinline]] RateRange(State& s, uint32_t asset, const Listing* skipped = nullptr) {
+    for (const AssetLink* link; (link = link_of(s, asset)) && link->pair; asset = link->parent) {
+      int64_t price = far_lending_price(s, *link->pair), mark = link->pair->quoted_mark();
+      if (!price || !mark || link->pair == skipped) continue;
+      if (!cause) cause = link->pair;
+      ratios_.push_back(asset == link->pair->base_id ? std::pair(price, mark) : std::pair(mark, price));
+    }
+  }
+  // The least and the most that a value at the present rate can become.
+  Int256 lowest(const Int256& value) const { return scaled(value, false); }
+  Int256 highest(const Int256& value) const { return scaled(value, true); }
+
+  const Listing* cause = nullptr;  // the first such pair whose lending price is far
+
+ private:
+  [[gnu::noinline]] Int256 scaled(Int256 value, bool upwards) const {
+    for (auto [then, now] : ratios_)
+      if ((then > now) == upwards) value = min(floor_div(min(value, kAmountMax) * then, static_cast<u128>(now)), kAmountMax);
+    return value;
+  }
+  std::vector<std::pair<int64_t, int64_t>> ratios_;
+};
 
 }  // namespace lockstep

@@ -92,7 +92,7 @@ inline void convert_guard(State& s, Emitter& out, Listing& l, auto convert) {
   l.guard.valuation.is_stale ? publish(s, out, l, pinned(l, price, true)) : restart_guard(s, out, l, price);
   if (!former) return;
   for (auto far : {&PriceDiscovery::low, &PriceDiscovery::high, &PriceDiscovery::former_price, &PriceDiscovery::lending_price})
-    seen.*far = convert(before.*far);
+    seen.*far = before.*far ? std::max<int64_t>(convert(before.*far), 1) : 0;
   seen.doubt_qty = before.doubt_qty;
   seen.traded_ns = before.traded_ns;
   s.note_lag(l);

@@ -31,9 +31,7 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   if (limits->account_type == AccountType::CASH_)
     return s.balance(id, l.currency_id).negative() && (position || has_orders) ? "is in debt; fund it" : nullptr;
   if (l.is_pair) {
-    for (auto& [asset, amount] : s.account(id)->cash)
-      for (auto* link = link_of(s, asset); amount && link && link->pair; link = link_of(s, link->parent))
-        has_orders |= link->pair == &l;
+    for (auto& [asset, amount] : s.account(id)->cash) has_orders |= amount && is_valued_by(s, asset, l);
     return has_orders ? "needs the pair for its margin" : nullptr;
   }
   bool is_short = (position || has_orders) && collateral(s, id, l.currency_id).spare(*limits).negative();
@@ -54,6 +52,8 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
       return "future " + other->symbol + " is in its spread group; take that out";
   }
   if (risk_group_of(l) != l.id()) return "it is in a spread group; take it out";
+  if (!s.margin_accounts.empty() && far_lending_price(s, l))
+    return "its lending price lags a large move; approve that by setting its reference price";
   if (l.matching.is_ipo) return "its IPO is not released";
   if (ex_date_of(s, l)) return "it has a corporate action ahead; move it after the ex-date, or cancel the action";
   if (l.open_count > kMovedOrdersMax) return "it has more than " + std::to_string(kMovedOrdersMax) + " open orders";
