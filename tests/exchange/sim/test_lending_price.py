@@ -285,3 +285,23 @@ def test_a_symbol_stays_on_its_shard_while_its_lending_price_lags(m):
     m.advance("30d")
     m.apply(export)
     assert m.position("c", "S") == 0
+
+
+def test_a_stop_sells_everything_in_a_pair_that_falls_first(m):
+    add_pairs(m, BTC_USD=100, EUR_USD=1, BTC_EUR=100)
+    customer(m, "c", 25_000, initial_margin_bp=2000, maintenance_margin_bp=1000)
+    trade(m, "c", "friend", "BTC-EUR 1000 100")
+    m.submit("c", "BTC-EUR", "sell", 1000, stop_price=95)
+    move_to(m, 83, "BTC-EUR")
+    m.submit("maker", "BTC-EUR", "buy", 1000, 83)
+    assert m.cash("c", "BTC") == 0
+
+
+def test_a_short_closes_at_a_loss_in_a_currency_that_fell(m):
+    """Only the 250 BTC that it must borrow count at the earlier price."""
+    add_pairs(m, BTC_USD=100, ETH_USD=100, ETH_BTC=1)
+    customer(m, "c", 50_000, initial_margin_bp=2000, maintenance_margin_bp=1000)
+    trade(m, "friend", "c", "ETH-BTC 1000 1")
+    for symbol, price in (("ETH-USD", 70), ("BTC-USD", 56), ("ETH-BTC", 1.25)):
+        move_to(m, price, symbol)
+    assert not m.submit("c", "ETH-BTC", "buy", 1000, 1.25).reason

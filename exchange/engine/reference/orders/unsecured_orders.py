@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import shrink
 from exchange.engine.reference.risk.asset_rates import is_valued_by
 from exchange.engine.reference.risk.collateral import collateral
@@ -14,7 +13,7 @@ from exchange.engine.reference.risk.family_limits import family_credit
 from exchange.engine.reference.risk.lagging_positions import credit_used, lag_of
 from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.pool_losses import opening_qty, pair_loss
+from exchange.engine.reference.risk.pool_losses import opening_qty
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.risk import AccountType
@@ -65,7 +64,7 @@ def _rank(order: Order) -> tuple[bool, bool, int]:
 
 
 def _trim(state: State, out: Emitter, order: Order) -> None:
-    """Lower an order to what closes the position. In a pair, even that can lose too much."""
+    """Lower an order to what closes the position."""
     owner, listing = order.account_id, state.listings[order.instrument_id]
     if (excess := opening_qty(state, owner, listing, order.side)) > 0:
         twin, lot = state.twin_of(order), listing.instrument.lot_size
@@ -74,9 +73,6 @@ def _trim(state: State, out: Emitter, order: Order) -> None:
         shrink(state, out, order, qty, CancelReason.UNFUNDED)
         if twin and twin.leaves_qty:
             shrink(state, out, twin, qty, CancelReason.UNFUNDED)
-    loses = order.leaves_qty and pair_loss(state, owner, listing, order.side).amount
-    if loses and not _is_secured(state, owner, listing):
-        cancel(state, out, order, CancelReason.UNFUNDED)
 
 
 def _is_secured(state: State, account_id: int, listing: Listing) -> bool:

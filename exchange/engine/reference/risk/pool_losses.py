@@ -86,17 +86,22 @@ def pair_loss(
         rates, present = RateRange(state, asset, skipped), in_root(state, amount, asset)
         return rates.highest(present) if is_owed else rates.lowest(present)
 
+    def partly_owed(amount: int, owed: int) -> int:
+        owed, asset = max(min(owed, amount), 0), terms.currency
+        return value(asset, owed, is_owed=True) + value(asset, amount - owed, is_owed=False)
+
     def loss_at(price: int) -> int:
         if side == Side.BUY:
             cost = min(leg.buy_value, AMOUNT_MAX)
             coins = cost // pair.scale * terms.base_scale // price
-            borrows = _excess(state, account_id, terms.currency, Side.SELL, change) > 0
-            spent = value(terms.currency, cost, is_owed=borrows)
+            borrowed = _excess(state, account_id, terms.currency, Side.SELL, change)
+            spent = partly_owed(cost, borrowed)
             received = value(terms.base_asset, coins, is_owed=closes)
         else:
-            repays = _excess(state, account_id, terms.currency, Side.BUY, change) <= 0
+            surplus = _excess(state, account_id, terms.currency, Side.BUY, change)
             spent = value(terms.base_asset, leg.sell_qty * terms.base_scale, is_owed=not closes)
-            received = value(terms.currency, leg.sell_qty * price * pair.scale, is_owed=repays)
+            repaid = leg.sell_value - surplus
+            received = partly_owed(leg.sell_qty * price * pair.scale, repaid)
         return max(spent - received, 0)
 
     better, worse = (near.low, near.high) if side == Side.BUY else (near.high, near.low)

@@ -47,7 +47,7 @@ inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
   return orders;
 }
 
-// Lowers an order to what closes the position. In a pair, even that can lose too much.
+// Lowers an order to what closes the position.
 inline void trim_unsecured(State& s, Emitter& out, Order* o) {
   const Listing& l = s.at(o);
   if (Int256 excess = opening_qty(s, o->account_id, l, o->side); excess > Int256()) {
@@ -57,8 +57,6 @@ inline void trim_unsecured(State& s, Emitter& out, Order* o) {
     shrink(s, out, o, qty, CancelReason::UNFUNDED_);
     if (twin && twin->leaves_qty) shrink(s, out, twin, qty, CancelReason::UNFUNDED_);
   }
-  bool loses = o->leaves_qty && pair_loss(s, o->account_id, l, o->side).amount;
-  if (loses && !is_secured(s, o->account_id, l)) cancel(s, out, o, CancelReason::UNFUNDED_);
 }
 
 // Reviews the orders that a move affects: newest first, and stops last.

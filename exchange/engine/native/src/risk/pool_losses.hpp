@@ -49,19 +49,23 @@ inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing
     Int256 present = in_root(s, amount, asset);
     return is_owed ? rates.highest(present) : rates.lowest(present);
   };
+  auto partly_owed = [&](const Int256& amount, Int256 owed) {
+    owed = max(min(owed, amount), 0);
+    return value(pair.currency_id, owed, true) + value(pair.currency_id, amount - owed, false);
+  };
   bool is_buy = side == Side::BUY_;
   auto loss_at = [&](int64_t price) -> Int256 {
     Int256 spent, received;
     if (is_buy) {
       Int256 cost = min(leg.buy_value, kAmountMax);
       Int256 coins = floor_div(floor_div(cost, pair.scale64) * pair.base_scale, static_cast<u128>(price));
-      bool borrows = asset_excess(s, account_id, pair.currency_id, Side::SELL_, c) > Int256();
-      spent = value(pair.currency_id, cost, borrows);
+      Int256 borrowed = asset_excess(s, account_id, pair.currency_id, Side::SELL_, c);
+      spent = partly_owed(cost, borrowed);
       received = value(pair.base_id, coins, closes);
     } else {
-      bool repays = asset_excess(s, account_id, pair.currency_id, Side::BUY_, c) <= Int256();
+      Int256 repaid = leg.sell_value - asset_excess(s, account_id, pair.currency_id, Side::BUY_, c);
       spent = value(pair.base_id, Int256(leg.sell_qty) * pair.base_scale, !closes);
-      received = value(pair.currency_id, Int256(leg.sell_qty) * price * pair.scale, repays);
+      received = partly_owed(Int256(leg.sell_qty) * price * pair.scale, repaid);
     }
     return max(spent - received, 0);
   };
