@@ -34,7 +34,7 @@ def trim_unsecured_orders(state: State, out: Emitter, moved: Listing) -> None:
 
 
 def _exposed_orders(state: State, moved: Listing) -> Iterator[Order]:
-    """The losing side of an instrument and its options, and both sides of the pairs it values."""
+    """The losing side of an instrument and its options, and both sides of related pairs."""
     if not far_lending_price(state, moved):
         return
     for listing in (moved, *moved.options.values()):
@@ -51,7 +51,8 @@ def _exposed_orders(state: State, moved: Listing) -> Iterator[Order]:
 def _depends_on(state: State, pair: Listing, moved: Listing) -> bool:
     coin, currency = pair.instrument.base_asset, pair.instrument.currency
     is_valued = is_valued_by(state, coin, moved) or is_valued_by(state, currency, moved)
-    return pair is moved or (bool(coin) and is_valued)
+    shares_coin = moved.instrument.base_asset in {coin, currency}
+    return bool(coin) and (shares_coin or is_valued)
 
 
 def _is_protective(order: Order) -> bool:

@@ -100,7 +100,7 @@ def pair_loss(
         else:
             surplus = _excess(state, account_id, terms.currency, Side.BUY, change)
             spent = value(terms.base_asset, leg.sell_qty * terms.base_scale, is_owed=not closes)
-            repaid = leg.sell_value - surplus
+            repaid = leg.sell_value - max(surplus, 0)
             received = partly_owed(leg.sell_qty * price * pair.scale, repaid)
         return max(spent - received, 0)
 

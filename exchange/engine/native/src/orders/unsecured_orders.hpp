@@ -25,7 +25,7 @@ inline bool is_protective(const Order* o) { return o->terms().stop_price || o->l
 
 inline bool is_borrower(const AccountLimits& limits) { return limits.account_type == AccountType::MARGIN_ || limits.credit_limit; }
 
-// The losing side of an instrument and its options, and both sides of the pairs it values.
+// The losing side of an instrument and its options, and both sides of related pairs.
 inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
   std::vector<Order*> orders;
   if (!far_lending_price(s, moved)) return orders;
@@ -42,7 +42,8 @@ inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
   if (!moved.is_pair) return orders;
   for (auto& pair : s.listings) {
     if (!pair->is_pair) continue;
-    if (&*pair == &moved || is_valued_by(s, pair->base_id, moved) || is_valued_by(s, pair->currency_id, moved)) add(*pair, 0);
+    bool shares_coin = moved.base_id == pair->base_id || moved.base_id == pair->currency_id;
+    if (shares_coin || is_valued_by(s, pair->base_id, moved) || is_valued_by(s, pair->currency_id, moved)) add(*pair, 0);
   }
   return orders;
 }

@@ -63,7 +63,7 @@ inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing
       spent = partly_owed(cost, borrowed);
       received = value(pair.base_id, coins, closes);
     } else {
-      Int256 repaid = leg.sell_value - asset_excess(s, account_id, pair.currency_id, Side::BUY_, c);
+      Int256 repaid = leg.sell_value - max(asset_excess(s, account_id, pair.currency_id, Side::BUY_, c), 0);
       spent = value(pair.base_id, Int256(leg.sell_qty) * pair.base_scale, !closes);
       received = partly_owed(Int256(leg.sell_qty) * price * pair.scale, repaid);
     }
