@@ -320,6 +320,9 @@ class Engine(Protocol):
     def instrument_risk(self, instrument_id: int) -> InstrumentRiskView | None:
         """An instrument's margin terms, marks and matching rules; None for an unknown one."""
 
+    def lending_price(self, instrument_id: int) -> int:
+        """An instrument's lending price while it limits credit (R19.8); else 0."""
+
     def obligations(self, account_id: int) -> list[ObligationChanged]:
         """What one account (0 = every one) owes or is owed, by account, name and currency."""
 

@@ -116,7 +116,6 @@ class InstrumentRiskView(NamedTuple):
     Attributes:
         source, priced_ns: its `PriceSource`, and when that last gave a price; 0 = unknown.
         lowest, highest: the protection prices of a sale and a buy; 0 = there are none.
-        lending_price: the price of R19.8, while it limits credit; else 0.
     """
 
     margin: MarginTerms
@@ -130,7 +129,6 @@ class InstrumentRiskView(NamedTuple):
     priced_ns: int = 0
     lowest: int = 0
     highest: int = 0
-    lending_price: int = 0
 
 
 class RunawayView(NamedTuple):

@@ -33,6 +33,7 @@ def views_of(engine: Engine, trade_id: int) -> list[object]:
         engine.obligations(2),
         engine.runaway(),
         *(engine.instrument_risk(number) for number in range(13)),
+        [engine.lending_price(number) for number in range(13)],
         *(engine.perpetual(number) for number in range(16)),
         *(engine.perpetual_account(number, ranked=True) for number in range(8)),
         engine.trade(trade_id),

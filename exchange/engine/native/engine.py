@@ -399,7 +399,12 @@ class NativeEngine:
     def instrument_risk(self, instrument_id: int) -> InstrumentRiskView | None:
         """An instrument's margin terms, marks and matching rules; None for an unknown one."""
         rows = self._rows(v.INSTRUMENT_RISK, "instrument_risk", instrument_id)
-        return next((InstrumentRiskView(*_values(row)) for row in rows), None)
+        return next((InstrumentRiskView(*_values(row)[:-1]) for row in rows), None)
+
+    def lending_price(self, instrument_id: int) -> int:
+        """An instrument's lending price while it limits credit (R19.8); else 0."""
+        rows = self._rows(v.INSTRUMENT_RISK, "instrument_risk", instrument_id)
+        return next((row.lending_price for row in rows), 0)
 
     def obligations(self, account_id: int) -> list[ObligationChanged]:
         """What one account (0 = every one) owes or is owed, by account, name and currency."""

@@ -139,7 +139,7 @@ class VenueCashRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class InstrumentRiskRow(msgspec.Struct, frozen=True, gc=False):
-    """`risk_views.InstrumentRiskView`."""
+    """`risk_views.InstrumentRiskView`, then the lending price."""
 
     margin: MarginTerms
     mark: int
@@ -152,7 +152,7 @@ class InstrumentRiskRow(msgspec.Struct, frozen=True, gc=False):
     priced_ns: int
     lowest: int
     highest: int
-    lending_price: int
+    lending_price: int = 0
 
 
 class RunawayRow(msgspec.Struct, frozen=True, gc=False):

@@ -88,6 +88,7 @@ from exchange.engine.reference.perpetuals.views import fund_covers, perpetual, p
 from exchange.engine.reference.retirement.commands import WINDOW_RULES, recall_order, recall_trade
 from exchange.engine.reference.retirement.retire import after_entry, before_entry, usage
 from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
+from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.limits import LIMIT_RULES
 from exchange.engine.reference.risk.margin_terms import MARGIN_RULES
 from exchange.engine.reference.risk.price_guard import GUARD_RULES
@@ -512,6 +513,11 @@ class ReferenceEngine:
     def instrument_risk(self, instrument_id: int) -> InstrumentRiskView | None:
         """An instrument's margin terms, marks and matching rules; None for an unknown one."""
         return portfolio.instrument_risk(self._state, instrument_id)
+
+    def lending_price(self, instrument_id: int) -> int:
+        """An instrument's lending price while it limits credit (R19.8); else 0."""
+        listing = self._state.listings.get(instrument_id)
+        return far_lending_price(self._state, listing) if listing else 0
 
     def obligations(self, account_id: int) -> list[ObligationChanged]:
         """What one account (0 = every one) owes or is owed, by account, name and currency."""

@@ -154,7 +154,9 @@ def describe_matching(
     return message
 
 
-def describe_valuation(view: InstrumentRiskView, instrument: Instrument) -> matching_pb.Valuation:
+def describe_valuation(
+    view: InstrumentRiskView, instrument: Instrument, lending_price: int = 0
+) -> matching_pb.Valuation:
     """An instrument's valuation price and protection."""
     guard, scale = view.valuation, PriceScale.of(instrument)
     lacks_index = view.source == PriceSource.LAPSED and not guard.price  # a perpetual
@@ -168,7 +170,7 @@ def describe_valuation(view: InstrumentRiskView, instrument: Instrument) -> matc
         lowest_sale=_price(view.lowest, scale),
         highest_buy=_price(view.highest, scale),
         withheld_price=_price(guard.withheld_price, scale),
-        lending_price=_price(view.lending_price, scale),
+        lending_price=_price(lending_price, scale),
     )
     if view.priced_ns:
         message.price_time.FromNanoseconds(view.priced_ns)

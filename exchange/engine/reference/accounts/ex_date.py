@@ -196,7 +196,7 @@ def _lower_prices(state: State, out: Emitter, listing: Listing, dividend: int) -
     price = lowered(listing.guard.valuation.price)
     if is_stale := listing.guard.valuation.is_stale:
         _set_reference(out, listing, price)
-    convert_guard(state, out, listing, lowered)
+    convert_guard(state, out, listing, price, lowered)
     if price and not is_stale and far_lending_price(state, listing):
         _set_reference(out, listing, price)
     take_back(listing, aside)

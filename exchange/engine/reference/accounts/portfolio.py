@@ -15,7 +15,6 @@ from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.risk.asset_rates import from_root, rate_of, root_of
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.lagging_positions import lag_of
-from exchange.engine.reference.risk.lending_price import far_lending_price
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
 from exchange.engine.reference.risk.requirements import Level, has_own_margin, own_margin, share
 from exchange.engine.reference.risk.risk_books import Holding
@@ -162,7 +161,6 @@ def instrument_risk(state: State, instrument_id: int) -> InstrumentRiskView | No
         *source_of(listing),
         protection_price(listing, Side.SELL),
         protection_price(listing, Side.BUY),
-        far_lending_price(state, listing),
     )
 
 

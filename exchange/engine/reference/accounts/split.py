@@ -23,6 +23,7 @@ Only shares and coins are split; a contract is changed by its multiplier.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from math import gcd
 
 import msgspec
@@ -115,7 +116,8 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     if reference != former:
         listing.instrument = msgspec.structs.replace(listing.instrument, reference_price=reference)
         out.emit(InstrumentChanged(0, listing.instrument))
-    convert_session(state, listing, lambda price: _kept(listing, command, price))
+    convert = partial(_kept, listing, command)
+    convert_session(state, listing, convert)
     _split_volume(state, out, command)
     state.risk.finish_trades(instrument_id)
     note_change(state, out, instrument_id)
@@ -127,7 +129,7 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     for option in listing.options.values():
         option.option_state.split_num, option.option_state.split_den = _ratio_after(option, command)
     expire_supplied(state, out, instrument_id)
-    convert_guard(state, out, listing, lambda price: _kept(listing, command, price))
+    convert_guard(state, out, listing, convert(listing.guard.valuation.price), convert)
     take_back(listing, aside, ratio)
     schedule_sweep(state)
 

@@ -109,11 +109,18 @@ def restart_guard(state: State, out: Emitter, listing: Listing, price: int) -> N
 
 
 def convert_guard(
-    state: State, out: Emitter, listing: Listing, convert: Callable[[int], int]
+    state: State,
+    out: Emitter,
+    listing: Listing,
+    price: int,
+    convert: Callable[[int], int] | None = None,
 ) -> None:
-    """Go on after a split or dividend. A stale price stays stale."""
+    """Go on after a split or dividend. A stale price stays stale.
+
+    `convert` restates the other remembered prices; by default they keep their ratio to `price`.
+    """
     former, before = listing.guard.valuation.price, copy(listing.discovery)
-    price = convert(former)
+    convert = convert or (lambda far: min(far * price // former, PRICE_MAX))
     if listing.guard.valuation.is_stale:
         publish(state, out, listing, pinned(listing, price, is_stale=True))
     else:

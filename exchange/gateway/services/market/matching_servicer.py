@@ -42,7 +42,9 @@ class MatchingServicer:
     ) -> pb.ListValuationsResponse:
         """Valuation and protection prices."""
         page, token = await instrument_page(self._core, request)
-        rows = [to.describe_valuation(view, listed) for listed, view in page]
+        ids = [listed.instrument_id for listed, _ in page]
+        lending = await self._core.query(lambda engine: {x: engine.lending_price(x) for x in ids})
+        rows = [to.describe_valuation(view, one, lending[one.instrument_id]) for one, view in page]
         held = await held_for_ex_date(self._core, [listed for listed, _ in page])
         for row in rows:
             row.awaits_corporate_action = row.symbol in held
