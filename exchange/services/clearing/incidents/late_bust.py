@@ -3,7 +3,7 @@
 The books follow that transfer and not the incident. A refused transfer therefore changes nothing,
 and rebuilt books know of the bust even if another shard has lost the incident's record.
 
-The transfer is conditional (R12.2): the engine refuses it if a split, a retirement or another bust
+The transfer is conditional (R12.2): the engine refuses it if a split, a liquidation or another bust
 in its instrument arrives first. That, and not the request id, prevents a second reversal.
 """
 

@@ -486,6 +486,40 @@ async def test_a_liquidated_purchase_is_busted_only_with_its_liquidation(desk):
     assert await desk.balances("alice") == {"USD": "500"}
 
 
+async def test_a_bust_that_a_liquidation_overtakes_opens_no_short(desk, monkeypatch):
+    await desk.cash("alice", "500")
+    limits = AccountLimits(account_type="ACCOUNT_TYPE_MARGIN")
+    await desk.admin.set_account_limits("alice", "alice", limits)
+    await desk.trade("alice bob 10 ABC 100")
+    await end_day(desk)
+
+    async def liquidate():
+        await desk.admin.set_marks([Mark(symbol="ABC", mark_price="50")], valid_ns=10**14)
+        for hour in (17, 19, 21):  # the margin call, then its deadline
+            await desk.client("mm1").submit_order("ABC", "buy", 10, "50")
+            set_clock(desk.path, january(10, hour))
+
+    before_transfers(monkeypatch, liquidate)
+    await bust(desk)
+    assert await desk.balances("alice") == {}
+    assert await outcomes(desk, "refusal") == ["a side was liquidated since; bust trade 2 first"]
+    await desk.reconcile()
+
+
+async def test_a_default_that_overtakes_a_bust_closes_out_what_is_left(desk, monkeypatch):
+    await desk.cash("alice", "300")
+    await desk.trade("alice bob 10 ABC 100")
+    await desk.trade("alice mm1 3 ABC 100")
+    await end_day(desk)
+    declare = partial(call, desk.admin, "DeclareDefault", member="alice", successor="mm2")
+    before_transfers(monkeypatch, declare)
+    assert await bust(desk, member="bob") == ["busted True"]
+    assert await desk.balances("alice") == {"USD": "300"}
+    assert await desk.balances("bob") == {}
+    assert await desk.balances("mm2") == {"ABC": "3", "USD": "-300"}
+    await desk.reconcile()
+
+
 async def test_bad_requests_are_named(desk, monkeypatch):
     await desk.trade("alice bob 1 ABC 100")
     abc = {"symbol": "ABC"}

@@ -1,6 +1,7 @@
 // The venue's own orders, with which it liquidates an account.
 #pragma once
 
+#include "control/instrument_changes.hpp"
 #include "orders/new_order.hpp"
 
 namespace lockstep {
@@ -74,7 +75,10 @@ inline int64_t force(State& s, Emitter& out, uint32_t account_id, Listing& l, i1
   Order* o = accept_forced(s, out, account_id, l, {position > 0 ? -qty : qty, "LIQ", s.rules_version >= kRules11 ? "liquidation" : ""});
   drop_unsafe_orders(s, out, l, o->side, o->cap_price());
   match(s, out, l, o);
-  if (o->cum_qty && s.rules_version >= kRules11) s.liquidated[{account_id, l.id()}] = s.head.last_trade_id;
+  if (o->cum_qty && s.rules_version >= kRules11) {
+    s.liquidated[{account_id, l.id()}] = s.head.last_trade_id;
+    note_change(s, out, l.id());
+  }
   if (o->leaves_qty) cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
   return o->cum_qty;
 }
