@@ -307,11 +307,12 @@ def test_a_short_closes_at_a_loss_in_a_currency_that_fell(m):
     assert not m.submit("c", "ETH-BTC", "buy", 1000, 1.25).reason
 
 
-def test_a_sale_in_another_pair_ends_before_a_stop(m):
+@pytest.mark.parametrize(("moved", "price"), [("BTC-EUR", 83), ("EUR-USD", 0.75)])
+def test_a_sale_in_another_pair_ends_before_a_stop(m, moved, price):
     add_pairs(m, BTC_USD=100, EUR_USD=1, BTC_EUR=100)
     customer(m, "c", 45_000, initial_margin_bp=2000, maintenance_margin_bp=1000)
     trade(m, "c", "friend", "BTC-EUR 1000 100")
     m.submit("c", "BTC-EUR", "sell", 1000, stop_price=70)
     assert not m.submit("c", "BTC-USD", "sell", 1000, 120).reason
-    move_to(m, 83, "BTC-EUR")
+    move_to(m, price, moved)
     assert [(one.symbol, one.open) for one in m.open_orders("c")] == [("BTC-EUR", 1000)]

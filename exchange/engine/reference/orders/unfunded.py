@@ -30,6 +30,18 @@ def shrink(state: State, out: Emitter, order: Order, qty: int, reason: CancelRea
         out.emit(Restated(reason.value, order.state()))
 
 
+def shrink_by(state: State, out: Emitter, order: Order, excess: int, reason: CancelReason) -> None:
+    """Take an excess, if it is positive, off an order or its OCO pair. Whole lots remain."""
+    if excess <= 0:
+        return
+    twin, lot = state.twin_of(order), state.listings[order.instrument_id].instrument.lot_size
+    largest = max(order.leaves_qty, twin.leaves_qty if twin else 0)
+    qty = max(largest - excess, 0) // lot * lot
+    shrink(state, out, order, qty, reason)
+    if twin and twin.leaves_qty:
+        shrink(state, out, twin, qty, reason)
+
+
 def fit_to_position(state: State, out: Emitter, orders: list[Order], reason: CancelReason) -> None:
     """Lower one account's orders until they can only close: newest first, and stops last."""
     for order in sorted(orders, key=lambda order: (order.is_waiting, -order.order_id)):
@@ -39,13 +51,7 @@ def fit_to_position(state: State, out: Emitter, orders: list[Order], reason: Can
         held = held_qty(state, order.account_id, listing)
         buys, sells = open_quantities(state, order.account_id, order.instrument_id)
         excess = buys - max(-held, 0) if order.side == Side.BUY else sells - max(held, 0)
-        if excess <= 0:
-            continue
-        twin, lot = state.twin_of(order), listing.instrument.lot_size
-        qty = max(max(order.leaves_qty, twin.leaves_qty if twin else 0) - excess, 0) // lot * lot
-        shrink(state, out, order, qty, reason)
-        if twin:
-            shrink(state, out, twin, qty, reason)
+        shrink_by(state, out, order, excess, reason)
 
 
 def cancel_unfunded(state: State, out: Emitter, account_ids: Iterable[int]) -> None:

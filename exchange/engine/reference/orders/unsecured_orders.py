@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.orders.unfunded import shrink
+from exchange.engine.reference.orders.removal import cancel
+from exchange.engine.reference.orders.unfunded import shrink_by
 from exchange.engine.reference.risk.asset_rates import is_valued_by
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.family_limits import family_credit
@@ -17,6 +18,8 @@ from exchange.engine.reference.risk.pool_losses import opening_qty
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.risk import AccountType
+
+_REASON = CancelReason.UNFUNDED
 
 
 def trim_unsecured_orders(state: State, out: Emitter, moved: Listing) -> None:
@@ -65,15 +68,36 @@ def _rank(order: Order) -> tuple[bool, bool, int]:
 
 
 def _trim(state: State, out: Emitter, order: Order) -> None:
-    """Lower an order to what closes the position."""
+    """Lower an order to what closes the position, unless ending its competitors is enough."""
     owner, listing = order.account_id, state.listings[order.instrument_id]
-    if (excess := opening_qty(state, owner, listing, order.side)) > 0:
-        twin, lot = state.twin_of(order), listing.instrument.lot_size
-        largest = max(order.leaves_qty, twin.leaves_qty if twin else 0)
-        qty = max(largest - excess, 0) // lot * lot
-        shrink(state, out, order, qty, CancelReason.UNFUNDED)
-        if twin and twin.leaves_qty:
-            shrink(state, out, twin, qty, CancelReason.UNFUNDED)
+    excess = opening_qty(state, owner, listing, order.side)
+    if excess <= 0:
+        return
+    for other in sorted(_competitors(state, order), key=_rank):
+        if other.side == order.side:
+            pair = state.listings[other.instrument_id]
+            shrink_by(state, out, other, opening_qty(state, owner, pair, other.side), _REASON)
+        else:  # the coin is its currency
+            cancel(state, out, other, _REASON)
+        excess = opening_qty(state, owner, listing, order.side)
+        if excess <= 0 or _is_secured(state, owner, listing):
+            return
+    shrink_by(state, out, order, excess, _REASON)
+
+
+def _competitors(state: State, stop: Order) -> Iterator[Order]:
+    """The plain orders, in any pair, that sell or buy back the coins that a stop protects."""
+    coin = state.listings[stop.instrument_id].instrument.base_asset
+    if not (coin and _is_protective(stop)):
+        return
+    balance = state.risk.balance(stop.account_id, coin)
+    if balance >= 0 if stop.side == Side.BUY else balance <= 0:
+        return
+    for order in state.open_orders.select(account_id=stop.account_id):
+        terms = state.listings[order.instrument_id].instrument
+        asset = terms.base_asset if order.side == stop.side else terms.currency
+        if terms.base_asset and asset == coin and not (_is_protective(order) or order.is_suspended):
+            yield order
 
 
 def _is_secured(state: State, account_id: int, listing: Listing) -> bool:

@@ -14,20 +14,26 @@ inline void shrink(State& s, Emitter& out, Order* o, i128 qty, int reason) {
   out.emit(Restated{static_cast<uint8_t>(reason), o->state()});
 }
 
+// Takes an excess, if it is positive, off an order or its OCO pair. Whole lots remain.
+inline void shrink_by(State& s, Emitter& out, Order* o, const Int256& excess, int reason) {
+  if (excess <= Int256()) return;
+  Order* twin = s.twin_of(o);
+  int64_t largest = std::max(o->leaves_qty, twin ? twin->leaves_qty : 0), lot = s.at(o).instrument.lot_size;
+  int64_t qty = static_cast<int64_t>(max(Int256(largest) - excess, 0).w[0]) / lot * lot;
+  shrink(s, out, o, qty, reason);
+  if (twin && twin->leaves_qty) shrink(s, out, twin, qty, reason);
+}
+
 // Lowers one account's orders until they can only close: newest first, and stops last.
 [[gnu::cold]] inline void fit_to_position(State& s, Emitter& out, std::vector<Order*> orders, int reason) {
   std::ranges::sort(orders, {}, [](const Order* o) { return std::pair(bool{o->is_waiting}, ~o->order_id); });
   for (Order* o : orders) {
     if (!o->leaves_qty || o->is_suspended() || o->flags & OrderFlag::REDUCE_ONLY_) continue;
     const Listing& l = s.at(o);
-    i128 held = held_qty(s, o->account_id, l), lot = l.instrument.lot_size;
+    i128 held = held_qty(s, o->account_id, l);
     i128 excess = open_qty(s, o->account_id, s.line(o->account_id, l.id()), o->side) -
                   std::max<i128>(o->is_buy() ? -held : held, 0);
-    if (excess <= 0) continue;
-    Order* twin = s.twin_of(o);
-    i128 qty = std::max<i128>(std::max(o->leaves_qty, twin ? twin->leaves_qty : 0) - excess, 0) / lot * lot;
-    shrink(s, out, o, qty, reason);
-    if (twin) shrink(s, out, twin, qty, reason);
+    shrink_by(s, out, o, Int256(excess), reason);
   }
 }
 

@@ -48,24 +48,46 @@ inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
   return orders;
 }
 
-// Lowers an order to what closes the position.
+inline auto trim_rank(const Order* o) { return std::tuple(is_protective(o), o->flags & OrderFlag::REDUCE_ONLY_, ~o->order_id); }
+
+// The plain orders, in any pair, that sell or buy back the coins that a stop protects.
+inline std::vector<Order*> competitors(State& s, const Order* stop) {
+  if (!s.at(stop).is_pair || !is_protective(stop)) return {};
+  uint32_t coin = s.at(stop).base_id;
+  Int256 balance = s.balance(stop->account_id, coin);
+  if (!balance || stop->is_buy() != balance.negative()) return {};
+  std::vector<Order*> orders = s.select(0, stop->account_id, 0, 0);
+  std::erase_if(orders, [&](const Order* o) {
+    const Listing& l = s.at(o);
+    uint32_t asset = o->side == stop->side ? l.base_id : l.currency_id;
+    return !l.is_pair || asset != coin || is_protective(o) || o->is_suspended();
+  });
+  return orders;
+}
+
+// Lowers an order to what closes the position, unless ending its competitors is enough.
 inline void trim_unsecured(State& s, Emitter& out, Order* o) {
-  const Listing& l = s.at(o);
-  if (Int256 excess = opening_qty(s, o->account_id, l, o->side); excess > Int256()) {
-    Order* twin = s.twin_of(o);
-    int64_t largest = std::max(o->leaves_qty, twin ? twin->leaves_qty : 0), lot = l.instrument.lot_size;
-    int64_t qty = static_cast<int64_t>(max(Int256(largest) - excess, 0).w[0]) / lot * lot;
-    shrink(s, out, o, qty, CancelReason::UNFUNDED_);
-    if (twin && twin->leaves_qty) shrink(s, out, twin, qty, CancelReason::UNFUNDED_);
+  constexpr int kReason = CancelReason::UNFUNDED_;
+  auto excess_of = [&](const Order* one) { return opening_qty(s, one->account_id, s.at(one), one->side); };
+  Int256 excess = excess_of(o);
+  if (excess <= Int256()) return;
+  std::vector<Order*> others = competitors(s, o);
+  std::ranges::sort(others, {}, trim_rank);
+  for (Order* other : others) {
+    if (other->side == o->side)
+      shrink_by(s, out, other, excess_of(other), kReason);
+    else  // the coin is its currency
+      cancel(s, out, other, kReason);
+    excess = excess_of(o);
+    if (excess <= Int256() || is_secured(s, o->account_id, s.at(o))) return;
   }
+  shrink_by(s, out, o, excess, kReason);
 }
 
 // Reviews the orders that a move affects: newest first, and stops last.
 [[gnu::cold]] inline void trim_unsecured_orders(State& s, Emitter& out, const Listing& moved) {
   std::vector<Order*> orders = exposed_orders(s, moved);
-  std::ranges::sort(orders, {}, [](const Order* o) {
-    return std::tuple(is_protective(o), o->flags & OrderFlag::REDUCE_ONLY_, ~o->order_id);
-  });
+  std::ranges::sort(orders, {}, trim_rank);
   std::set<std::pair<uint32_t, uint32_t>> secured;
   for (Order* o : orders) {
     std::pair<uint32_t, uint32_t> key(o->account_id, s.at(o).currency_id);
