@@ -16,7 +16,10 @@ from exchange.engine.reference.risk.asset_rates import from_root, rate_of, root_
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.lagging_positions import lag_of
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
-from exchange.engine.reference.risk.requirements import Level, has_own_margin, own_margin, share
+from exchange.engine.reference.risk.requirements import (
+    Level,
+    margin_of,
+)
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.risk.runaway_counters import measures
 from exchange.engine.reference.risk.valuation import appraise, leg_of, unrealised_of
@@ -180,10 +183,7 @@ def _margins(state: State, limits: AccountLimits, listing: Listing) -> tuple[int
     ):
         return 0, 0
     leg = leg_of(state, limits.account_id, listing)
-    if has_own_margin(listing):
-        return own_margin(limits, leg, Level.INITIAL), own_margin(limits, leg, Level.MAINTENANCE)
-    initial_bp, maintenance_bp = limits.margins_bp()
-    return share(leg.worst_case(), initial_bp), share(abs(leg.value), maintenance_bp)
+    return margin_of(limits, leg, Level.INITIAL), margin_of(limits, leg, Level.MAINTENANCE)
 
 
 def _holdings(state: State, limits: AccountLimits) -> list[HoldingView]:

@@ -4,24 +4,16 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.engine.reference.risk.asset_rates import (
-    in_root,
-)
-from exchange.engine.reference.risk.lending_price import (
-    RateRange,
-)
+from exchange.engine.reference.risk.asset_rates import in_root
+from exchange.engine.reference.risk.lending_price import RateRange
 from exchange.engine.reference.risk.marks import width_around
 from exchange.engine.reference.risk.requirements import (
     Leg,
     Level,
-    has_own_margin,
-    own_margin,
+    margin_of,
     share,
 )
-from exchange.engine.reference.risk.valuation import (
-    Change,
-    leg_of,
-)
+from exchange.engine.reference.risk.valuation import Change, leg_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import BASIS_POINTS, AccountLimits
 
@@ -40,13 +32,9 @@ def lending_loss(
     """The loss in anything but a pair, with a change to the open orders, in the root currency."""
     currency, leg = listing.instrument.currency, leg_of(state, limits.account_id, listing, change)
     loss = leg.position * (leg.mark - price) * listing.scale + _order_loss(leg, price)
-    if has_own_margin(listing):
-        margin = own_margin(limits, leg, Level.INITIAL)
-    else:
-        margin = share(leg.worst_case(), limits.margins_bp()[Level.INITIAL])
     return LendingLoss(
         RateRange(state, currency).highest(in_root(state, max(loss, 0), currency)),
-        in_root(state, margin, currency),
+        in_root(state, margin_of(limits, leg, Level.INITIAL), currency),
         in_root(state, leg.worst_case(), currency),
     )
 

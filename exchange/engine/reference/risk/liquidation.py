@@ -20,7 +20,11 @@ from exchange.engine.reference.risk.hedges import Payoff
 from exchange.engine.reference.risk.marks import quoted_mark
 from exchange.engine.reference.risk.offsets import group_of
 from exchange.engine.reference.risk.price_protection import reach_of_forced
-from exchange.engine.reference.risk.requirements import Level, has_own_margin, own_margin, share
+from exchange.engine.reference.risk.requirements import (
+    Level,
+    margin_of,
+    share,
+)
 from exchange.engine.reference.risk.risk_books import Call
 from exchange.engine.reference.risk.valuation import held_qty, leg_of, supposing
 from exchange.engine.reference.state import Listing, State
@@ -137,9 +141,7 @@ class _Liquidation:
 
     def _margin_of(self, listing: Listing) -> int:
         leg = leg_of(self._state, self._account_id, listing)
-        if has_own_margin(listing):
-            return own_margin(self._limits, leg, Level.MAINTENANCE)
-        return share(abs(leg.value), self._limits.margins_bp()[1])
+        return margin_of(self._limits, leg, Level.MAINTENANCE)
 
     def _payoffs_of(self, listings: list[Listing]) -> dict[int, Payoff]:
         """By instrument, where options are involved."""

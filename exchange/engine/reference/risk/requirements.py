@@ -154,6 +154,14 @@ def _linear_initial(limits: AccountLimits, leg: Leg) -> int:
     )
 
 
+def margin_of(limits: AccountLimits, leg: Leg, level: Level) -> int:
+    """The margin of a leg before offsets, by its instrument's terms or the account's rates."""
+    if has_own_margin(leg.listing):
+        return own_margin(limits, leg, level)
+    value = leg.worst_case() if level == Level.INITIAL else abs(leg.value)
+    return share(value, limits.margins_bp()[level])
+
+
 def secured_cash(leg: Leg) -> int:
     """What a cash account keeps for short puts: their strikes, less the buys that close them."""
     listing = leg.listing

@@ -10,10 +10,8 @@ from exchange.engine.reference.risk.order_holds import FROZEN_DETAIL, is_frozen
 from exchange.engine.reference.risk.requirements import (
     UNKNOWN_VALUE,
     Level,
-    has_own_margin,
-    own_margin,
+    margin_of,
     secured_cash,
-    share,
 )
 from exchange.engine.reference.risk.stale_positions import stale_margin
 from exchange.engine.reference.risk.valuation import Change, appraise, involved, leg_of
@@ -169,6 +167,4 @@ def _use(state: State, limits: AccountLimits, listing: Listing, currency: str) -
         return leg.buy_value + secured_cash(leg)
     if limits.account_type != AccountType.MARGIN:
         return leg.worst_case()
-    if has_own_margin(listing):
-        return own_margin(limits, leg, Level.INITIAL)
-    return share(leg.worst_case(), limits.margins_bp()[0])
+    return margin_of(limits, leg, Level.INITIAL)
