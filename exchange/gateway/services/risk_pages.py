@@ -18,11 +18,9 @@ from exchange.rpc.translate.named import named_account, named_instrument
 from exchange.rpc.translate.page_token import decode_page_token, encode_page_token, page_size
 
 
-async def instrument_page(
-    core: Core, request: Any
-) -> tuple[list[tuple[Instrument, InstrumentRiskView]], str]:
+def listed_page(directory: Directory, request: Any) -> tuple[list[Instrument], str]:
     """A page of the request's `symbols`, or of all active instruments, and the next token."""
-    size, symbols, directory = page_size(request.page_size), request.symbols, core.directory
+    size, symbols = page_size(request.page_size), request.symbols
     if len(symbols) > LISTED_MAX:
         raise invalid("symbols", f"{len(symbols)} names, at most {LISTED_MAX} are allowed")
     after = decode_page_token(request.page_token, *symbols)
@@ -30,8 +28,16 @@ async def instrument_page(
     listed = sorted(named or directory.instruments(), key=_number)
     rest = listed[bisect_right(listed, after, key=_number) :]
     page = [one for one in rest[:size] if named or one.status == InstrumentStatus.ACTIVE]
-    views = await core.query(lambda engine: [engine.instrument_risk(_number(x)) for x in page])
     token = encode_page_token(_number(rest[size - 1]), *symbols) if len(rest) > size else ""
+    return page, token
+
+
+async def instrument_page(
+    core: Core, request: Any
+) -> tuple[list[tuple[Instrument, InstrumentRiskView]], str]:
+    """As `listed_page`, with the engine's view of each instrument."""
+    page, token = listed_page(core.directory, request)
+    views = await core.query(lambda engine: [engine.instrument_risk(_number(x)) for x in page])
     return [(one, view) for one, view in zip(page, views, strict=True) if view], token
 
 

@@ -6,7 +6,7 @@ from exchange.api.v1 import matching_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.gateway.services.admin_desk import AdminDesk, Signature, admin_rpc
 from exchange.gateway.services.market.ex_date_holds import held_for_ex_date
-from exchange.gateway.services.risk_pages import instrument_page
+from exchange.gateway.services.risk_pages import instrument_page, listed_page
 from exchange.model.command import Command
 from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
 from exchange.model.money.valuation import SetPriceProtection
@@ -41,11 +41,17 @@ class MatchingServicer:
         self, request: pb.ListValuationsRequest, _: Call
     ) -> pb.ListValuationsResponse:
         """Valuation and protection prices."""
-        page, token = await instrument_page(self._core, request)
-        ids = [listed.instrument_id for listed, _ in page]
-        lending = await self._core.query(lambda engine: {x: engine.lending_price(x) for x in ids})
-        rows = [to.describe_valuation(view, one, lending[one.instrument_id]) for one, view in page]
-        held = await held_for_ex_date(self._core, [listed for listed, _ in page])
+        page, token = listed_page(self._directory, request)
+        ids = [listed.instrument_id for listed in page]
+        prices = await self._core.query(
+            lambda engine: [(engine.instrument_risk(x), engine.lending_price(x)) for x in ids]
+        )
+        rows = [
+            to.describe_valuation(view, listed, lending_price)
+            for listed, (view, lending_price) in zip(page, prices, strict=True)
+            if view
+        ]
+        held = await held_for_ex_date(self._core, page)
         for row in rows:
             row.awaits_corporate_action = row.symbol in held
         header = response_header(self._core)
