@@ -16,10 +16,7 @@ from exchange.engine.reference.risk.asset_rates import from_root, rate_of, root_
 from exchange.engine.reference.risk.collateral import collateral
 from exchange.engine.reference.risk.lagging_positions import lag_of
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
-from exchange.engine.reference.risk.requirements import (
-    Level,
-    margin_of,
-)
+from exchange.engine.reference.risk.requirements import Level, margin_of
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.risk.runaway_counters import measures
 from exchange.engine.reference.risk.valuation import appraise, leg_of, unrealised_of

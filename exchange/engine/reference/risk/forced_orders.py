@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.control.instrument_changes import note_change
+from exchange.engine.reference.control.instrument_changes import ALL_INSTRUMENTS, note_change
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.new_order import accept
 from exchange.engine.reference.orders.removal import cancel
@@ -81,7 +81,8 @@ def force(state: State, out: Emitter, account_id: int, listing: Listing, positio
     match(state, out, listing, order)
     if order.cum_qty and source:
         state.risk.liquidated[account_id, order.instrument_id] = state.last_trade_id
-        note_change(state, out, order.instrument_id)
+        is_pair = bool(listing.instrument.base_asset)  # its coins can come from any other pair
+        note_change(state, out, ALL_INSTRUMENTS if is_pair else order.instrument_id)
     if order.leaves_qty:
         cancel(state, out, order, CancelReason.UNFILLED_REMAINDER)
     return order.cum_qty

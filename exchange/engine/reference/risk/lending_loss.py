@@ -7,12 +7,7 @@ from typing import NamedTuple
 from exchange.engine.reference.risk.asset_rates import in_root
 from exchange.engine.reference.risk.lending_price import RateRange
 from exchange.engine.reference.risk.marks import width_around
-from exchange.engine.reference.risk.requirements import (
-    Leg,
-    Level,
-    margin_of,
-    share,
-)
+from exchange.engine.reference.risk.requirements import Leg, Level, margin_of, share
 from exchange.engine.reference.risk.valuation import Change, leg_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import BASIS_POINTS, AccountLimits

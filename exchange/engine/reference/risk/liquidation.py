@@ -20,11 +20,7 @@ from exchange.engine.reference.risk.hedges import Payoff
 from exchange.engine.reference.risk.marks import quoted_mark
 from exchange.engine.reference.risk.offsets import group_of
 from exchange.engine.reference.risk.price_protection import reach_of_forced
-from exchange.engine.reference.risk.requirements import (
-    Level,
-    margin_of,
-    share,
-)
+from exchange.engine.reference.risk.requirements import Level, margin_of, share
 from exchange.engine.reference.risk.risk_books import Call
 from exchange.engine.reference.risk.valuation import held_qty, leg_of, supposing
 from exchange.engine.reference.state import Listing, State

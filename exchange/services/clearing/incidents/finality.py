@@ -13,6 +13,7 @@ from exchange.model.market.former_terms import reads_differently
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import RULES_12
 from exchange.services.clearing.accounts.forced_trades import FORCED_FLAGS_MIN, forced_sides
+from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.assets.ex_date_holds import being_changed
 from exchange.services.clearing.books.history import Selection
 from exchange.services.clearing.books.ledger import Books
@@ -133,17 +134,22 @@ class Finality:
 
     def _liquidation(self, trade: TradeRow) -> str:
         """Taking back what a liquidation has closed since would open the opposite position."""
+        unit = unit_of(self._books.market.traded(trade))
         for account, sign in ((trade.buyer, 1), (trade.seller, -1)):
-            for forced in self._liquidations.get((trade.instrument, account, -sign), ()):
+            for forced in self._liquidations.get((unit, account, -sign), ()):
                 if forced.number > trade.number and forced.id not in self.undone:
                     return f"a side was liquidated since; bust trade {forced.id} first"
         return ""
 
     @cached_property
-    def _liquidations(self) -> dict[tuple[int, int, int], list[TradeRow]]:
+    def _liquidations(self) -> dict[tuple[str, int, int], list[TradeRow]]:
+        """By unit, account and direction. One in a pair counts for both of its assets."""
         found = defaultdict(list)
         first = min(one.number for one in self._trades)
         for trade in self._books.history.flagged_trades(first, FORCED_FLAGS_MIN):
             for account, sign in forced_sides(trade) if trade.status != "busted" else ():
-                found[trade.instrument, account, sign].append(trade)
+                instrument = self._books.market.traded(trade)
+                found[unit_of(instrument), account, sign].append(trade)
+                if instrument.base_asset:
+                    found[instrument.currency, account, -sign].append(trade)
         return found

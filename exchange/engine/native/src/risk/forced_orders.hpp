@@ -77,7 +77,7 @@ inline int64_t force(State& s, Emitter& out, uint32_t account_id, Listing& l, i1
   match(s, out, l, o);
   if (o->cum_qty && s.rules_version >= kRules11) {
     s.liquidated[{account_id, l.id()}] = s.head.last_trade_id;
-    note_change(s, out, l.id());
+    note_change(s, out, l.is_pair ? kAllInstruments : l.id());  // a pair's coins can come from any other pair
   }
   if (o->leaves_qty) cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
   return o->cum_qty;
