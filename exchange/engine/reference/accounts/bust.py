@@ -36,7 +36,7 @@ from exchange.model.orders.forced import LIQUIDATION
 from exchange.model.orders.trade_record import TradeRecord
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import LARGE_QTY_MAX, PRICE_MAX
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_12
 
 
 def _judge_bust(state: State, command: BustTrade) -> Verdict:
@@ -74,6 +74,18 @@ def _judge_exercised(state: State, record: TradeRecord, qty: int) -> Verdict:
     return Verdict()
 
 
+def _last_liquidation(state: State, account_id: int, instrument_id: int) -> int:
+    """The id of its last forced trade in an instrument or in any pair with its base; 0 = none."""
+    last = state.risk.liquidated.get((account_id, instrument_id), 0)
+    coin = state.listings[instrument_id].instrument.base_asset
+    if not coin or state.rules_version < RULES_12:
+        return last
+    for number, listing in state.listings.items():
+        if listing.instrument.base_asset == coin:
+            last = max(last, state.risk.liquidated.get((account_id, number), 0))
+    return last
+
+
 def _judge_liquidated(state: State, record: TradeRecord, qty: int) -> Verdict:
     """Taking back what a liquidation has closed since would open the opposite position."""
     listing = state.listings[record.instrument_id]
@@ -82,7 +94,7 @@ def _judge_liquidated(state: State, record: TradeRecord, qty: int) -> Verdict:
         ("the seller", record.sell_account_id, record.sell_order_id, -1),
     )
     for who, account_id, order_id, sign in sides:
-        last = state.risk.liquidated.get((account_id, record.instrument_id), 0)
+        last = _last_liquidation(state, account_id, record.instrument_id)
         is_earlier = record.trade_id < last and state.orders[order_id].source != LIQUIDATION
         if is_earlier and 0 <= sign * held_qty(state, account_id, listing) < record.qty - qty:
             problem = f"{who} was liquidated since, up to trade {last}; "

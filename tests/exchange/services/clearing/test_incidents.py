@@ -486,11 +486,11 @@ async def test_a_liquidated_purchase_is_busted_only_with_its_liquidation(desk):
     assert await desk.balances("alice") == {"USD": "500"}
 
 
-async def liquidate_at_50(desk, symbol):
+async def liquidate_at_50(desk, symbol, day=10):
     await desk.admin.set_marks([Mark(symbol=symbol, mark_price="50")], valid_ns=10**14)
     for hour in (17, 19, 21):  # the margin call, then its deadline
         await desk.client("mm1").submit_order(symbol, "buy", "10", "50")
-        set_clock(desk.path, january(10, hour))
+        set_clock(desk.path, january(day, hour))
 
 
 async def test_a_bust_that_a_liquidation_overtakes_opens_no_short(desk, monkeypatch):
@@ -506,27 +506,40 @@ async def test_a_bust_that_a_liquidation_overtakes_opens_no_short(desk, monkeypa
     await desk.reconcile()
 
 
-@pytest.mark.parametrize("is_race", [False, True])
-async def test_coins_liquidated_in_another_pair_stop_a_bust(desk, monkeypatch, is_race):
-    for symbol in ("ETH-USD", "ETH2-USD"):  # the first values the coin
+async def buy_coins_on_margin(desk):
+    for symbol in ("ETH-USD", "ETH2-USD"):  # the first values the coin, and liquidations use it
         await desk.add(symbol, "crypto", "100", base_asset="ETH", qty_decimals=3)
     await desk.configure(instruments={"ETH2-USD": {"cycle": "T+2"}})
     await desk.cash("alice", "500")
     limits = AccountLimits(account_type="ACCOUNT_TYPE_MARGIN")
     await desk.admin.set_account_limits("alice", "alice", limits)
     await desk.trade("alice bob 10 ETH2-USD 100")
-    await end_day(desk)
-    if is_race:
-        before_transfers(monkeypatch, partial(liquidate_at_50, desk, "ETH-USD"))
-    else:
-        await liquidate_at_50(desk, "ETH-USD")
-        await desk.idle()
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+async def test_a_liquidation_in_another_pair_is_busted_first(desk, is_late):
+    await buy_coins_on_margin(desk)
+    if is_late:
+        await end_day(desk)
+    await liquidate_at_50(desk, "ETH-USD", day=10 if is_late else 9)
+    await desk.idle()
+    if is_late:
         (trade,) = (await preview(desk, member="bob")).trades
         assert trade.refusal == "a side was liquidated since; bust trade 2 first"
-    assert set(await bust(desk)) == (
-        {"refused False"} if is_race else {"busted False", "busted True"}
-    )
-    assert await desk.balances("alice") == ({} if is_race else {"USD": "500"})
+    else:
+        assert await refusal(desk.admin.bust_trade(1, "erroneous")) == "TRADE_FINAL"
+    assert set(await bust(desk)) == {"busted False", f"busted {is_late}"}
+    assert await desk.balances("alice") == {"USD": "500"}
+    await desk.reconcile()
+
+
+async def test_a_liquidation_in_another_pair_overtakes_a_bust(desk, monkeypatch):
+    await buy_coins_on_margin(desk)
+    await end_day(desk)
+    before_transfers(monkeypatch, partial(liquidate_at_50, desk, "ETH-USD"))
+    assert await bust(desk) == ["refused False"]
+    assert await desk.balances("alice") == {}
+    await desk.reconcile()
 
 
 async def test_a_default_that_overtakes_a_bust_closes_out_what_is_left(desk, monkeypatch):

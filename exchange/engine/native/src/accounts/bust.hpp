@@ -49,14 +49,27 @@ inline Verdict judge_exercised(const State& s, const TradeRecord& r, int64_t qty
   return permit();
 }
 
+// The id of its last forced trade in an instrument or in any pair with its base; 0 = none.
+inline uint64_t last_liquidation(State& s, uint32_t account_id, const Listing& l) {
+  auto last_in = [&](const Listing& one) -> uint64_t {
+    auto found = s.liquidated.find({account_id, one.id()});
+    return found == s.liquidated.end() ? 0 : found->second;
+  };
+  uint64_t last = last_in(l);
+  if (!l.is_pair || s.rules_version < kRules12) return last;
+  for (auto& pair : s.listings)
+    if (pair->is_pair && pair->base_id == l.base_id) last = std::max(last, last_in(*pair));
+  return last;
+}
+
 // Taking back what a liquidation has closed since would open the opposite position.
 [[gnu::cold]] inline Verdict judge_liquidated(State& s, const TradeRecord& r, int64_t qty) {
   for (auto [who, account_id, order_id, sign] :
        {std::tuple{"the buyer", r.buy_account_id, r.buy_order_id, 1}, {"the seller", r.sell_account_id, r.sell_order_id, -1}}) {
-    auto last = s.liquidated.find({account_id, r.instrument_id});
-    if (last == s.liquidated.end() || r.trade_id >= last->second || s.orders.find(order_id)->name->identity().source == "liquidation") continue;
+    uint64_t last = last_liquidation(s, account_id, s.at(r.instrument_id));
+    if (r.trade_id >= last || s.orders.find(order_id)->name->identity().source == "liquidation") continue;
     if (i128 held = sign * held_qty(s, account_id, s.at(r.instrument_id)); 0 <= held && held < r.qty - qty)
-      return refuse(R::TRADE_FINAL_, std::string(who) + " was liquidated since, up to trade " + std::to_string(last->second) +
+      return refuse(R::TRADE_FINAL_, std::string(who) + " was liquidated since, up to trade " + std::to_string(last) +
                                          "; bust that first, or correct only the price");
   }
   return permit();
