@@ -152,6 +152,9 @@ DEFAULTS: Final = {
         _since("0.4", before="anonymous", after="order_id"),
         "ITCH numbers orders as the other protocols do",
     ),
+    "nasdaq_replace": Default(
+        _since("0.5"), "an OUCH Replace always loses priority, and cancels the order if invalid"
+    ),
     "ouch.strict": Default(
         _FROM_04, "an OUCH order with a field that cannot be applied is rejected", is_safeguard=True
     ),
@@ -204,6 +207,7 @@ DIVIDING_EDITIONS: Final = _records_with("venue_wide_limits")
 ONE_BAND_EDITIONS: Final = _records_with("one_trading_band")
 COLLECTING_EDITIONS: Final = _records_with("halts_collect_orders")
 LULD_PLAN_EDITIONS: Final = _records_with("luld_plan")
+NASDAQ_REPLACE_EDITIONS: Final = _records_with("nasdaq_replace")
 
 
 def keys_of_table(table: str) -> dict[str, str]:
