@@ -61,6 +61,28 @@ def write_durably(path: Path, content: bytes | Iterable[bytes], mode: int | None
         file.writelines([content] if isinstance(content, bytes) else content)
 
 
+def copy_durably(source: Path, target: Path) -> None:
+    """Copy a small file with its permissions. Raises OSError."""
+    write_durably(target, source.read_bytes(), stat.S_IMODE(source.stat().st_mode))
+
+
+def move_durably(source: Path, target: Path) -> None:
+    """Rename a file or directory whose content is flushed already. Raises OSError."""
+    source.rename(target)
+    for parent in dict.fromkeys((target.parent, source.parent)):
+        fsync_directory(parent)
+
+
+def make_directory(path: Path, mode: int = 0o777) -> None:
+    """Like `mkdir -p -m MODE`, and flush each new name. Raises OSError."""
+    if path.is_dir():
+        return
+    if not path.parent.exists():
+        make_directory(path.parent)
+    path.mkdir(mode, exist_ok=True)
+    fsync_directory(path.parent)
+
+
 def fsync_directory(path: Path) -> None:
     """Flush a directory, so that names created or renamed in it survive. Raises OSError."""
     fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -16,6 +15,10 @@ from cli.local.cluster_files import DEMO_KINDS, PKI_DIR
 from cli.security import pki
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
+from storage.durable import (
+    copy_durably,
+    make_directory,
+)
 
 VALUES_FILE, S3_SECRET = "values.yaml", "s3"
 NODES = tuple(name for name, _ in DEMO_KINDS)
@@ -86,9 +89,9 @@ def write_shard_values(shard: Path, release: Release, name: str, nodes: Sequence
     gateway = f"{name}-{GATEWAY}"
     addresses = release.aliases([f"{name}-{group}" for group in GROUPS])
     pki.issue(shard / PKI_DIR, pki.SERVICE, gateway, addresses=addresses)
-    (shard / gateway).mkdir(mode=pki.DIRECTORY_MODE)
-    for suffix in ("pem", "key"):
-        shutil.copy(shard / PKI_DIR / f"{gateway}.{suffix}", shard / gateway)
+    make_directory(shard / gateway, pki.DIRECTORY_MODE)
+    for file in (f"{gateway}.pem", f"{gateway}.key"):
+        copy_durably(shard / PKI_DIR / file, shard / gateway / file)
     _write(shard, {"shards": {name: {"ownCertificate": True}}}, _secrets(shard, (*nodes, gateway)))
 
 

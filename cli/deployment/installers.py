@@ -12,6 +12,9 @@ from cli.deployment.service_files import FOLDER, KEEP_DAYS, data_endpoints
 from exchange.config.address import parse_address
 from exchange.config.cluster_config import ClusterNode
 from exchange.files.text import replace_text
+from storage.durable import (
+    make_directory,
+)
 
 INSTALL_DIR = "install"
 UNITS = Path(__file__).with_name("units")
@@ -31,6 +34,7 @@ put() {{
   if [ ! -e "$root$2" ]; then
     mkdir -p "$(dirname "$root$2")"
     (umask "$1"; printf %s "$3" >"$root$2.new")
+    sync "$root$2.new"
     mv "$root$2.new" "$root$2"
   elif ! printf %s "$3" | cmp -s - "$root$2"; then
     echo "kept $2, which differs" >&2
@@ -46,7 +50,7 @@ def write_installers(venue: Path, nodes: Sequence[ClusterNode], services_host: s
         folders[parse_address("host", node.api)[0]].append(node.name)
     folders[services_host].append(FOLDER)
     arbiters = {node.name for node in nodes if node.kind == "arbiter"}
-    (venue / INSTALL_DIR).mkdir(mode=0o700)
+    make_directory(venue / INSTALL_DIR, 0o700)
     for host, names in folders.items():
         s3 = _s3_lines(venue, [name for name in names if name not in arbiters])
         lines = _HEAD.format(host=host), *s3, *_lines(venue, names, data_endpoints(nodes)), ""
@@ -83,4 +87,5 @@ def _lines(venue: Path, folders: Sequence[str], endpoints: str) -> Iterator[str]
         yield f"put 077 /etc/lockstep/backup.env {quote(variables)}"
         units.append("lockstep-backup.timer")
     yield f'systemctl --root="$root/" enable {" ".join(units)}'
+    yield f'sync -f "$root/etc" "$root{STATE}"/*'
     yield f'[ -n "$root" ] || {{ systemctl daemon-reload; systemctl start {" ".join(units)}; }}'

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -14,6 +13,11 @@ from cli.local.host_files import listen_address
 from cli.security import pki
 from exchange.config.address import join_address
 from exchange.config.cluster_config import ClusterNode
+from storage.durable import (
+    copy_durably,
+    make_directory,
+    write_durably,
+)
 from storage.encryption.master_key import master_key
 
 FOLDER, GATEWAY, PERSONAL_KEY = "services", "gateway", "personal.key"
@@ -35,9 +39,9 @@ def write_keys(venue: Path, addresses: Sequence[str]) -> None:
     authority, folder = venue / PKI_DIR, venue / FOLDER
     pki.issue(authority, pki.OPERATOR, "services")
     pki.issue(authority, pki.SERVICE, GATEWAY, addresses=addresses)
-    folder.mkdir(mode=pki.DIRECTORY_MODE)
+    make_directory(folder, pki.DIRECTORY_MODE)
     for name in ("ca.pem", "crl.pem", "services.pem", "services.key", "gateway.pem", "gateway.key"):
-        shutil.copy(authority / name, folder)
+        copy_durably(authority / name, folder / name)
     master_key(str(folder / PERSONAL_KEY)).generate()
 
 
@@ -76,4 +80,4 @@ def write_services(
         "fix": {"listen": listen(FIX_PORT), "fsync": True},
         **(s3.service_tables() if s3 else {}),
     }
-    (venue / FOLDER / "services.toml").write_text(tomli_w.dumps(settings), "utf-8")
+    write_durably(venue / FOLDER / "services.toml", tomli_w.dumps(settings).encode())

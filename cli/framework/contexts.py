@@ -15,6 +15,9 @@ from exchange.errors import OperatorFault
 from exchange.files.documents import convert, load, parse
 from exchange.files.text import read_text, replace_text
 from exchange.model.notation.spelling import suggestion
+from storage.durable import (
+    make_directory,
+)
 
 PATH_KEYS = ("token_file", "cacert", "cert", "key")
 
@@ -111,5 +114,5 @@ def save(name: str, new: Context | None = None, *, use: bool) -> None:
         is_right = False
     if not is_right:
         raise click.UsageError(f"{path} has an unusual layout; edit it by hand")
-    path.parent.mkdir(parents=True, exist_ok=True)
+    make_directory(path.parent)
     replace_text(path, text)

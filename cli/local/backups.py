@@ -37,7 +37,11 @@ from exchange.services.backup.stores import SQLITE_FILE, Stores
 from exchange.services.runtime.access.listeners import PORTS_FILE
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import Settings
-from storage.durable import fsync_directory, write_durably
+from storage.durable import (
+    fsync_directory,
+    move_durably,
+    write_durably,
+)
 from storage.encryption.keyring import master_for
 from storage.lock import LOCK_FILE
 from storage.marker import MARKER_FILE, read_marker
@@ -123,7 +127,7 @@ def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
 
 def use_free_ports(data: Path) -> None:
     """Keep a restored venue off the usual ports, and off those of the original's services."""
-    (data / FREE_PORTS_FILE).touch()
+    write_durably(data / FREE_PORTS_FILE, b"")
     for remembered in (data / SERVICES).glob(f"*/{PORTS_FILE}"):
         remembered.unlink()
 
@@ -172,7 +176,7 @@ def restore(
         # What makes it startable moves last.
         for path in sorted(staging.iterdir(), key=lambda one: one.name in {MARKER_FILE, NODES_DIR}):
             target = root if path.name in beside else data
-            path.rename(target / path.name)
-            fsync_directory(target)
+            move_durably(path, target / path.name)
         staging.rmdir()
+        fsync_directory(staging.parent)
     return done[0]

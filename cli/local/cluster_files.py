@@ -25,6 +25,11 @@ from cli.local.ports import (
 )
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
+from storage.durable import (
+    make_directory,
+    move_durably,
+    write_durably,
+)
 from storage.errors import DataDirectoryAccessError, ForeignDataError
 
 NODES_DIR, PKI_DIR = "nodes", "pki"
@@ -186,20 +191,20 @@ def lay_out(
 
     partial = data.parent / f".{data.name}.{uuid.uuid4().hex[:8]}.new"
     try:
-        data.parent.mkdir(parents=True, exist_ok=True)
+        make_directory(data.parent)
         pki.init(partial / PKI_DIR, [node.name for node in nodes])
         for node in nodes:
             directory = partial / NODES_DIR / node.name
-            directory.mkdir(parents=True)
+            make_directory(directory)
             text = node_toml(node, nodes, data / PKI_DIR, cluster_id, on_single_copy=on_single_copy)
-            (directory / "node.toml").write_text(text + to_toml(tables or {}), "utf-8")
+            write_durably(directory / "node.toml", (text + to_toml(tables or {})).encode())
         if (data / CONFIG_FILE).exists():
             for name in (PKI_DIR, NODES_DIR):
-                (partial / name).replace(data / name)
+                move_durably(partial / name, data / name)
         else:
-            partial.replace(data)
+            move_durably(partial, data)
         if port == 0:
-            (data / FREE_PORTS_FILE).touch()
+            write_durably(data / FREE_PORTS_FILE, b"")
     except OSError as error:
         raise DataDirectoryAccessError(data, str(error)) from error
     finally:

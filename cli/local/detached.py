@@ -13,6 +13,9 @@ import click
 
 from cli.framework import exit_codes
 from cli.local.local_exchange import LOG_FILE, POLL_S, read_endpoint
+from storage.durable import (
+    make_directory,
+)
 from storage.errors import DataDirectoryAccessError
 
 PATIENCE_S = 10.0
@@ -32,7 +35,7 @@ def detach(data: Path, options: Sequence[str], *, is_new: bool) -> int:
     command = [sys.executable, "-P", "-m", "cli.exchange", "up", "--data", str(data)]
     command += [*options, "--detached-log", str(log_path)]
     try:
-        data.parent.mkdir(parents=True, exist_ok=True)
+        make_directory(data.parent)
         log_path.touch()
     except OSError as error:
         click.echo(f"exchange: {DataDirectoryAccessError(data, str(error))}", err=True)

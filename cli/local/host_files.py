@@ -21,6 +21,12 @@ from exchange.config.cluster_config import ClusterNode
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
+from storage.durable import (
+    copy_durably,
+    make_directory,
+    move_durably,
+    write_durably,
+)
 
 
 def place_nodes(hosts: Sequence[str], port: int, prefix: str = "") -> list[ClusterNode]:
@@ -57,7 +63,7 @@ def write_cluster(
     """
     if directory.exists() and any(directory.iterdir()):
         raise OperatorFault(f"{directory} is not empty, and keys are never overwritten")
-    directory.parent.mkdir(parents=True, exist_ok=True)
+    make_directory(directory.parent)
     # Plain gRPC clients check one name for a whole cluster, so each certificate names every host.
     hosts = [parse_address("host", node.api)[0] for node in nodes]
     hosts += ["127.0.0.1"] if "localhost" in hosts else []
@@ -65,7 +71,8 @@ def write_cluster(
     # Data nodes share it, to decrypt API secrets.
     secrets_key = _secrets_key(venue) if venue else secrets.token_hex(32)
     names, addresses = [node.name for node in nodes], sorted({*hosts, *aliases})
-    with tempfile.TemporaryDirectory(dir=directory.parent, prefix=".new") as name:
+    staging = directory if directory.exists() else directory.parent  # it may be a mount point
+    with tempfile.TemporaryDirectory(dir=staging, prefix=".new") as name:
         new = Path(name)
         try:
             if venue:
@@ -76,28 +83,28 @@ def write_cluster(
             raise OperatorFault(str(error)) from error
         for node in nodes:
             folder = new / node.name
-            folder.mkdir(mode=pki.DIRECTORY_MODE)
+            make_directory(folder, pki.DIRECTORY_MODE)
             for file in ("ca.pem", "crl.pem", f"{node.name}.pem", f"{node.name}.key"):
-                shutil.copy(new / PKI_DIR / file, folder)
+                copy_durably(new / PKI_DIR / file, folder / file)
             if node.kind != "arbiter":
                 replace_text(folder / SECRETS_KEY_FILE, secrets_key)
             settings = _node_settings(node, nodes, cluster_id, metrics_port, edition)
             if table := (retention or {}).get(node.name):
                 settings["retention"] = table
-            (folder / "node.toml").write_text(tomli_w.dumps(settings), "utf-8")
+            write_durably(folder / "node.toml", tomli_w.dumps(settings).encode())
             load_config(folder / "node.toml")
         try:
             complete(new)
         except (ValueError, pki.PkiError) as error:  # a name that no certificate can hold
             raise OperatorFault(str(error)) from error
-        directory.mkdir(exist_ok=True)
+        make_directory(directory)
         for part in list(new.iterdir()):
             if venue and part.name == PKI_DIR:
                 for issued in part.iterdir():
                     if not (venue / PKI_DIR / issued.name).exists():
-                        shutil.copy(issued, venue / PKI_DIR)
+                        copy_durably(issued, venue / PKI_DIR / issued.name)
             else:
-                shutil.move(part, directory)
+                move_durably(part, directory / part.name)
 
 
 def _secrets_key(venue: Path) -> str:

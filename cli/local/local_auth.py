@@ -10,7 +10,11 @@ from typing import Any
 
 import click
 
-from storage.durable import PRIVATE, write_durably
+from storage.durable import (
+    PRIVATE,
+    make_directory,
+    write_durably,
+)
 
 TOKENS_FILE = Path("auth/tokens.toml")
 """Authentication is on while this exists in the data directory."""
@@ -53,7 +57,7 @@ def token_source(data: Path) -> Path | None:
 
 
 def _copy_tokens(source: Path, data: Path) -> None:
-    (data / TOKENS_FILE).parent.mkdir(0o700, exist_ok=True)
+    make_directory((data / TOKENS_FILE).parent, 0o700)
     for name in (*(token_path(Path(), operator) for operator in OPERATORS), TOKENS_FILE):
         write_durably(data / name, (source / name).read_bytes(), PRIVATE)
 
@@ -114,7 +118,7 @@ def _require_tokens(config: Path) -> None:
 def _create_tokens(data: Path, others: Sequence[dict[str, Any]] = ()) -> None:
     import tomlkit
 
-    (data / TOKENS_FILE).parent.mkdir(0o700, parents=True, exist_ok=True)
+    make_directory((data / TOKENS_FILE).parent, 0o700)
     rows = list(others)
     for name in OPERATORS:
         write_durably(token_path(data, name), token := secrets.token_hex(32).encode(), PRIVATE)

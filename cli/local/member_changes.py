@@ -18,6 +18,10 @@ from exchange.config.cluster_config import ClusterNode, check_cluster
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
 from exchange.node.cluster.links import cluster_of
+from storage.durable import (
+    make_directory,
+    move_durably,
+)
 
 RETIRED_DIR = "retired"
 
@@ -70,10 +74,10 @@ def change_local(data: Path, name: str, entry: ClusterNode | None) -> None:
 def _retire(data: Path, node: LocalNode, successor: ClusterNode | None) -> None:
     if stop_orphans([node], STOP_S):
         raise OperatorFault(f"{node.name} does not stop; see {node.log}")
-    (data / RETIRED_DIR).mkdir(exist_ok=True)
+    make_directory(data / RETIRED_DIR)
     folder = node.data if successor else node.directory
     if folder.exists():
-        folder.rename(data / RETIRED_DIR / f"{node.name}-{time.time_ns()}")
+        move_durably(folder, data / RETIRED_DIR / f"{node.name}-{time.time_ns()}")
     if successor:
         write_entry(node.config, node.name, successor)
 
@@ -88,7 +92,7 @@ def _lay_out(data: Path, others: Sequence[LocalNode], entry: ClusterNode) -> Non
     elif not any((data / RETIRED_DIR).glob(f"{name}-*")) and not (data / NODES_DIR / name).exists():
         raise OperatorFault(f"{data / PKI_DIR} has an identity named {name}; choose another name")
     directory = data / NODES_DIR / name
-    directory.mkdir(exist_ok=True)
+    make_directory(directory)
     template = next(node.config for node in others if node.kind == "data")
     with edited(template, directory / "node.toml") as document:
         for key in set(document).difference(_INHERITED):

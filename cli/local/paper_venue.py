@@ -15,6 +15,9 @@ from cli.framework.strategies import Refusal, refusing_bad_input
 from cli.local.own_clients import own_client
 from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import SETTINGS
+from storage.durable import (
+    write_durably,
+)
 
 if TYPE_CHECKING:
     from exchange.backtest import Contract, Recording
@@ -68,7 +71,7 @@ class PaperVenue:
         from exchange.backtest.live.traders import add_trader
         from exchange.model.venue.venue_settings import BINANCE_STRICT
 
-        (data / MARK_FILE).touch()
+        write_durably(data / MARK_FILE, b"")
         async with own_client(endpoints, timeout=TIMEOUT_S) as client:
             await list_contracts(client, self._listings)
             members = {one.name for one in await client.list_members()}

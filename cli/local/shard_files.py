@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import secrets
-import shutil
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -17,7 +16,12 @@ from cli.local.ports import FREE_PORTS_FILE, PORT_LAST, free_node_ports
 from exchange.config.node_config import SECRETS_KEY_FILE
 from exchange.errors import OperatorFault
 from exchange.model.versions.stored_format import decode_stored
-from storage.durable import write_durably
+from storage.durable import (
+    PRIVATE,
+    copy_durably,
+    make_directory,
+    write_durably,
+)
 from storage.marker import MARKER_FILE
 
 SHARDS_FILE, SHARDS_DIR = "shards.json", "shards"
@@ -122,11 +126,11 @@ def lay_out_shards(
         if own > PORT_LAST:
             raise PortTaken(f"{count} shards at --port {port} need port {own}; begin lower")
         rows.append(Row(names[index] if names else f"s{index + 1}", own))
-    data.mkdir(parents=True, exist_ok=True)
+    make_directory(data)
     text = json.dumps(msgspec.to_builtins(Layout(single, rows)))
     write_durably(data / SHARDS_FILE, f"{text}\n".encode())
     if is_new and port == 0:
-        (data / FREE_PORTS_FILE).touch()
+        write_durably(data / FREE_PORTS_FILE, b"")
 
 
 def command_of(shard: LocalShard, layout: Layout) -> list[str]:
@@ -142,8 +146,7 @@ def share_secrets_key(shards: list[LocalShard]) -> None:
     home, *others = (one.data / PKI_DIR if is_cluster(one.data) else one.data for one in shards)
     key = home / SECRETS_KEY_FILE
     if not key.exists():
-        key.touch(0o600)
-        key.write_text(secrets.token_hex(32) + "\n", "ascii")
+        write_durably(key, f"{secrets.token_hex(32)}\n".encode(), PRIVATE)
     for folder in others:
         if folder.is_dir() and not (folder / key.name).exists():
-            shutil.copy(key, folder / key.name)
+            copy_durably(key, folder / key.name)

@@ -35,6 +35,10 @@ from cli.local.up_cluster import SERVING_S, WATCH_S, tell_now
 from cli.local.up_single import give_demo, run_demo, set_up_logging, tell_failure, try_this
 from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.errors import OperatorFault
+from storage.durable import (
+    make_directory,
+    write_durably,
+)
 from storage.errors import StorageError
 from storage.lock import DirectoryLock
 
@@ -75,7 +79,7 @@ def run_shards(
     try:
         lay_out_shards(data, count, port, single=single)
         lock = DirectoryLock.acquire(data)
-        (data / SHARDS_DIR).mkdir(exist_ok=True)
+        make_directory(data / SHARDS_DIR)
     except (OperatorFault, PortTaken, StorageError, OSError) as error:
         click.echo(f"exchange: {error}", err=True)
         return exit_codes.REFUSED
@@ -181,7 +185,7 @@ class LocalVenue:
                             click.echo(f"exchange: shard {name}: {error.message}", err=True)
                             return
             for one in self._shards:
-                served_mark(one.shard.data).touch()
+                write_durably(served_mark(one.shard.data), b"")
             known = {one.shard.name: (known | up)[one.shard.name] for one in self._shards}
             mirror = asyncio.create_task(run_mirror(client, self._alarm), name="mirror")
             mirror.add_done_callback(tell_failure)

@@ -13,6 +13,9 @@ from exchange.config.cluster_config import ClusterConfig
 from exchange.config.node_config import load_config
 from exchange.node.backup.generations import generation_of
 from exchange.node.backup.layout import BackupError
+from storage.durable import (
+    move_durably,
+)
 
 _LAYOUTS = ("node.toml", "*/node.toml", "nodes/*/node.toml", "shards/*/nodes/*/node.toml")
 
@@ -56,7 +59,8 @@ class Change(NamedTuple):
         if member.name != self.promoted.name and member.data.exists():
             before = f"{member.data}.generation-{generation_of(member.data).stored or 'old'}"
             names = (Path(f"{before}.{number}" if number else before) for number in count())
-            aside = member.data.rename(next(name for name in names if not name.exists()))
+            aside = next(name for name in names if not name.exists())
+            move_durably(member.data, aside)
         with edited(member.config) as document:
             cluster = document["cluster"]
             cluster["generation"] = self.promoted.generation

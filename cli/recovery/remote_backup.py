@@ -27,7 +27,10 @@ from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import Item
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.ipc.directory_lock import directory_id
-from storage.durable import write_durably
+from storage.durable import (
+    make_directory,
+    write_durably,
+)
 
 AGENT: Final = "backup"
 STATELESS: Final = frozenset({AGENT, "web", "marketdata", "mirror", "shards"})
@@ -143,7 +146,7 @@ class Remote(NamedTuple):
         for head, content in _split(stream, "name"):
             if is_outside(head.name):
                 raise BackupError(f"{source} sent {head.name!r}, which lies outside the backup")
-            (target / head.name).parent.mkdir(parents=True, exist_ok=True)
+            make_directory((target / head.name).parent)
             write_durably(target / head.name, content)
 
     def _stream(

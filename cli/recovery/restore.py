@@ -5,7 +5,6 @@ Stores go back as they were backed up. A service that is ahead of the restored l
 
 from __future__ import annotations
 
-import shutil
 import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
@@ -32,7 +31,14 @@ from exchange.services.fix.config import RESTORED_FILE
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.drill import DRILL_FILE
 from exchange.services.runtime.state.store_errors import BEHIND
-from storage.durable import PRIVATE, fsync_directory, write_durably
+from storage.durable import (
+    PRIVATE,
+    copy_durably,
+    fsync_directory,
+    make_directory,
+    move_durably,
+    write_durably,
+)
 from storage.encryption.keyring import master_for
 from storage.marker import MARKER_FILE
 
@@ -97,8 +103,9 @@ class Restore(NamedTuple):
             self._load(loads)
             last = {MARKER_FILE, SHARDS_FILE, "nodes"}  # what makes it startable
             for path in sorted(new.iterdir(), key=lambda one: one.name in last):
-                path.rename(data / path.name)
+                move_durably(path, data / path.name)
             new.rmdir()
+            fsync_directory(new.parent)
         return done
 
     def node(self, config: Path, shard: str) -> Restored:
@@ -133,11 +140,14 @@ class Restore(NamedTuple):
         loads = self._loads({shard: stores}, names)
         self._refuse_lost_databases(stores, parts)
         self._load(loads)
-        (busy := stores.data_dir / "INCOMPLETE").mkdir(parents=True)
+        make_directory(stores.data_dir)
+        (busy := stores.data_dir / "INCOMPLETE").mkdir()
+        fsync_directory(stores.data_dir)
         self._write(stores, parts)
         if not names or FIX in names:
             self._mark_fix(shard, stores, loads)
         busy.rmdir()
+        fsync_directory(stores.data_dir)
         return restored
 
     def _refuse_lost_databases(self, stores: Stores, parts: Iterable[StorePart]) -> None:
@@ -175,7 +185,7 @@ class Restore(NamedTuple):
             return
         try:
             if place.exists():
-                kept = shutil.copy2(place, place.with_name(f"{place.name}.before-restore"))
+                copy_durably(place, kept := place.with_name(f"{place.name}.before-restore"))
                 self.notes.append(
                     f"{place} differed from the backup's, and is kept as {kept}. "
                     "Check that no revoked credential has come back"
@@ -305,6 +315,5 @@ def _redirect(shards: Iterable[dict[str, Any]], databases: Sequence[str]) -> Non
 
 def _write_private(path: Path, content: Iterable[bytes]) -> None:
     for folder in reversed([one for one in path.parents if not one.exists()]):
-        folder.mkdir(mode=0o700)
-        fsync_directory(folder.parent)
+        make_directory(folder, 0o700)
     write_durably(path, content, PRIVATE)

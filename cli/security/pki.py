@@ -29,6 +29,10 @@ from cli.security.revocation_list import (
     write_list,
 )
 from exchange.config.node_config import SECRETS_KEY_FILE
+from storage.durable import (
+    fsync_directory,
+    make_directory,
+)
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"
@@ -175,7 +179,7 @@ def renew(old: Path, new: Path, *, days: int = DAYS) -> list[Identity]:
         addresses = [text for text in one.names if not text.startswith(f"{role}:")]
         made.append(issue(new, role, name, addresses=addresses, days=days))
         folder = new / EARLIER / name
-        folder.mkdir(parents=True)
+        make_directory(folder)
         for serial, certificate in _held(one.path).items():
             public = certificate.public_bytes(serialization.Encoding.PEM)
             _create(folder / f"{serial:x}.pem", public, CERTIFICATE_MODE)
@@ -236,7 +240,7 @@ def _host_name(host: str) -> x509.GeneralName:
 
 
 def _make_directory(path: Path) -> None:
-    path.mkdir(parents=True, exist_ok=True, mode=DIRECTORY_MODE)
+    make_directory(path, DIRECTORY_MODE)
     if any(path.iterdir()):
         raise PkiError(f"{path} is not empty, and keys are never overwritten; name another")
 
@@ -313,6 +317,7 @@ def _create(path: Path, content: bytes, mode: int) -> None:
         file.write(content)
         file.flush()
         os.fsync(fd)
+    fsync_directory(path.parent)
 
 
 def _authority(directory: Path) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:

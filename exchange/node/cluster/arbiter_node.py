@@ -34,6 +34,9 @@ from replication.links.tls import TlsEndpoint
 from replication.raft.register import RaftRegister
 from replication.register import RegisterError
 from storage.disk_room import free_bytes
+from storage.durable import (
+    make_directory,
+)
 from storage.errors import DiskFaultError
 from storage.lock import DirectoryLock
 from storage.platform import resident_bytes
@@ -82,7 +85,7 @@ class ArbiterNode:
         """Take part; returns once the API answers. Raises OperatorFault, StorageError."""
         self._started_at_ns = time.time_ns()
         try:
-            self._path.mkdir(mode=0o750, parents=True, exist_ok=True)
+            make_directory(self._path, 0o750)
             self._lock = DirectoryLock.acquire(self._path)
             certificates = LinkCertificates(self._cluster.tls, self.config.node_name)
             self._certificates = certificates
