@@ -8,8 +8,9 @@ well as the current one. A "note" is a marker that records how many frames were 
     offset  size         half of the file
     0       24           note: 0 frames are durable
     24      8            salt of the notes behind the frames; 0 = none, of earlier builds
+    32      24           the first note again, with the salt; zeros up to release 0.4.0
     64 ...               frames, one an append
-    behind them   24     note: how many of them are durable
+    behind them   24     note: the frames end here, and so many of them are durable
 
     offset  size  type   note (little-endian)
     0       4     u32    crc32c of the salt, where there is one, and the rest of the note
@@ -19,19 +20,24 @@ well as the current one. A "note" is a marker that records how many frames were 
 
     offset  size  type   frame (little-endian)
     0       4     u32    crc32c of the rest of the frame
-    4       4     u32    length of the body, bytes
+    4       4     u32    length of body and seal, bytes
     8       8     u64    lap
     16      8     u64    number in the lap, from 1
     24      n     bytes  body
+    24 + n  24           seal: u64 0, u32 12, the salt, u32 n; none up to release 0.4.0
 
 The file is zero-filled at creation, so a flush writes no file system metadata. Each frame is
 flushed before the next is written, so only the last can be torn, and that one was never
 acknowledged.
 
-The trailing note is written after the flush, off the latency path, and is not flushed itself. It is
-never ahead of the disk, so an unreadable frame that it counts is corrupt, not torn. The secret salt
-stops a client from crafting an order that parses as a note. The next frame overwrites the note, so
-that a flush writes one page; two take 50 us more.
+An unreadable frame is damaged, not torn, if a later frame is valid or a note counts it. The secret
+salt stops a client from crafting an order that parses as either. Releases without seals read a seal
+as a record of index 0, which they skip.
+
+Each frame is written together with a trailing note that counts the frames before it. Without that
+note, the end of the log is unproven: a torn write and the loss of the last blocks look alike. When
+there is time after the flush, the note is rewritten to count the last frame too. The next frame
+overwrites the note, so that a flush writes one page; two take 50 us more.
 
 A torn frame can damage only its own half, whose old contents are obsolete. This module cannot know
 whether the previous lap is still needed; the journal detects missing entries during recovery.
@@ -44,7 +50,7 @@ import os
 import secrets
 import struct
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -58,14 +64,15 @@ WAL_FILE: Final = "wal"
 HALF_BYTES: Final = 512 * 1024
 
 _MAGIC: Final = 0x4C57414C
-_SIGN = struct.Struct("<IQ")
 _NOTE = struct.Struct("<IIQQ")
 _FRAME = struct.Struct("<IIQQ")
+_SEAL = struct.Struct("<QI8sI")
+_SALTED_NOTE_AT: Final = 32
 _BEGIN: Final = 64
 _CRC_BYTES: Final = 4
 _SALT_BYTES: Final = 8
 
-LAP_BYTES: Final = HALF_BYTES - _BEGIN - _FRAME.size - _NOTE.size
+LAP_BYTES: Final = HALF_BYTES - _BEGIN - _FRAME.size - _SEAL.size - _NOTE.size
 """Largest frame body that fits in an empty lap."""
 
 LAPS_MADE: Final = 2
@@ -92,26 +99,76 @@ class Lap(NamedTuple):
     salt: bytes = b""
 
 
+class Inspection(NamedTuple):
+    """What is left of a file that may be damaged.
+
+    Attributes:
+        damage: what `read_wal` raises for it, if anything.
+        bodies: of all valid frames of the two newest laps, in order; damage leaves gaps.
+        is_end_proven: no frame was flushed after the last of these.
+        lacks_durable: a frame after the last of these was certainly flushed.
+    """
+
+    damage: CorruptionError | None
+    bodies: list[bytes]
+    is_end_proven: bool
+    lacks_durable: bool
+
+
+class _Frame(NamedTuple):
+    lap: int
+    number: int
+    body: bytes
+    end: int
+
+
 def read_wal(path: Path) -> Lap:
     """Read the two newest laps of the file at `path`; an empty one where there is no file.
 
     Raises:
         CorruptionError: a frame that was durable is damaged, or a part of the file is missing.
     """
+    return _read(path, _content(path))
+
+
+def inspect_wal(path: Path) -> Inspection:
+    """Read whatever is valid in a file that nobody writes to."""
+    content, damage = _content(path), None
     try:
-        content = path.read_bytes()
+        _read(path, content)
+    except CorruptionError as error:
+        damage = error
+    lap, before = _laps(content)
+    frames = {(one.lap, one.number): one for one in _sealed_frames(content, lap.salt)}
+    for one in (before, lap):
+        for number, body in enumerate(one.bodies, 1):
+            frames[one.number, number] = _Frame(one.number, number, body, 0)
+    start = lap.number % 2 * HALF_BYTES
+    last = _Frame(lap.number, len(lap.bodies), b"", start + lap.end)
+    last = max([last, *frames.values()], key=lambda frame: frame[:2])
+    lacks_durable = max(_durable(content, lap.salt).items(), default=(0, 0)) > last[:2]
+    noted_lap, _ = _read_note(content, last.end, lap.salt) or (0, 0)
+    has_no_seals = content[start : start + _BEGIN] == _plain_head(lap.number, lap.salt)
+    has_end = noted_lap == last.lap or (has_no_seals and not damage)
+    # A newer lap could have begun only in the other half.
+    is_newest = any(one.number and one.number % 2 != last.lap % 2 for one in (lap, before))
+    bodies = [frame.body for frame in sorted(frames.values()) if frame.lap >= last.lap - 1]
+    return Inspection(damage, bodies, has_end and is_newest and not lacks_durable, lacks_durable)
+
+
+def _content(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
     except FileNotFoundError:
-        return Lap(0, [], _BEGIN)
-    (lap, durable), (before, durable_before) = sorted(
-        (_read_half(content[at : at + HALF_BYTES]) for at in (0, HALF_BYTES)),
-        key=lambda half: half[0].number,
-        reverse=True,
-    )
-    _check(path, lap, durable)
-    # A newer lap's note after the older frames means that the newer lap lost its first sector.
-    later = lap.number + 1
-    half = content[later % 2 * HALF_BYTES :][:HALF_BYTES]
-    _check(path, Lap(later, [], _BEGIN), _noted(half, before.end, later, lap.salt))
+        return b""
+
+
+def _read(path: Path, content: bytes) -> Lap:
+    lap, before = _laps(content)
+    durable = _durable(content, lap.salt)
+    _check(path, lap, durable.get(lap.number, 0))
+    if (later := max(durable, default=0)) > lap.number:  # that lap lost its first sector
+        _check(path, Lap(later, [], _BEGIN), durable[later])
     if lap.number and len(content) != 2 * HALF_BYTES:
         raise _corrupt(path, "", f"it has {len(content)} bytes, not {2 * HALF_BYTES}")
     if not before.number:
@@ -121,7 +178,7 @@ def read_wal(path: Path) -> Lap:
     if before.number != lap.number - 1:
         return lap
     if not lap.bodies:  # otherwise the journal's chain check detects gaps in the previous lap
-        _check(path, before, durable_before)
+        _check(path, before, durable.get(before.number, 0))
     return lap._replace(before=before.bodies)
 
 
@@ -155,36 +212,82 @@ def _corrupt(path: Path, where: str, what: str) -> CorruptionError:
     return CorruptionError(str(path), "", where, what=what, action=WAL_ACTION)
 
 
-def _read_half(half: bytes) -> tuple[Lap, int]:
-    """The lap in a half of the file, and how many of its frames are known to have been durable."""
-    lap, durable = _read_note(half, 0) or (0, 0)  # without a note, the first frame gives the lap
-    salt = half[_NOTE.size : _NOTE.size + _SALT_BYTES].rstrip(b"\0")
+def _laps(content: bytes) -> list[Lap]:
+    """The lap in each half of the file, the newer first."""
+    halves = [content[at : at + HALF_BYTES] for at in (0, HALF_BYTES)]
+    salts = [half[_NOTE.size : _SALTED_NOTE_AT].rstrip(b"\0") for half in halves]
+    for half, salt in zip(halves, salts, strict=True):
+        if _read_note(half, _SALTED_NOTE_AT, salt):  # the other half's salt may be damaged
+            salts = [salt, salt]
+    laps = list(map(_read_half, halves, salts))
+    if laps[0].number % 2:  # a misplaced block
+        laps[0] = Lap(0, [], _BEGIN, salt=salts[0])
+    if not laps[1].number % 2:
+        laps[1] = Lap(0, [], _BEGIN, salt=salts[1])
+    return sorted(laps, key=lambda lap: lap.number, reverse=True)
+
+
+def _read_half(half: bytes, salt: bytes) -> Lap:
+    """The lap in a half of the file, up to its first unreadable frame."""
+    lap, _ = _read_note(half, 0) or (0, 0)  # without a note, the first frame gives the lap
     bodies: list[bytes] = []
     at = _BEGIN
-    while at + _FRAME.size <= len(half):
-        crc, size, of_lap, number = _FRAME.unpack_from(half, at)
-        end = at + _FRAME.size + size
-        if number != len(bodies) + 1 or end > len(half) or (of_lap != lap and (bodies or lap)):
+    while frame := _read_frame(half, at, salt):
+        if frame.number != len(bodies) + 1 or (lap and frame.lap != lap):
             break
-        if crc != crc32c(half[at + _CRC_BYTES : end]):
-            break
-        lap = of_lap
-        bodies.append(half[at + _FRAME.size : end])
-        at = end
-    return Lap(lap, bodies, at, salt=salt), max(durable, _noted(half, at, lap, salt))
+        lap, at = frame.lap, frame.end
+        bodies.append(frame.body)
+    return Lap(lap, bodies, at, salt=salt)
 
 
-def _noted(half: bytes, at: int, lap: int, salt: bytes) -> int:
-    """Return the highest durable frame count in the lap's notes from offset `at` on, or 0."""
-    durable = 0
-    sign = _SIGN.pack(_MAGIC, lap)  # the note is at `at` unless a frame is damaged
-    first = half.find(sign[:1], at)  # a one-byte search skips unwritten zeros much faster
-    behind = half.find(sign, first) if first >= 0 else -1
-    while behind >= 0:
-        _, noted = _read_note(half, behind - _CRC_BYTES, salt) or (0, 0)
-        durable = max(durable, noted)
-        behind = half.find(sign, behind + 1)
-    return durable
+def _read_frame(content: bytes, at: int, salt: bytes) -> _Frame | None:
+    if not 0 <= at <= len(content) - _FRAME.size:
+        return None
+    crc, size, lap, number = _FRAME.unpack_from(content, at)
+    end = at + _FRAME.size + size
+    if end > len(content) or crc != crc32c(content[at + _CRC_BYTES : end]):
+        return None
+    body = content[at + _FRAME.size : end]
+    if salt and size >= _SEAL.size:
+        body = body.removesuffix(_seal(salt, size - _SEAL.size))
+    return _Frame(lap, number, body, end)
+
+
+def _sealed_frames(content: bytes, salt: bytes) -> Iterator[_Frame]:
+    """Every valid frame with a seal, wherever it lies."""
+    if not salt:
+        return
+    sign = salt.ljust(_SALT_BYTES, b"\0")
+    for at in _places(content, sign):
+        end = at + _SALT_BYTES + 4
+        size = int.from_bytes(content[end - 4 : end], "little")
+        frame = _read_frame(content, end - _SEAL.size - size - _FRAME.size, salt)
+        if frame and frame.end == end:
+            yield frame
+
+
+def _durable(content: bytes, salt: bytes) -> dict[int, int]:
+    """By lap, how many frames are proven to have been durable, if any."""
+    magic = _MAGIC.to_bytes(4, "little")
+    counts = [_read_note(content, at) for at in (0, HALF_BYTES)]
+    counts += [_read_note(content, at - _CRC_BYTES, salt) for at in _places(content, magic)]
+    counts += [(frame.lap, frame.number - 1) for frame in _sealed_frames(content, salt)]
+    return {lap: frames for lap, frames in sorted(filter(None, counts)) if frames}
+
+
+def _places(content: bytes, sign: bytes) -> Iterator[int]:
+    at = content.find(sign, _BEGIN)
+    while at >= 0:
+        yield at
+        at = content.find(sign, at + 1)
+
+
+def _seal(salt: bytes, size: int) -> bytes:
+    return _SEAL.pack(0, _SALT_BYTES + 4, salt, size)
+
+
+def _plain_head(lap: int, salt: bytes) -> bytes:
+    return (_note(lap, 0) + salt).ljust(_BEGIN, b"\0")
 
 
 def _note(lap: int, frames: int, salt: bytes = b"") -> bytes:
@@ -224,7 +327,7 @@ class WriteAheadLog:
             # last process died before its flush, or the flush failed and the kernel marked them
             # clean.
             kept = os.pread(self._fd, self._end, self._half())[_BEGIN:]
-            self._write(self._half(), self._head(), kept)
+            self._write(self._half(), self._head(), kept, self._end_note(max(self._frames - 1, 0)))
             flush_data(self._fd)
             self.note_durable()
 
@@ -244,17 +347,19 @@ class WriteAheadLog:
 
     def has_room(self, size: int) -> bool:
         """Whether a body of so many bytes fits into what is left of this lap."""
-        return self._end + _FRAME.size + size + _NOTE.size <= HALF_BYTES
+        return self._end + _FRAME.size + size + _SEAL.size + _NOTE.size <= HALF_BYTES
 
     def append(self, body: bytes) -> None:
         """Write a frame; durable on return."""
         number = self._frames + 1
+        body += _seal(self._salt, len(body))
+        note = self._end_note(self._frames)
         rest = _FRAME.pack(0, len(body), self._lap, number)[_CRC_BYTES:]
         frame = crc32c_extend(crc32c(rest), body).to_bytes(_CRC_BYTES, "little") + rest
         if number == 1:  # with the head of the lap, in one write: they begin in one sector
-            self._write(self._half(), self._head(), frame, body)
+            self._write(self._half(), self._head(), frame, body, note)
         else:
-            self._write(self._half() + self._end, frame, body)
+            self._write(self._half() + self._end, frame, body, note)
         flush_data(self._fd)
         self._frames = number
         self._end += _FRAME.size + len(body)
@@ -262,8 +367,7 @@ class WriteAheadLog:
     def note_durable(self) -> None:
         """Write a note that marks the last frame as durable; the next frame has the same effect."""
         if self._noted < self._frames and not self.is_lent:
-            note = _note(self._lap, self._frames, self._salt)
-            self._write(self._half() + self._end, note)
+            self._write(self._half() + self._end, self._end_note(self._frames))
             self._noted = self._frames
 
     def begin_anew(self) -> None:
@@ -280,7 +384,7 @@ class WriteAheadLog:
         """Durably invalidate both halves. All frames must already be checkpointed."""
         for _ in range(LAPS_MADE):
             self._begin_lap()
-            self._write(self._half(), self._head(), bytes(_FRAME.size))
+            self._write(self._half(), self._head(), self._end_note(0))
         flush_data(self._fd)
 
     def close(self) -> None:
@@ -304,4 +408,8 @@ class WriteAheadLog:
         return self._lap % 2 * HALF_BYTES
 
     def _head(self) -> bytes:
-        return (_note(self._lap, 0) + self._salt).ljust(_BEGIN, b"\0")
+        plain = _plain_head(self._lap, self._salt)[:_SALTED_NOTE_AT]
+        return (plain + self._end_note(0)).ljust(_BEGIN, b"\0")
+
+    def _end_note(self, durable: int) -> bytes:
+        return _note(self._lap, durable, self._salt)

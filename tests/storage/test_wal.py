@@ -15,13 +15,14 @@ from unittest import mock
 
 import pytest
 
+from chaos.block_damage import KINDS, damaged
 from storage import wal
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, DiskFaultError
 from storage.journal import LmdbJournal
 from storage.log_table import Records
 from storage.verify import verify
-from storage.wal import WAL_FILE, WriteAheadLog, read_live, read_wal
+from storage.wal import WAL_FILE, WriteAheadLog, inspect_wal, read_live, read_wal
 from tests.waiting import TIMEOUT_S
 
 SECTOR: Final = 512
@@ -397,3 +398,44 @@ def test_reads_span_wal_and_lmdb(tmp_path: Path) -> None:
         assert [list(journal.scan(start)) for start, _ in entries] == [
             entries[start - 1 :] for start, _ in entries
         ]
+
+
+def test_damage_never_leaves_a_proven_end_before_the_real_one(tmp_path, seed):
+    """And only the last write can be lost without a refusal, unless its block is lost too."""
+    chance, file = random.Random(seed), tmp_path / WAL_FILE
+    bodies, outcomes = [], set()
+    with forgetful() as disk:
+        log = WriteAheadLog(file, read_wal(file))
+        for number in range(600):
+            bodies.append(b"%d;" % number * chance.choice((1, 30, 200)))
+            if not log.has_room(len(bodies[-1])):
+                log.begin_anew()
+            log.append(bodies[-1])
+            file.write_bytes(disk.durable)
+            assert inspect_wal(file).is_end_proven
+            kind, at = chance.choice(KINDS), chance.randrange(2 * HALF)
+            file.write_bytes(damaged(disk.durable, kind, at, chance))
+            found = inspect_wal(file)
+            assert found.bodies == [body for body in bodies if body in found.bodies]
+            if found.is_end_proven:
+                assert found.bodies[-1] == bodies[-1]
+            if not found.damage and found.is_end_proven:
+                assert read_wal(file).bodies[-1] == bodies[-1]
+            if not found.damage and kind == "flipped bit" and number:
+                lap = read_wal(file)
+                assert not lap.bodies or lap.bodies[-1] in bodies[-2:]
+            outcomes.add((bool(found.damage), found.is_end_proven))
+    assert len(outcomes) == 4
+
+
+def test_a_later_frame_proves_damage_although_the_last_write_is_torn(tmp_path):
+    file = tmp_path / WAL_FILE
+    log = WriteAheadLog(file, read_wal(file))
+    for body in (b"first", b"second", b"third", b"fourth"):
+        log.append(body)
+    log.close()
+    content = file.read_bytes().replace(b"second", b"secone")
+    file.write_bytes(content[: content.index(b"fourth")].ljust(len(content), b"\0"))
+    with pytest.raises(CorruptionError, match="append 2 of 2 that were durable"):
+        read_wal(file)
+    assert inspect_wal(file)[1:] == ([b"first", b"third"], False, False)

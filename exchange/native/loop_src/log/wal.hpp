@@ -85,7 +85,7 @@ class WalFramer {
   bool is_key_used_up() const { return sealer_.is_used_up(); }
 
   bool fits(const std::vector<Entry>& entries) const {
-    size_t size = kFrameHead + sizeof(uint64_t) + kNote;
+    size_t size = kFrameHead + sizeof(uint64_t) + kSeal + kNote;
     for (const Entry& entry : entries) size += kRecordHead + sealer_.overhead() + entry.bytes.size();
     return place_.end + size <= kHalf && place_.entries + entries.size() <= kWriteEntries;
   }
@@ -104,7 +104,7 @@ class WalFramer {
     Write write{half() + place_.end, {}};
     std::string& out = write.bytes;
     if (!place_.frames) {
-      write = {half(), note(0, "") + salt_};
+      write = {half(), note(0, "") + padded_salt() + note(0, salt_)};
       out.resize(kBegin);
     }
     size_t start = out.size();
@@ -116,9 +116,13 @@ class WalFramer {
       out += record;
     }
     auto size = static_cast<uint32_t>(out.size() - start - kFrameHead);
+    append(out, uint64_t{}, uint32_t{kSeal - kRecordHead});
+    append(out += padded_salt(), size);
+    size += uint32_t{kSeal};
     std::memcpy(out.data() + start + sizeof(uint32_t), &size, sizeof size);
     sign(out, start);
     place_.end += out.size() - start, place_.entries += entries.size();
+    out += note(place_.frames - 1, salt_);
     is_noted_ = false;
     return {std::move(write), {place_, std::move(records), entries.back().digest, committed}};
   }
@@ -132,10 +136,11 @@ class WalFramer {
   }
 
  private:
-  static constexpr size_t kHalf = 512 << 10, kBegin = 64, kFrameHead = 24, kNote = 24, kRecordHead = 12;
+  static constexpr size_t kHalf = 512 << 10, kBegin = 64, kFrameHead = 24, kSeal = 24, kNote = 24, kRecordHead = 12;
   static constexpr uint32_t kMagic = 0x4C57414C;
 
   size_t half() const { return place_.lap % 2 * kHalf; }
+  std::string padded_salt() const { return (salt_ + std::string(8, '\0')).substr(0, 8); }
 
   std::string note(uint64_t frames, View salt) const {
     std::string salted(salt), made;
