@@ -2,6 +2,9 @@
 
 Each node learns of an edit at its own time, may miss some, and applies the production check. Two
 nodes link only while their lists agree on both of them, as the TLS greeting demands.
+
+On odd seeds, the others begin by listing a third data node as the arbiter, which is converted
+later. Until then it votes, and its log is linked with nobody.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from chaos.sim.nemesis import Nemesis
 from chaos.sim.network import Network
 from chaos.sim.node import SimNode
 from chaos.sim.world import MS, World
-from replication.identity import DATA, ClusterPlan
+from replication.identity import ARBITER, DATA, ClusterPlan
 from replication.protocol.reconfiguration import why_not_changed
 
 
@@ -28,6 +31,7 @@ class Reconfiguration:
         self._plan = next(iter(nodes.values())).plan
         self._entries = {entry.name: entry for entry in self._plan.nodes}
         self._absent = {name for name, node in nodes.items() if node.kind != DATA}
+        self._arbiters = set(self._plan.data_nodes()[2:] if world.seed % 2 else ())
         self._is_active = True
         network.may_link = self._agree
         for node in nodes.values():
@@ -36,13 +40,19 @@ class Reconfiguration:
         world.after(300 * MS, self._edit)
 
     def stop(self) -> None:
-        """Add back whoever is removed."""
+        """Add back whoever is removed, and convert the arbiter."""
         self._is_active = False
         self._absent.clear()
+        self._arbiters.clear()
 
     def _file_of(self, name: str) -> ClusterPlan:
         absent = self._absent - {name}  # a removed node keeps running, and keeps dialing
-        entries = (one for one in self._entries.values() if one.name not in absent)
+        arbiters = self._arbiters - {name}
+        entries = (
+            replace(one, kind=ARBITER) if one.name in arbiters else one
+            for one in self._entries.values()
+            if one.name not in absent
+        )
         return replace(self._plan, nodes=tuple(entries))
 
     def _agree(self, one: str, other: str) -> bool:
@@ -57,7 +67,10 @@ class Reconfiguration:
             return
         name = self._world.rng.choice(sorted(self._nodes))
         node, entry = self._nodes[name], self._entries[name]
-        if node.kind != DATA:
+        if self._arbiters and self._world.odds(50):
+            self._arbiters.clear()
+            self._nemesis.injected["arbiter converted"] += 1
+        elif node.kind != DATA:
             self._absent ^= {name}
             self._nemesis.injected["node removed" if name in self._absent else "node added"] += 1
         elif not node.is_corrupt and self._nemesis.lose(node):

@@ -8,10 +8,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from cli.deployment.layouts import WITH_ARBITER, Layout
 from cli.deployment.log_limits import LOG_PERCENT
 from cli.deployment.object_store import ObjectStore
 from cli.deployment.service_files import FOLDER, GATEWAY, KEEP_DAYS, PERSONAL_KEY, write_keys
-from cli.local.cluster_files import DEMO_KINDS, PKI_DIR
+from cli.local.cluster_files import PKI_DIR
 from cli.security import pki
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
@@ -21,7 +22,6 @@ from storage.durable import (
 )
 
 VALUES_FILE, S3_SECRET = "values.yaml", "s3"
-NODES = tuple(name for name, _ in DEMO_KINDS)
 GROUPS = (
     *("web", "marketdata", "fix", "orders", "backoffice", "clearing", "audit", "compliance"),
     *("algos", "consolidator", "kafka", "mirror"),
@@ -60,11 +60,14 @@ def write_values(
     edition: str | None,
     public: Sequence[str],
     s3: ObjectStore | None,
+    *,
+    layout: Layout = WITH_ARBITER,
 ) -> None:
     """Make the services' keys and values.yaml, which is JSON and private."""
     write_keys(venue, [*release.aliases(GROUPS), *public])
     values: dict[str, object] = {
         **({"edition": edition} if edition else {}),
+        "layout": layout.name,
         "fullNames": True,
         "replaceUnreadyPods": True,
         "logPercent": LOG_PERCENT,
@@ -76,7 +79,7 @@ def write_values(
             **(s3.cold_storage() if s3 else {}),
         },
     }
-    secrets = _secrets(venue, (*NODES, FOLDER))
+    secrets = _secrets(venue, (*dict(layout.kinds), FOLDER))
     if s3:
         values["s3"] = {"url": s3.url, "endpoint": s3.endpoint}
     if s3 and s3.variables:
@@ -84,7 +87,9 @@ def write_values(
     _write(venue, values, secrets)
 
 
-def write_shard_values(shard: Path, release: Release, name: str, nodes: Sequence[str]) -> None:
+def write_shard_values(
+    shard: Path, release: Release, name: str, nodes: Sequence[str], layout: Layout = WITH_ARBITER
+) -> None:
     """Write the values that add a shard to a release, with a certificate for its services."""
     gateway = f"{name}-{GATEWAY}"
     addresses = release.aliases([f"{name}-{group}" for group in GROUPS])
@@ -92,7 +97,8 @@ def write_shard_values(shard: Path, release: Release, name: str, nodes: Sequence
     make_directory(shard / gateway, pki.DIRECTORY_MODE)
     for file in (f"{gateway}.pem", f"{gateway}.key"):
         copy_durably(shard / PKI_DIR / file, shard / gateway / file)
-    _write(shard, {"shards": {name: {"ownCertificate": True}}}, _secrets(shard, (*nodes, gateway)))
+    own = {"ownCertificate": True, "layout": layout.name}
+    _write(shard, {"shards": {name: own}}, _secrets(shard, (*nodes, gateway)))
 
 
 def _secrets(directory: Path, folders: Sequence[str]) -> dict[str, Mapping[str, str]]:

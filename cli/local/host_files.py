@@ -29,10 +29,12 @@ from storage.durable import (
 )
 
 
-def place_nodes(hosts: Sequence[str], port: int, prefix: str = "") -> list[ClusterNode]:
-    """Put n1, n2, the arbiter and dr on HOST[:PORT] each. Nodes that share a host count up."""
+def place_nodes(
+    hosts: Sequence[str], port: int, prefix: str = "", kinds: Sequence[tuple[str, str]] = DEMO_KINDS
+) -> list[ClusterNode]:
+    """Put the nodes of `kinds` on HOST[:PORT] each. Nodes that share a host count up."""
     nodes, used = [], Counter[str]()
-    for text, (name, kind) in zip(hosts, DEMO_KINDS, strict=False):
+    for text, (name, kind) in zip(hosts, kinds, strict=False):
         host = text.strip("[]").lower()
         api = port + used[host]
         if text.count(":") == 1 or "]:" in text:
@@ -54,6 +56,7 @@ def write_cluster(
     aliases: Sequence[str] = (),
     retention: Mapping[str, Mapping[str, object]] | None = None,
     complete: Callable[[Path], None] = lambda _: None,
+    on_single_copy: str = "continue",
 ) -> None:
     """Fill a new or empty directory, completely or not at all. Raises OperatorFault.
 
@@ -88,7 +91,9 @@ def write_cluster(
                 copy_durably(new / PKI_DIR / file, folder / file)
             if node.kind != "arbiter":
                 replace_text(folder / SECRETS_KEY_FILE, secrets_key)
-            settings = _node_settings(node, nodes, cluster_id, metrics_port, edition)
+            settings = _node_settings(
+                node, nodes, cluster_id, metrics_port, edition, on_single_copy=on_single_copy
+            )
             if table := (retention or {}).get(node.name):
                 settings["retention"] = table
             write_durably(folder / "node.toml", tomli_w.dumps(settings).encode())
@@ -129,6 +134,8 @@ def _node_settings(
     cluster_id: str,
     metrics_port: int | None,
     edition: str | None,
+    *,
+    on_single_copy: str,
 ) -> dict[str, object]:
     cert, key = f"{node.name}.pem", f"{node.name}.key"
     metrics = {}
@@ -141,7 +148,7 @@ def _node_settings(
         "cluster_id": cluster_id,
         "data_dir": "data",
         "listen": listen_address(node.api),
-        **_link(node),
+        **link_setting(node),
         **metrics,
         **({"edition": edition} if edition else {}),
         "tls": {
@@ -153,6 +160,7 @@ def _node_settings(
         "cluster": {
             "kind": node.kind,
             "generation": 1,
+            **({} if on_single_copy == "continue" else {"on_single_copy": on_single_copy}),
             "peer_listen": listen_address(node.peer),
             "tls": {"cert": cert, "key": key, "ca": "ca.pem", "crl": "crl.pem"},
             "nodes": msgspec.to_builtins(nodes),
@@ -160,7 +168,7 @@ def _node_settings(
     }
 
 
-def _link(node: ClusterNode) -> dict[str, str]:
+def link_setting(node: ClusterNode) -> dict[str, str]:
     """The port for gateways on other hosts."""
     host, port = parse_address("host", node.api)
     if node.kind == "arbiter" or is_loopback(host) or port + LINK_OFFSET > PORT_LAST:

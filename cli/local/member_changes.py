@@ -1,4 +1,4 @@
-"""Add, remove and replace nodes: in one configuration file, or in a whole local cluster."""
+"""Add, remove, replace and convert nodes: in one node.toml, or in a whole local cluster."""
 
 from __future__ import annotations
 
@@ -11,24 +11,25 @@ from msgspec.structs import replace
 
 from cli.local.cluster_files import NODES_DIR, PKI_DIR, LocalNode, read_nodes
 from cli.local.config_edits import edited
+from cli.local.host_files import link_setting
 from cli.local.local_exchange import POLL_S, running
 from cli.local.supervisor import STOP_S, Watched, stop_orphans
 from cli.security import pki
 from exchange.config.cluster_config import ClusterNode, check_cluster
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
+from exchange.files.documents import load
 from exchange.node.cluster.links import cluster_of
 from storage.durable import (
     make_directory,
     move_durably,
 )
+from storage.marker import MARKER_FILE
 
 RETIRED_DIR = "retired"
 
-_INHERITED = (
-    *("cluster_id", "data_dir", "engine", "auth", "tls", "limits", "snapshots", "retention"),
-    *("encryption", "cluster"),
-)
+_OF_DATA_NODES = ("engine", "auth", "limits", "snapshots", "retention", "encryption")
+_INHERITED = ("cluster_id", "data_dir", "tls", "cluster", *_OF_DATA_NODES)
 
 
 def check_entry(path: Path, name: str, entry: ClusterNode | None) -> None:
@@ -71,9 +72,39 @@ def change_local(data: Path, name: str, entry: ClusterNode | None) -> None:
         _start(next(node for node in read_nodes(data) if node.name == name))
 
 
-def _retire(data: Path, node: LocalNode, successor: ClusterNode | None) -> None:
+def write_conversion(path: Path, name: str, like: Path | None = None) -> None:
+    """List the arbiter as a data node. Its own file gets the settings of `like` that it lacks."""
+    entry = replace(cluster_of(load_config(path)).node(name), kind="data")
+    with edited(path) as document:
+        next(one for one in document["cluster"]["nodes"] if one["name"] == name)["kind"] = "data"
+        if document.get("node_name") == name:
+            document["cluster"]["kind"] = "data"
+            model = load(like, dict) if like else {}
+            more = {key: model[key] for key in _OF_DATA_NODES if key in model}
+            for key, value in (more | (link_setting(entry) if "tls" in document else {})).items():
+                document.setdefault(key, value)
+
+
+def convert_local(data: Path, name: str) -> None:
+    """Restart the arbiter of a local cluster as a data node. Safe to repeat."""
+    nodes = read_nodes(data)
+    own = next(node for node in nodes if node.name == name)
+    like = next(node.config for node in nodes if node.kind == "data" and node != own)
+    for node in nodes:
+        write_conversion(node.config, name, like)
+    if not (own.data / MARKER_FILE).exists():
+        _stop(own)
+    if running(data):
+        _start(own)
+
+
+def _stop(node: LocalNode) -> None:
     if stop_orphans([node], STOP_S):
         raise OperatorFault(f"{node.name} does not stop; see {node.log}")
+
+
+def _retire(data: Path, node: LocalNode, successor: ClusterNode | None) -> None:
+    _stop(node)
     make_directory(data / RETIRED_DIR)
     folder = node.data if successor else node.directory
     if folder.exists():

@@ -9,7 +9,7 @@ scrape_configs:
       - targets:
           - lockstep-n1:9100
           - lockstep-n2:9100
-          - lockstep-arbiter:9100
+          - lockstep-n3:9100 # lockstep-arbiter:9100 in a venue with an arbiter
           - lockstep-dr:9100
           - lockstep-fix:9100
           - lockstep-backoffice:9100

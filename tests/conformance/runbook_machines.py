@@ -56,7 +56,7 @@ class Machines(Site):
 
     def __init__(self, net, stack):
         super().__init__(net)
-        self.places = {"n1": "a", "n2": "b", "arbiter": "c", "dr": "d"}
+        self.places = {"n1": "a", "n2": "b", "n3": "c", "dr": "d"}
         self._holders, cases = {}, []
         for host in (name for name in net.network.names if name != "desk"):
             root = self.folder / host
@@ -67,7 +67,7 @@ class Machines(Site):
             assert holder.stdout.readline() == b"ready\n"
             enter = ["nsenter", f"--target={holder.pid}", "--net", "--mount", "chroot", str(root)]
             # The machines have no credentials for exctl, and no context.
-            enter += ["env", "-i", f"PATH={PATH}", "EXCTL_ENDPOINTS=a:7001,b:7001"]
+            enter += ["env", "-i", f"PATH={PATH}", "EXCTL_ENDPOINTS=a:7001,b:7001,c:7001"]
             cases.append(f'{host}) shift; exec {join(enter)} bash -ec "$*";;')
         write_program(self.folder / "bin/ssh", f"case $1 in {' '.join(cases)} esac; exit 255")
 

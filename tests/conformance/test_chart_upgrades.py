@@ -7,6 +7,7 @@ import os
 import re
 import sys
 import tomllib
+from itertools import permutations
 from pathlib import Path
 
 import pytest
@@ -75,6 +76,22 @@ def test_a_release_upgrades_with_and_without_its_values(enter, release):
         shell(commands_of("venue/deployment.md", "The chart stops before any change"))
     shell(add)
     poll(lambda: "lockstep-s2-audit-0" in shell("kubectl get pods").stdout)
+
+
+@pytest.mark.parametrize(("layout", "other"), [*permutations(["arbiter", "three-copies"])])
+def test_a_release_keeps_its_layout_and_its_arbiter_can_be_converted(enter, layout, other):
+    shell = enter(layout)
+    shell(f"helm install lockstep deploy/helm/lockstep --set layout={layout}")
+    before = shell("helm get manifest lockstep").stdout
+    shell(UPGRADE.replace("reuse", "reset"))
+    assert shell("helm get manifest lockstep").stdout == before
+    assert "cannot become" in shell(f"{UPGRADE} --set layout={other}", check=False).stderr
+    if layout == "arbiter":
+        shell("exchange init venue --kubernetes arbiter")
+        convert = commands_of("venue/cluster-changes.md", "Under Helm")
+        assert "to grow the volume" in shell(convert, check=False).stderr
+        shell(f"kubectl delete statefulset lockstep-arbiter --cascade=orphan\n{convert}")
+        assert "lockstep-arbiter:7001" in shell("kubectl get configmap lockstep-fix -o json").stdout
 
 
 def test_a_new_venue_replaces_an_unready_pod_and_grows_a_volume(enter):

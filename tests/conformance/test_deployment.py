@@ -89,6 +89,28 @@ def test_outside_servers_reach_the_configurations(tmp_path):
     assert settings("backoffice").history.store == "s3://bucket/x/history"
 
 
+@pytest.mark.parametrize(
+    ("flags", "third"),
+    [
+        ("", "n3"),
+        ("--set edition=0.4,layout=three-copies,nodes.n3.memory=8Gi --is-upgrade", "n3"),
+        ("--set layout=arbiter", "arbiter"),
+        ("--set edition=0.4", "arbiter"),
+        ("--set fullNames=true", "arbiter"),
+        ("--is-upgrade", "arbiter"),
+    ],
+)
+def test_only_a_new_venue_gets_three_copies_by_default(flags, third):
+    maps = objects(render("--set-json", 'shards={"s2":{}}', *flags.split()), "ConfigMap")
+    for prefix in "", "s2-":
+        cluster = tomllib.loads(maps[f"lockstep-{prefix}{third}"]["data"]["config.toml"])["cluster"]
+        assert len(cluster["nodes"]) == 4
+        assert (cluster["kind"], cluster.get("on_single_copy")) == (
+            ("data", "pause") if third == "n3" else ("arbiter", None)
+        )
+    assert ("lockstep-n3:7001" in maps["lockstep-fix"]["data"]["config.toml"]) == (third == "n3")
+
+
 def test_ouch_gets_a_listener_and_a_way_in():
     text = render("--set", "ouch=true")
     config = tomllib.loads(objects(text, "ConfigMap")["lockstep-n1"]["data"]["config.toml"])
@@ -241,7 +263,8 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         leader = poll(lambda: query("exchange_takes_commands == 1"))[0]["metric"]["instance"]
         leader = leader.removesuffix(":9100")
         processes[leader].kill()
-        poll(lambda: query('ALERTS{alertname="LockstepSingleCopy",alertstate="firing"}'))
+        poll(lambda: query('ALERTS{alertname="LockstepProcessDown",alertstate="firing"}'))
+        poll(lambda: query("exchange_in_sync_copies == 2"))
         for panel in json.loads((keys / "dashboard.json").read_text())["panels"]:
             found = query(panel["targets"][0]["expr"].replace("$job", "lockstep"))
             assert found or panel["title"] == "Rejections", panel["title"]

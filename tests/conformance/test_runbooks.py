@@ -26,7 +26,7 @@ def test_nine_steps_make_a_venue_that_backs_up_reloads_and_fails_over(tmp_path):
             site.shell(f"ssh {host} sudo sh < prod/install/{host}.sh")
             keys = [one.stat() for one in (tmp_path / host).glob("var/lib/lockstep/*/*.key")]
             assert {(one.st_uid > 0, one.st_mode & 0o777) for one in keys} == {(True, 0o600)}
-        site.start_trading("a:7001,b:7001")
+        site.start_trading("a:7001,b:7001,c:7001")
         site.shell("systemctl start lockstep-backup", "c")
         assert {one["check"] for one in site.findings()} <= {
             "second-approver",
@@ -53,11 +53,11 @@ def test_an_installed_venue_is_encrypted_while_it_trades(tmp_path):
     copy_key, encrypt, for_backups = blocks(page, "## A running venue under systemd")
     with machines(tmp_path, "abc") as site:
         site.install()
-        site.start_trading("a:7001,b:7001")
+        site.start_trading("a:7001,b:7001,c:7001")
         site.shell(quoted(page, "exctl encryption keygen master.key"))
         for host in "abc":
             site.shell(copy_key.replace("HOST", host))
-        for name, other in (("n1", "n2"), ("n2", "n1")):
+        for name, other in (("n1", "n2"), ("n2", "n1"), ("n3", "n1")):
             if site.primary() == name:
                 site.exctl(f"cluster transfer {other} --reason encryption")
             site.shell(encrypt.replace("NAME", name), site.places[name])

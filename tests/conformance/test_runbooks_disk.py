@@ -36,7 +36,7 @@ def test_a_node_whose_log_filled_its_disk_is_pruned_and_leads_again(tmp_path):
         site.exctl("cluster wait --for 180s")
         if site.primary() != "n1":
             site.exctl("cluster transfer n1 --reason start")
-        site.start_trading("a:7001,b:7001")
+        site.start_trading("a:7001,b:7001,c:7001")
 
         fill_until(site, lambda done: done.returncode)
         poll(lambda: site.refused)

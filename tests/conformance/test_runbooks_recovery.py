@@ -18,7 +18,7 @@ PAGE = "disaster-recovery.md"
 def site(tmp_path):
     with machines(tmp_path, "abcd") as made:
         made.install(with_dr=True)
-        made.start_trading("a:7001,b:7001,d:7001")
+        made.start_trading("a:7001,b:7001,c:7001,d:7001")
         made.exctl("band set ABC --call 2s --random-end 0s")  # of the auction after a halt
         yield made
 
@@ -73,7 +73,7 @@ def test_a_lost_site_costs_only_the_listed_orders_and_fails_back(site):
 
     for host in "abc":
         site.boot(host)
-    poll(lambda: not any(site.runs(name) for name in ("n1", "n2")))
+    poll(lambda: not any(site.runs(name) for name in ("n1", "n2", "n3")))
     site.trades()
     dump = quoted(PAGE, "exctl journal dump --data").replace("DIR", f"{old_primary}/data")
     dump = dump.replace("INDEX", str(promoted["log_index"] + 1))
@@ -85,7 +85,7 @@ def test_a_lost_site_costs_only_the_listed_orders_and_fails_back(site):
     site.trades()
     site.wait_healthy()
     assert site.kill_primary() == "n1"
-    assert site.primary() == "dr"
+    assert site.primary() in {"n2", "dr"}
 
     lost = site.stop_trading()
     assert set(unreplicated) <= set(lost)
@@ -107,8 +107,7 @@ def test_a_backup_is_restored_on_several_hosts(site):
     node, services = text.replace("BACKUP", backup).replace(" --shard s1", "").splitlines()
     for name, host in site.places.items():
         new_id = """sed -i 's/^cluster_id = .*/cluster_id = "restored"/' node.toml"""
-        restore = "" if name == "arbiter" else node
-        site.shell(f"cd /var/lib/lockstep/{name}; rm -r data; {new_id}\n{restore}", host)
+        site.shell(f"cd /var/lib/lockstep/{name}; rm -r data; {new_id}\n{node}", host)
     site.shell(f"cd /var/lib/lockstep/services; rm -r data\n{services}", "c")
     for host in "abcd":
         site.boot(host)

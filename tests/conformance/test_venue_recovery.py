@@ -102,7 +102,7 @@ class Pods:
     """The rendered chart on loopback: an address per workload, and folders for its volumes."""
 
     FLAGS = "shards.s2.nodes.n1.memory=1Gi,nodes.dr=null,backup.claim=backups"
-    NODES = "n1", "n2", "arbiter"
+    NODES = "n1", "n2", "n3"
     GROUPS = "audit", "clearing", "mirror", "s2-audit"
 
     def __init__(self, folder):
@@ -133,7 +133,7 @@ class Pods:
         def hosts(prefix):
             return ",".join(f"{self.hosts[prefix + x]}:{self.ports['7001']}" for x in self.NODES)
 
-        self.run("exchange", "init", "venue", "--hosts", hosts(""))
+        self.run("exchange", "init", "venue", "--edition=0.5", "--hosts", hosts(""))
         self.run("exchange", "init", "s2", "--hosts", hosts("s2-"), "--shard-of", "venue")
         addresses = [f"--address={self.hosts[name]}" for name in self.GROUPS]
         self.run("exctl", "pki", "issue", "venue/pki", "operator", "services")
@@ -179,7 +179,7 @@ def test_the_chart_backs_up_two_shards_on_schedule_and_restores_them(tmp_path, m
     with ExitStack() as stack:
         pods.start(stack, text)
         exctl("cluster wait")
-        exctl(f"shard add s2 {second.rpartition(',')[0]}")
+        exctl(f"shard add s2 {second}")
         exctl("instrument add ABC --tick-size 1 --shard s2")
         exctl("session open")
         until(lambda: are_running("s1", "audit", "clearing", "backup"), seconds=90, every=0.3)

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack
+from itertools import permutations
 
 import pytest
 
 from cli.local.cluster_files import read_nodes
 from cli.local.config_edits import edited
-from cli.local.member_changes import write_entry
+from cli.local.member_changes import write_conversion, write_entry
 from cli.local.ports import free_ports
 from exchange.client import AsyncClient
-from exchange.config.cluster_config import ClusterNode
+from exchange.config.cluster_config import REGISTER_FILE, ClusterNode
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
 from exchange.node.composition import build_node
@@ -21,7 +22,7 @@ from tests.e2e.checked_load import check, exctl, load, progress
 from tests.e2e.cluster_rig import clustered
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = pytest.mark.timeout(300)
 
 
 def follow(stack, cluster, *names):
@@ -30,6 +31,7 @@ def follow(stack, cluster, *names):
         stack.callback(asyncio.create_task(members.follow(cluster.layout[name].config)).cancel)
 
 
+@pytest.mark.slow
 async def test_a_replaced_voter_is_locked_out_and_its_successor_takes_over(tmp_path):
     api, peer = (f"127.0.0.1:{port}" for port in free_ports(2))
     async with clustered(tmp_path) as cluster, AsyncExitStack() as stack:
@@ -72,6 +74,45 @@ async def test_a_replaced_voter_is_locked_out_and_its_successor_takes_over(tmp_p
     check(cluster.layout[goes].directory / "new", digest, history.since(0))
 
 
+@pytest.mark.parametrize(
+    "order",
+    [
+        pytest.param(one, id="-".join(one), marks=pytest.mark.long if number else pytest.mark.slow)
+        for number, one in enumerate(permutations(("arbiter", "primary", "standby")))
+    ],
+)
+async def test_the_arbiter_becomes_a_data_node_in_any_order_and_keeps_its_vote(tmp_path, order):
+    voters = "n1", "n2", "arbiter"
+    async with clustered(tmp_path) as cluster, AsyncExitStack() as stack:
+        await cluster.stop("dr")
+        own = cluster.layout["arbiter"]
+        async with load(",".join(cluster.layout[name].api for name in voters)) as history:
+            await cluster.in_sync("n1", "n2")
+            primary = await cluster.primary()
+            nodes = {"primary": primary, "standby": cluster.other(primary)}
+            follow(stack, cluster, "n1", "n2")
+            for role in order:
+                if node := nodes.get(role):
+                    write_conversion(cluster.layout[node.config.node_name].config, "arbiter")
+                    await eventually(lambda x=node: x.steering.cluster.data_names == voters)
+                else:
+                    write_conversion(own.config, "arbiter")
+                    await cluster.stop("arbiter")
+                    vote = (own.data / REGISTER_FILE).read_bytes()
+                    await cluster.start("arbiter")
+                    assert (own.data / REGISTER_FILE).read_bytes().startswith(vote)
+                await progress(history)
+            await cluster.in_sync(*voters)
+            await cluster.stop(primary.config.node_name)
+            await cluster.in_sync(nodes["standby"].config.node_name, "arbiter")
+            await progress(history)
+        core = cluster.data("arbiter").core
+        await eventually(lambda: core.applied_index >= history.newest_index)
+        digest = await core.digest()
+    check(own.data, digest, history.since(0))
+
+
+@pytest.mark.slow
 async def test_the_commands_change_a_local_cluster_under_load(tmp_path):
     data = tmp_path / "data"
     started = exchange("up", "--detach", "--no-demo-setup", "--port", "0", "--data", str(data))
@@ -83,11 +124,12 @@ async def test_the_commands_change_a_local_cluster_under_load(tmp_path):
             await exctl("cluster", "add", "dr2", "--kind", "dr", "--data", data)
             await exctl("cluster", "remove", "dr", "--data", data, "--yes")
             await exctl("cluster", "replace", "arbiter", "--data", data, "--yes")
+            await exctl("cluster", "convert", "arbiter", "--data", data, "--yes")
             await progress(history)
         apis = {node.name: node.api for node in read_nodes(data)}
         await eventually(lambda: Up(data).endpoint == ",".join(apis.values()))
         await exctl("--endpoints", Up(data).endpoint, "cluster", "wait", "--for", "60s")
-        for name, role in ("r1", "replica"), ("dr2", "dr"):
+        for name, role in ("r1", "replica"), ("dr2", "dr"), ("arbiter", "standby"):
             async with AsyncClient(apis[name], operator="t", serving_only=False) as client:
                 while (status := await client.status()).nodes[0].applied_seq < history.newest_index:  # noqa: ASYNC110
                     await asyncio.sleep(0.05)

@@ -30,7 +30,8 @@ def test_permitted_node_list_edits_are_accepted(edits):
     ("edits", "why"),
     [
         ({"b": None, "c": ("data",)}, "are fixed"),
-        ({"w": ("data",)}, "are fixed"),
+        ({"w": ("dr",)}, "are fixed"),
+        ({"w": ("data",), "b": ("arbiter", 2)}, "stays a data node"),
         ({"d": ("replica",)}, "cannot change its kind"),
         ({"b": ("data", 1)}, "cannot return"),
         ({"b": ("data", 3)}, "stop it first"),
@@ -39,6 +40,13 @@ def test_permitted_node_list_edits_are_accepted(edits):
 )
 def test_unsafe_node_list_edits_are_refused_with_a_reason(edits, why):
     assert why in why_not_changed(plan(), plan(**edits), "a", REGISTER, {"b"})
+
+
+def test_a_node_may_learn_of_a_conversion_after_the_former_arbiter_is_in_sync():
+    register = RegisterValue("c", version=9, primary="w", in_sync={"w": 1, "b": 1})
+    assert why_not_changed(plan(), plan(w=("data",)), "a", register, {"b", "w"}) == ""
+    assert "stop it first" in why_not_changed(plan(), plan(w=("data", 2)), "a", register, {"w"})
+    assert "restart it" in why_not_changed(plan(), plan(w=("data",)), "w", REGISTER, {"a"})
 
 
 def test_a_possibly_promoted_dr_node_cannot_be_removed_before_failback():

@@ -7,7 +7,8 @@ from collections import Counter
 import pytest
 
 from chaos.sim.run import run
-from chaos.sim.shape import RECONFIGURATION_SEEDS
+from chaos.sim.shape import RECONFIGURATION_SEEDS, draw
+from chaos.sim.world import World
 from tests.effort import often
 
 
@@ -19,3 +20,14 @@ def test_no_change_of_members_breaks_an_invariant():
         assert not outcome.violation, f"{outcome.violation}\nreplay: {outcome.replay()}"
         faults += outcome.faults
     assert min(faults[name] for name in ("node added", "node removed", "voter replaced")) >= 3
+
+
+@pytest.mark.slow
+def test_no_conversion_of_the_arbiter_breaks_an_invariant():
+    for seed in RECONFIGURATION_SEEDS[1:200:2]:
+        if len(draw(World(seed)).data_nodes) == 3:
+            outcome = run(seed)
+            assert not outcome.violation, f"{outcome.violation}\nreplay: {outcome.replay()}"
+            if outcome.faults["arbiter converted"]:
+                return
+    pytest.fail("no seed converted an arbiter")

@@ -26,7 +26,13 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
     "--hosts",
     default="",
     metavar="HOST[:PORT],...",
-    help="DNS names or IP addresses of n1, n2, the arbiter and optionally dr.",
+    help="DNS names or IP addresses of n1, n2, n3 or the arbiter, and optionally dr.",
+)
+@click.option(
+    "--layout",
+    type=click.Choice(["three-copies", "arbiter"], case_sensitive=False),
+    help="Three data nodes that never acknowledge on one copy, or two and an arbiter. "
+    "Default: three-copies from --edition 0.5, else arbiter; for a shard, that of its venue.",
 )
 @click.option(
     "--services",
@@ -92,6 +98,7 @@ def init_command(
     context: str | None,
     venue: Path | None,
     edition: str | None,
+    layout: str | None = None,
 ) -> None:
     """Write the configs and certificates of a TLS cluster, and an operator's exctl context.
 
@@ -105,8 +112,9 @@ def init_command(
       exchange init prod --kubernetes trading --s3 s3://venue/prod --s3-credentials aws.env
       exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """
-    from cli.deployment.helm_values import NODES, Release, write_shard_values, write_values
+    from cli.deployment.helm_values import Release, write_shard_values, write_values
     from cli.deployment.installers import write_installers
+    from cli.deployment.layouts import choose_layout
     from cli.deployment.log_limits import edition_of, retention_tables
     from cli.deployment.object_store import ObjectStore
     from cli.deployment.service_files import write_services
@@ -115,10 +123,11 @@ def init_command(
 
     _check_options(click.get_current_context().params)
     release = Release.parse(kubernetes) if kubernetes else None
-    parts = [f"{directory.resolve().name}-{name}" if venue else name for name in NODES]
+    chosen = choose_layout(layout, edition, venue)
+    parts = [f"{directory.resolve().name}-{name}" if venue else name for name, _ in chosen.kinds]
     names = release.hosts(parts) if release else [host.strip() for host in hosts.split(",")]
     root = directory.resolve()
-    nodes = place_nodes(names, port, f"{root.name}-" if venue else "")
+    nodes = place_nodes(names, port, f"{root.name}-" if venue else "", chosen.kinds)
     refuse_taken(context := context or root.name)
     services = services and services.strip(" []").lower()
     aliases = release.aliases(parts) if release else []
@@ -132,9 +141,9 @@ def init_command(
         if s3 and not release:
             s3.write_environment(new)
         if release and venue:
-            write_shard_values(new, release, root.name, parts)
+            write_shard_values(new, release, root.name, parts, chosen)
         elif release:
-            write_values(new, release, edition, public, s3)
+            write_values(new, release, edition, public, s3, layout=chosen)
         elif services:
             write_services(new, nodes, services, public, s3)
             write_installers(new, nodes, services)
@@ -148,6 +157,7 @@ def init_command(
         aliases=aliases,
         retention=limits,
         complete=complete,
+        on_single_copy=chosen.on_single_copy,
     )
     is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))

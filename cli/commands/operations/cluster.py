@@ -38,6 +38,7 @@ cluster = noun("cluster", "Manage leadership and fencing.")
 cluster.add_command(cluster_members.add)
 cluster.add_command(cluster_members.remove)
 cluster.add_command(cluster_members.replace)
+cluster.add_command(cluster_members.convert)
 
 
 @cluster.command("status", cls=Verb)

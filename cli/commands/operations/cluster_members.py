@@ -1,4 +1,4 @@
-"""`exctl cluster add | remove | replace`: change the nodes of a running cluster."""
+"""`exctl cluster add | remove | replace | convert`: change the nodes of a running cluster."""
 
 from __future__ import annotations
 
@@ -127,6 +127,51 @@ def replace(
     _change(app, data, config, node, new)
 
 
+@click.command("convert", cls=Verb)
+@click.argument("node")
+@data_option
+@config_option
+@yes_option
+@with_app
+def convert(app: App, node: str, data: Path, config: Path | None, yes: bool) -> None:
+    """Make the arbiter a third data node, with the same name and vote.
+
+    The other two voters must be running. A local arbiter is restarted; with --config, restart it
+    yourself. Then run `exctl cluster wait`.
+
+    \b
+    Examples:
+      exctl cluster convert arbiter
+      exctl cluster convert arbiter --config node.toml
+    """
+    from cli.local.member_changes import convert_local, write_conversion
+
+    cluster = _cluster(data, config)
+    kind = _entry(cluster, node).kind
+    if {*cluster.data_names, node} != {*cluster.voters}:
+        _refuse(f"{node} is a {kind} node; name the arbiter")
+    if config is None and kind == "arbiter":
+        _check_dispensable(app, cluster, node, "converting")
+    confirm(f"{node} will keep the log for good, and orders will wait for its disk", node, yes=yes)
+    with file_errors():
+        if config:
+            write_conversion(config, node)
+            _show_own_steps(config, node)
+        else:
+            convert_local(data, node)
+    _show_nodes(app, data, config)
+
+
+def _show_own_steps(path: Path, name: str) -> None:
+    from exchange.config.node_config import load_config
+    from exchange.rpc.access.sealed_secrets import SecretBox
+
+    if (config := load_config(path)).node_name == name:
+        if not (key := SecretBox(config).path).exists():
+            warn(f"copy {key} from a data node, or {name} cannot check signed requests")
+        warn(f"give {name} the data nodes' settings, such as [encryption], and then restart it")
+
+
 def _cluster(data: Path, config: Path | None) -> ClusterConfig:
     from cli.local.cluster_files import is_cluster, read_nodes
     from exchange.config.node_config import load_config
@@ -144,7 +189,9 @@ def _entry(cluster: ClusterConfig, name: str) -> ClusterNode:
     return cluster.node(name)
 
 
-def _check_dispensable(app: App, cluster: ClusterConfig, name: str) -> None:
+def _check_dispensable(
+    app: App, cluster: ClusterConfig, name: str, action: str = "replacing"
+) -> None:
     from cli.inspection.cluster_view import ask_all
 
     if cluster.node(name).kind == "replica":
@@ -157,14 +204,12 @@ def _check_dispensable(app: App, cluster: ClusterConfig, name: str) -> None:
         _refuse(f"{name} is the primary; run `exctl cluster transfer` first")
     for other in cluster.voters if name in cluster.voters else ():
         if other != name and (cluster.api_of(other) in view.errors or other in view.on_probation):
-            _refuse(f"{other} cannot vote now; replacing {name} needs both other voters")
+            _refuse(f"{other} cannot vote now; {action} {name} needs both other voters")
 
 
 def _change(
     app: App, data: Path, config: Path | None, name: str, entry: ClusterNode | None
 ) -> None:
-    from msgspec.structs import asdict
-
     from cli.local.member_changes import change_local, write_entry
 
     with file_errors():
@@ -172,6 +217,12 @@ def _change(
             write_entry(config, name, entry)
         else:
             change_local(data, name, entry)
+    _show_nodes(app, data, config)
+
+
+def _show_nodes(app: App, data: Path, config: Path | None) -> None:
+    from msgspec.structs import asdict
+
     app.output.items("nodes", [asdict(one) for one in _cluster(data, config).nodes])
 
 

@@ -9,6 +9,9 @@ storageClass: ""
 topologyKey: kubernetes.io/hostname
 # The defaults of a new venue. An existing one keeps its edition until `exctl edition set`.
 edition: "0.5"
+# three-copies: n1, n2 and n3 keep the log, and never acknowledge on one copy. arbiter: n1 and n2 keep it.
+# Empty keeps the layout of an existing venue; a new one gets three-copies from edition 0.5.
+layout: ""
 # Files by Secret, without the release's name. Empty expects the Secrets to exist.
 secrets: {}
 # A kubernetes.io/tls Secret for web and FIX, such as one from cert-manager.
@@ -27,6 +30,8 @@ logPercent: 0
 nodes:
   n1: {kind: data, storage: 100Gi, cpu: 2, memory: 4Gi}
   n2: {kind: data, storage: 100Gi, cpu: 2, memory: 4Gi}
+  # Under three-copies, this entry replaces the arbiter, and `nodes.n3` overrides it:
+  # n3: {kind: data, storage: 100Gi, cpu: 2, memory: 4Gi}
   arbiter: {kind: arbiter, storage: 1Gi, cpu: 200m, memory: 512Mi}
   dr: {kind: dr, storage: 100Gi, cpu: 2, memory: 4Gi}
 # Whether the nodes serve OUCH, on port 7201.
@@ -74,7 +79,7 @@ networkPolicy:
   monitoring: [{podSelector: {}}]
 
 # Further shards by name. The nodes above are the home shard, s1. Each shard gets those nodes and the
-# services that run once per shard, named RELEASE-SHARD-NAME. An entry may override `nodes`,
+# services that run once per shard, named RELEASE-SHARD-NAME. An entry may override `layout`, `nodes`,
 # `nodeConfig` and `servicesConfig`, as in {s2: {nodes: {n1: {memory: 8Gi}}}}. With `ownCertificate`,
 # its services listen with SHARD-gateway.pem and .key from the Secret RELEASE-SHARD-gateway.
 shards: {}

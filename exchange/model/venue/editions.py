@@ -164,6 +164,10 @@ DEFAULTS: Final = {
         "a regulatory report that breaks a content rule is refused",
         is_safeguard=True,
     ),
+    "init_layout": Default(
+        _since("0.5", before="arbiter", after="three-copies"),
+        "`exchange init` and the chart make three data nodes, which never acknowledge on one copy",
+    ),
     "paper_single_listing": Default(
         _FROM_04, "a paper venue does not also list a recorded perpetual as a spot market"
     ),
@@ -186,7 +190,7 @@ DEFAULTS: Final = {
 }
 """A key with a dot is TABLE.KEY of services.toml or, for `ouch`, of node.toml."""
 VENUE_KEYS: Final = tuple(
-    key for key in DEFAULTS if not key.startswith(("paper_", "sim_", "backtest_"))
+    key for key in DEFAULTS if not key.startswith(("init_", "paper_", "sim_", "backtest_"))
 )
 """The settings that a running venue follows."""
 

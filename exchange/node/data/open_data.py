@@ -11,12 +11,15 @@ import uuid
 from pathlib import Path
 from typing import Final
 
+from exchange.config.cluster_config import REGISTER_FILE
 from exchange.config.node_config import NodeConfig
 from exchange.model.versions.engine_version import ENGINE_VERSION
 from exchange.model.versions.rules_version import NEWEST_RULES
 from storage.data_directory import DataDirectory
-from storage.errors import ForeignDataError
-from storage.marker import read_marker
+from storage.durable import write_durably
+from storage.errors import DataDirectoryAccessError, ForeignDataError
+from storage.lock import DirectoryLock
+from storage.marker import MARKER_FILE, read_marker
 
 log = logging.getLogger("lockstep.node")
 
@@ -37,6 +40,8 @@ def open_data(config: NodeConfig) -> DataDirectory:
     cluster_id = config.cluster_id
     if not cluster_id and read_marker(path) is None:
         cluster_id = f"lockstep-{uuid.uuid4().hex[:12]}"
+    if config.cluster and config.cluster.kind == "data":
+        _adopt_arbiter_directory(path)
     data = DataDirectory.open(
         path,
         create=True,
@@ -51,6 +56,25 @@ def open_data(config: NodeConfig) -> DataDirectory:
         data.close()
         raise
     return data
+
+
+def _adopt_arbiter_directory(path: Path) -> None:
+    """Let storage create a log beside an arbiter's vote, as it finishes an interrupted creation.
+
+    That would replace any stores, so a directory with a subdirectory is never adopted.
+    """
+    try:
+        if (path / MARKER_FILE).exists() or not (path / REGISTER_FILE).is_file():
+            return
+        lock = DirectoryLock.acquire(path)
+        try:
+            if all(one.is_file() or one.name == "lost+found" for one in path.iterdir()):
+                write_durably(path / f"{MARKER_FILE}.creating", b"")
+                log.warning("%s holds only a vote; adding an empty log", path)
+        finally:
+            lock.release()
+    except OSError as error:
+        raise DataDirectoryAccessError(path, str(error)) from error
 
 
 def has_own_rules(data: DataDirectory) -> bool:

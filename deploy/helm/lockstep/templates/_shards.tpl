@@ -2,6 +2,7 @@
 {{- define "lockstep.shards" -}}
 {{- include "lockstep.completeValues" . }}
 {{- $shards := dict }}
+{{- $layout := include "lockstep.defaultLayout" . }}
 {{- range $name := concat (list "s1") (keys .Values.shards) }}
   {{- $isHome := eq $name "s1" }}
   {{- if not (regexMatch "^[a-z0-9]{1,12}$" $name) }}
@@ -10,6 +11,9 @@
   {{- $own := mergeOverwrite (deepCopy (pick $.Values "nodes" "nodeConfig" "servicesConfig")) (deepCopy (get $.Values.shards $name | default dict)) }}
   {{- $_ := set $own "prefix" ($isHome | ternary "" (print $name "-")) }}
   {{- $_ = set $own "s3" (and $.Values.s3.url ($isHome | ternary $.Values.s3.url (print $.Values.s3.url "/" $name))) }}
+  {{- $given := $own.layout | default ($isHome | ternary $.Values.layout "") }}
+  {{- include "lockstep.applyLayout" (dict "root" $ "own" $own "given" $given "fallback" $layout) }}
+  {{- if $isHome }}{{ $layout = $own.layout }}{{ end }}
   {{- $endpoints := list }}
   {{- range $node, $spec := $own.nodes }}
     {{- if ne $spec.kind "arbiter" }}

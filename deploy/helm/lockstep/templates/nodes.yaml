@@ -22,6 +22,9 @@
   {{- if and $.Values.edition (not $own.prefix) }}
     {{- $_ := set $config "edition" (toString $.Values.edition) }}
   {{- end }}
+  {{- if eq $own.layout "three-copies" }}
+    {{- $_ := set $config.cluster "on_single_copy" "pause" }}
+  {{- end }}
   {{- with $own.s3 }}
     {{- $_ := set $config "retention" (dict "archive_url" (print . "/archive") "archive_endpoint" $.Values.s3.endpoint) }}
   {{- end }}
@@ -40,7 +43,7 @@
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {name: {{ $.Release.Name }}-{{ $tier }}s}
+metadata: {name: {{ $.Release.Name }}-{{ $tier }}s, annotations: {lockstep.exchange/layout: {{ $own.layout }}}}
 spec:
   minAvailable: {{ sub (len $own.nodes) 1 }}
   selector:

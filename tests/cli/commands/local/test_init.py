@@ -23,9 +23,13 @@ from cli.local.config_edits import edited
 from cli.local.ports import can_bind, free_ports
 from cli.security import pki
 from exchange.config import RetentionConfig, load_config
+from exchange.config.cluster_config import REGISTER_FILE
+from exchange.node.data.open_data import open_data
 from exchange.rpc.access.certificate_expiry import shake_hands
 from replication.links.identity import LinkIdentity
 from storage.child import child_environment
+from storage.errors import StorageError
+from storage.marker import MARKER_FILE
 from tests.cli.conftest import run
 from tests.replication.link_desk import Node, settings_of
 from tests.tidy_source import ROOT
@@ -137,6 +141,54 @@ def test_a_shard_shares_the_keys_of_its_venue_or_nothing_is_written():
     for file in Path("prod").glob("*/secrets.key"):
         file.unlink()
     assert "has no secrets.key" in exchange(f"init s3 --hosts {MORE_HOSTS} --shard-of prod", 2)
+
+
+@pytest.mark.parametrize(
+    ("options", "third", "copies", "mode"),
+    [
+        ("--edition 0.5", "n3", 3, "pause"),
+        ("--edition 0.4 --layout three-copies", "n3", 3, "pause"),
+        ("--edition 0.5 --layout arbiter", "arbiter", 2, "continue"),
+        ("--edition 0.4", "arbiter", 2, "continue"),
+        ("", "arbiter", 2, "continue"),
+    ],
+)
+def test_the_edition_selects_the_layout_of_a_venue_and_its_shards(options, third, copies, mode):
+    exchange(f"init prod --hosts a,b,c --services c {options}")
+    exchange("init s2 --hosts d,e,f --shard-of prod")
+    for folder in Path(f"prod/{third}"), Path(f"s2/s2-{third}"):
+        cluster = load_config(folder / "node.toml").cluster
+        assert (len(cluster.data_names), cluster.on_single_copy) == (copies, mode)
+        assert len(list(folder.parent.glob("*/secrets.key"))) == copies
+    services = tomllib.loads(Path("prod/services/services.toml").read_text())
+    assert services["endpoints"].split(",") == ["a:7001", "b:7001", "c:7001"][:copies]
+    assert f"lockstep-node@{third}.service" in Path("prod/install/c.sh").read_text()
+
+
+def test_convert_edits_each_hosts_file_and_names_what_the_arbiter_lacks():
+    def convert(node, host):
+        return run("cluster", "convert", node, "--config", f"prod/{host}/node.toml", "--yes")
+
+    exchange("init prod --hosts a,b,c,d")
+    for wrong in "n2", "dr":
+        assert "name the arbiter" in convert(wrong, "n1").stderr
+    for host in "n1", "arbiter", "arbiter":
+        done = convert("arbiter", host)
+        assert (done.exit_code, "secrets.key" in done.stderr) == (0, host == "arbiter")
+    exchange("config check prod/n1/node.toml prod/arbiter/node.toml")
+    config = load_config(Path("prod/arbiter/node.toml"))
+    assert (config.cluster.kind, config.link_listen) == ("data", "0.0.0.0:7301")
+
+
+def test_a_data_node_that_lost_its_marker_is_not_taken_for_an_arbiter():
+    exchange("init prod --hosts a,b,c")
+    config = load_config(Path("prod/n1/node.toml"))
+    (data := Path(config.data_dir)).mkdir()
+    (data / REGISTER_FILE).write_bytes(b"vote")
+    open_data(config).close()
+    (data / MARKER_FILE).unlink()
+    with pytest.raises(StorageError):
+        open_data(config)
 
 
 def retention_in(folder):
@@ -319,7 +371,7 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
     init, rest = lines.replace(HOSTS, f"localhost,127.0.0.2,127.0.0.3 --port {port}").split("\n", 1)
     with ExitStack() as processes:
         follow(init, processes)
-        for name in "n1", "n2", "arbiter":
+        for name in "n1", "n2", "n3":
             shutil.move(f"prod/{name}", name)
         follow(rest, processes)
         assert run("instrument", "list").stdout.count("continuous") == 500
@@ -334,7 +386,8 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
 
         shutil.copy("n1/secrets.key", "prod")
         Path("services.toml").write_text(
-            f'endpoints = "localhost:{port},127.0.0.2:{port}"\ndata_dir = "services"\n[cluster]\n'
+            f'endpoints = "localhost:{port},127.0.0.2:{port},127.0.0.3:{port}"\n'
+            'data_dir = "services"\n[cluster]\n'
             'ca_file = "prod/pki/ca.pem"\ncertificate_file = "prod/pki/services.pem"\n'
             'key_file = "prod/pki/services.key"\n'
         )
