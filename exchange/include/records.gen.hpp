@@ -92,6 +92,7 @@ inline constexpr std::string_view kDividingEditions[] = {R"("0.4")", R"("0.5")"}
 inline constexpr std::string_view kOneBandEditions[] = {R"("0.5")"};
 inline constexpr std::string_view kCollectingEditions[] = {R"("0.5")"};
 inline constexpr std::string_view kLuldPlanEditions[] = {R"("0.5")"};
+inline constexpr std::string_view kNasdaqReplaceEditions[] = {R"("0.5")"};
 inline constexpr std::string_view kShardMap = "shard.map", kSubAccounts = "auth.sub_accounts", kInherited = "auth.inherited_stops";
 
 namespace Side {

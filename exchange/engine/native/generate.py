@@ -50,6 +50,7 @@ from exchange.model.venue.editions import (
     COLLECTING_EDITIONS,
     DIVIDING_EDITIONS,
     LULD_PLAN_EDITIONS,
+    NASDAQ_REPLACE_EDITIONS,
     ONE_BAND_EDITIONS,
     PROTECTING_EDITIONS,
 )
@@ -163,6 +164,7 @@ _EDITION_LISTS = {
     "kOneBandEditions": ONE_BAND_EDITIONS,
     "kCollectingEditions": COLLECTING_EDITIONS,
     "kLuldPlanEditions": LULD_PLAN_EDITIONS,
+    "kNasdaqReplaceEditions": NASDAQ_REPLACE_EDITIONS,
 }
 _DURATIONS = {
     "kLateNamesNs": LATE_NAMES_NS,

@@ -58,6 +58,12 @@ def refusal_of(
     return None
 
 
+def is_invalid(replace: bytes) -> bool:
+    """Whether a Replace has a value that no order could have."""
+    *_, shares, price, _, display, min_qty = m.REPLACE.unpack(replace)
+    return not (shares and price and display in m.DISPLAYS and min_qty <= shares)
+
+
 def is_valid_size(shares: int, order: OrderState, listed: Instrument | None) -> bool:
     """Checked first, since a reduction that the engine rejects uses up the id of the next one."""
     return not listed or not (

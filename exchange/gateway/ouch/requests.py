@@ -14,7 +14,8 @@ from exchange.errors import ClientFault
 from exchange.feeds.readers.soupbintcp import SoupError, quoted
 from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.ouch import messages as m
-from exchange.gateway.ouch.changes import Refusal, Shape, shape_of, time_in_force
+from exchange.gateway.ouch.changes import Refusal, Shape, is_invalid, shape_of, time_in_force
+from exchange.gateway.ouch.shared_tokens import SHARED
 from exchange.gateway.ouch.templates import Templates
 from exchange.model.command import (
     CancelOrder,
@@ -27,6 +28,7 @@ from exchange.model.enums import OrderFlag, OrdType, TimeInForce
 from exchange.model.notation.nasdaq_limits import PRICE_UNIT, price_refusal
 from exchange.model.orders.terms import NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.model.units import NS_PER_S
+from exchange.model.venue.editions import default_of
 from exchange.model.wire.codec import encode_command
 from exchange.native.topics import CODEC
 
@@ -141,10 +143,17 @@ class Requests:
         return encode_command(change, self.session_id)
 
     def refuse(self, message: bytes, refusal: Refusal, order_id: int = 0) -> bytes:
-        """The record of a replace that the engine rejects, and whose id says what to answer."""
+        """The record of a replace that the engine rejects, and whose id says what to answer.
+
+        Under `nasdaq_replace` an invalid Replace keeps its plain id, so the engine cancels.
+        """
         port, token = self._port, message[1 : 1 + m.TOKEN_BYTES]
         if message[:1] == b"U":
-            new_id = f"{port.prefix}{m.REPLACE.unpack(message)[1].decode()}J{refusal.code}"
+            new_token = m.REPLACE.unpack(message)[1]
+            new_id = f"{port.prefix}{new_token.decode()}J{refusal.code}"
+            cancels = refusal.text != SHARED and is_invalid(message)
+            if cancels and default_of(self._directory.edition, "nasdaq_replace"):
+                new_id = port.id_of(new_token)
         else:
             new_id = port.reduced_id(token, "I", zlib.crc32(message))
         change = ReplaceOrder(port.member_id, order_id, -1, 0, new_id, self.present_id(token))

@@ -66,6 +66,8 @@ def reject_request(
     command: CancelOrder | ReplaceOrder,
     origin: Origin,
     refusal: tuple[int, Order | None],
+    *,
+    uses_id: bool = True,
 ) -> None:
     """Refuse a cancel or replace for a reason; the order, where it is known, stays as it is."""
     reason, order = refusal
@@ -87,8 +89,9 @@ def reject_request(
         reason = R.SYMBOL_MOVED
     if isinstance(command, ReplaceOrder):
         count_rejection(state, command.member_id, order.account_id if order else 0, reason)
-    outcome = (EventKind.CANCEL_REJECTED, reason)
-    remember(state, key, origin, outcome, order_id=order_id, orig_cl_ord_id=orig)
+    if uses_id:
+        outcome = (EventKind.CANCEL_REJECTED, reason)
+        remember(state, key, origin, outcome, order_id=order_id, orig_cl_ord_id=orig)
     out.emit(
         CancelRejected(
             reason,

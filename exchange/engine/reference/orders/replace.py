@@ -20,7 +20,7 @@ place in the queue; everything else loses it: the order leaves its place and com
 waiting stop or an incoming order, and may trade at once, STP included. Its order_id stays, and with
 it its place among stops, pegs and all-or-none orders (R4.6-R4.8). `order_qty <= cum_qty` cancels
 what is open (REPLACED_TO_CUM_QTY); the order takes no new terms and keeps its cl_ord_id. The order
-stays with the session that entered it.
+stays with the session that entered it. `ouch_replace.py` has the exceptions for OUCH.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.order_entry import entry_phase, is_firm
 from exchange.engine.reference.control.phase_table import NOT_REFUSED, refuse_replace_in
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.orders.cancel import find_order, refuse_target, reject_request
+from exchange.engine.reference.orders.cancel import find_order, refuse_target
 from exchange.engine.reference.orders.conversion import (
     convert,
     converted,
@@ -46,6 +46,7 @@ from exchange.engine.reference.orders.conversion import (
 from exchange.engine.reference.orders.entry_rules import refuse_reentry
 from exchange.engine.reference.orders.identity import key_of, scoped
 from exchange.engine.reference.orders.incoming import enter, price_beside
+from exchange.engine.reference.orders.ouch_replace import is_ouch_replace, reject_replace
 from exchange.engine.reference.orders.protection import Offer, refuse_by_price
 from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel
@@ -70,7 +71,7 @@ from exchange.engine.reference.perpetuals.order_checks import Ticket, refuse_tic
 from exchange.engine.reference.risk.entry_bands import breaks_static_band
 from exchange.engine.reference.risk.pre_trade import Asked, refuse_replace
 from exchange.engine.reference.risk.price_protection import reach_of
-from exchange.engine.reference.risk.rate import take_token
+from exchange.engine.reference.risk.rate import is_rate_exceeded, take_token
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours, is_parked
 from exchange.model.command import NewOrder, ReplaceOrder, ReplaceOrderWithTerms
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, OrdType, Standing, TimeInForce
@@ -88,7 +89,7 @@ _POST_ONLY = OrderFlag.POST_ONLY.value | _REPRICE
 
 
 class Change(NamedTuple):
-    """A replace and what the order would be after it."""
+    """A replace and what the order would be after it. `requeues`: even on the same terms."""
 
     command: ReplaceOrder
     changed: ChangedTerms
@@ -96,6 +97,7 @@ class Change(NamedTuple):
     order_qty: int
     price: int
     terms: OrderTerms
+    requeues: bool = False
 
     @property
     def new(self) -> NewOrder | None:
@@ -123,7 +125,7 @@ class Change(NamedTuple):
 
     def is_reduction(self) -> bool:
         """Whether it does nothing but lower the quantity."""
-        return self.keeps_terms() and self.order_qty < self.order.order_qty
+        return self.keeps_terms() and self.order_qty < self.order.order_qty and not self.requeues
 
 
 def replace_order(state: State, out: Emitter, command: ReplaceOrder, origin: Origin) -> None:
@@ -147,7 +149,7 @@ def _replace_order(
     order = find_order(state, command)
     reason = _refuse_request(state, command, origin.session_id, order)
     if reason or order is None:
-        reject_request(state, out, command, origin, (reason, order))
+        reject_replace(state, out, command, origin, (reason, order))
         return
     order_qty = command.order_qty or order.order_qty
     listing = state.listings[order.instrument_id]
@@ -155,9 +157,11 @@ def _replace_order(
     change = Change(command, changed, order, order_qty, command.price or order.price, terms)
     if (new := change.new) and new.ord_type != order.ord_type:
         change = change._replace(price=new.price, terms=retyped_terms(order, terms, changed))
+    if order.cum_qty < order_qty <= order.order_qty and is_ouch_replace(state, command):
+        change = change._replace(requeues=change.keeps_terms())
     reason = _refuse_change(state, change, origin.session_id)
     if reason:
-        reject_request(state, out, command, origin, (reason, order))
+        reject_replace(state, out, command, origin, (reason, order))
         return
     key = key_of(command)
     orig = command.orig_cl_ord_id
@@ -290,16 +294,25 @@ def _refuse_change(state: State, change: Change, session_id: int) -> int:
             state, order, Asked(order_qty, change.price, change.terms), session_id, new
         )
         or _refuse_by_mark(state, listing, change)
+        or _refuse_unchanged(state, change, session_id)
     )
     if reason:
         return reason
-    if change.keeps_terms() and order_qty == order.order_qty and not _ends_following(state, change):
-        return R.NOTHING_TO_REPLACE
     if state.knows_id(*key_of(change.command)):
         return R.DUPLICATE_CL_ORD_ID
     if _would_take(state, listing, change):
         return R.POST_ONLY_WOULD_TAKE
     return NOT_REFUSED
+
+
+def _refuse_unchanged(state: State, change: Change, session_id: int) -> int:
+    order = change.order
+    if change.order_qty != order.order_qty or not change.keeps_terms():
+        return NOT_REFUSED
+    if not change.requeues:
+        return NOT_REFUSED if _ends_following(state, change) else R.NOTHING_TO_REPLACE
+    is_too_fast = is_rate_exceeded(state, order.account_id, session_id)
+    return R.ORDER_RATE_EXCEEDED if is_too_fast else NOT_REFUSED
 
 
 def _refuse_by_mark(state: State, listing: Listing, change: Change) -> int:

@@ -44,7 +44,7 @@ CASES = [
     ("U", "shares", 20, APPLIED),
     ("U", "price", 97_0000, APPLIED),
     ("U", "tif", 600, APPLIED),
-    *(("U", "display", code, REJECTED) for code in "NP?"),
+    *(("U", "display", code, REJECTED) for code in "NP"),
     ("U", "iso", "Y", HARMLESS),
     ("U", "min_qty", 5, REJECTED),
     ("X", "shares", 5, APPLIED),

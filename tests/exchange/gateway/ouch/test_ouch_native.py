@@ -157,7 +157,7 @@ async def test_a_malformed_packet_ends_only_its_session(start, junk):
 
 
 async def test_another_members_ids_do_not_take_a_session_off_the_loop(start):
-    v = await start()
+    v = await start(edition="0.4")  # which rejects an invalid Replace
     alice, bob = await warm(v), await warm(v, "bob")
     await lent(v, alice, bob)
     first, second, third = (f"ouch:alice:{number}" for number in range(3))
@@ -269,7 +269,8 @@ async def trade(v, rounds):
 async def test_both_paths_give_the_same_messages(start, rounds, strict):
     found = {}
     for path in ("native", "python"):
-        v = await start(folder=path, node={"order_path": path, **ANY_RATE}, strict=strict)
+        node = {"order_path": path, "engine": "reference" if path == "python" else "native"}
+        v = await start(folder=path, node=node | ANY_RATE, strict=strict)
         found[path] = await trade(v, rounds)
 
     assert found["native"] == found["python"]

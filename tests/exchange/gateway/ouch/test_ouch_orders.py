@@ -37,7 +37,11 @@ async def test_the_life_of_an_order_and_its_replay_after_a_restart(start, codec,
     assert await alice.next() == ("E", "a 1", 30, 100_0000, "A", 1)
     changed = await alice.ask(replace("a 1", "a2", 90, 99_5000))
     assert (changed.token, changed.previous, changed.shares) == ("a2", "a 1", 60)
-    assert await alice.ask(replace("a2", "a3", 90, 0)) == ("J", "a3", "X")
+    price, code = (0, "X") if edition == "0.3" else (99_5000, "D")
+    alice.reads_on = True
+    assert await alice.ask(replace("a2", "a3", 90, price, display="N")) == ("J", "a3", code)
+    alice.reads_on = False
+    alice.debug.clear()
     alice.send(cancel("a2", 95), cancel("a2", 80), cancel("a2", 80), modify("a2", "B", 70))
     assert await alice.take(2) == [("C", "a2", 10, "U"), ("M", "a2", "B", 40)]
     await v.admin.correct_trade(1, "error", qty=20)

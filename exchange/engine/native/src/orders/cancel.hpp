@@ -33,7 +33,7 @@ template <class Command>
 }
 template <class Command>
 void reject_request(State& s, Emitter& out, const Command& c, const Origin& origin, Reason reason,
-                    Order* o, bool is_replace) {
+                    Order* o, bool is_replace, bool uses_id = true) {
   CancelRejected e{static_cast<uint16_t>(reason), is_replace, 0, c.member_id, 0, 0, c.cl_ord_id,
                    c.orig_cl_ord_id, "", c.id_scope, c.account_id};
   auto about = [&](uint64_t order_id, const auto& order) {
@@ -51,8 +51,7 @@ void reject_request(State& s, Emitter& out, const Command& c, const Origin& orig
     if (reason == R::UNKNOWN_ORDER_) e.reason = R::TOO_LATE_;
   }
   if (s.is_moved(e.instrument_id)) e.reason = R::SYMBOL_MOVED_;
-  remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id,
-           nullptr);
+  if (uses_id) remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id, nullptr);
   if (is_replace) count_rejection(s, c.member_id, o ? o->account_id : 0, e.reason);
   std::string detail = is_replace ? explain(s, e.reason) : "";
   e.detail = detail;

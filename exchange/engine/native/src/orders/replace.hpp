@@ -4,6 +4,7 @@
 #include "orders/cancel.hpp"
 #include "orders/changed_terms.hpp"
 #include "orders/conversion.hpp"
+#include "orders/ouch_replace.hpp"
 
 namespace lockstep {
 
@@ -15,11 +16,12 @@ struct Replacement {
   OrderTerms terms;
   const NewOrder* converted = nullptr;  // the order with its new type, time in force or expiry
   bool changes_terms = false;           // those, or `terms`
+  bool requeues = false;                // even on the same terms
 
   bool is_retyped() const { return converted && converted->ord_type != order->ord_type; }
   bool waits() const { return order->is_waiting && (!converted || is_stop(converted->ord_type)); }
   bool keeps_terms() const { return price == order->price && !changes_terms; }
-  bool is_reduction() const { return keeps_terms() && order_qty < order->order_qty; }
+  bool is_reduction() const { return keeps_terms() && order_qty < order->order_qty && !requeues; }
   bool names_prices() const {
     return command.price || changed.stop_price || changed.trail || changed.peg_offset || changed.peg_limit;
   }
@@ -117,7 +119,11 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
   if (Reason why = refuse_replace(s, r.order, r.order_qty, r.price, r.terms, origin.session_id, r.converted))
     return why;
   if (Reason why = l.needs_price_checks(r.order->side, r.price) ? refuse_by_mark(s, l, r) : 0) return why;
-  if (r.keeps_terms() && r.order_qty == r.order->order_qty && !ends_following(s, r)) return R::NOTHING_TO_REPLACE_;
+  if (r.keeps_terms() && r.order_qty == r.order->order_qty) {
+    if (!r.requeues && !ends_following(s, r)) return R::NOTHING_TO_REPLACE_;
+    if (r.requeues && is_rate_exceeded(s, r.order->member_id, r.order->account_id, origin.session_id))
+      return R::ORDER_RATE_EXCEEDED_;
+  }
   if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
   return replaced_would_take(s, l, r) ? R::POST_ONLY_WOULD_TAKE_ : 0;
 }
@@ -127,7 +133,7 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
   if (answer_repeat(s, out, c, origin)) return;
   Order* o = find_order(s, c);
   if (Reason reason = refuse_replace_request(s, c, origin.session_id, o))
-    return reject_request(s, out, c, origin, reason, o, true);
+    return reject_replace(s, out, c, origin, reason, o);
   Listing& l = *s.listing(o->instrument_id);
   Replacement r{c, changed, o, c.order_qty ? c.order_qty : o->order_qty,
                 c.price ? c.price : o->price, o->terms()};
@@ -138,8 +144,9 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
     if (r.is_retyped()) r.price = as_new->price, retype_terms(o, r.terms, changed);
     r.changes_terms = r.converted || r.terms != o->terms();
   }
+  r.requeues = r.keeps_terms() && o->cum_qty < r.order_qty && r.order_qty <= o->order_qty && is_ouch_replace(s, c);
   if (Reason reason = refuse_change(s, l, r, origin))
-    return reject_request(s, out, c, origin, reason, o, true);
+    return reject_replace(s, out, c, origin, reason, o);
   if (r.order_qty <= o->cum_qty) {
     remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REPLACED_TO_CUM_QTY_, o->order_id,
              c.orig_cl_ord_id, nullptr);
