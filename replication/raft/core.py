@@ -194,11 +194,19 @@ class RaftCore:
     def problems(self) -> list[str]:
         """What an operator should look at."""
         found = [problem for _, problem in sorted(self._transport.peers.problems.items())]
-        if self._journal.is_on_probation:
+        own = [self._settings.node] if self._journal.is_on_probation else []
+        lost = sorted([*own, *self._transport.peers.on_probation])
+        if len(lost) > 1 and self.age_s() > FALLBACK_S:
+            found.append(
+                f"{' and '.join(lost)} have lost their register journals, and only they may have "
+                "held the last change, so no leader is elected. Stop all three voters, move "
+                "register.log away on each, and start them together: the longest order log leads"
+            )
+        elif own:
             found.append(
                 "this voter's register journal is new or an old copy, and the others remember more "
-                "(its disk was emptied, replaced or restored): it has no vote before it met both "
-                "and is level"
+                "(its disk was damaged, emptied, replaced or restored): it has no vote before it "
+                "met both and is level"
             )
         if self._journal.is_filling_up:
             what = "full: no change is possible" if self._journal.is_full else "nearly full"

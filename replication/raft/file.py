@@ -2,16 +2,24 @@
 
 System calls and nothing else; what the bytes mean is `journal.py`. After an error of `append` or
 `replace` the file may hold a part; the journal then stops, and the next start finds the torn end.
+
+Every byte is written twice, to the file and to a mirror beside it. Peers can restore one voter, but
+not two at once, since those two may have been the majority of a commit.
 """
 
 from __future__ import annotations
 
+import errno
 import os
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Protocol
+from typing import Final, Protocol, runtime_checkable
 
 from storage.durable import fsync_directory, write_durably
 from storage.platform import flush_data
+
+MIRROR: Final = ".mirror"
+DAMAGED: Final = ".damaged"
 
 
 class JournalFile(Protocol):
@@ -34,13 +42,45 @@ class JournalFile(Protocol):
         """Close the file."""
 
 
+@runtime_checkable
+class MirroredFile(JournalFile, Protocol):
+    """A journal file that can be repaired. `append` and `replace` write both copies."""
+
+    def read_mirror(self) -> bytes:
+        """Read the second copy; empty if there is none."""
+
+    def set_aside(self, content: bytes) -> None:
+        """Keep damaged content for inspection, in place of any that was kept before."""
+
+
+def read_stored(path: Path) -> bytes:
+    """A file's content, bypassing the page cache where possible. Raises OSError.
+
+    A missing file is empty. One with an unreadable sector reads as zeros, and so as damaged.
+    """
+    try:
+        with path.open("rb") as file:
+            if hasattr(os, "posix_fadvise"):
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            return file.read()
+    except FileNotFoundError:
+        return b""
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+        return bytes(path.stat().st_size)
+
+
 class DiskFile:
-    """A file on disk. Raises OSError when it cannot be opened."""
+    """A `MirroredFile` on disk. Raises OSError when it cannot be opened."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
-        is_new = not path.exists()
-        self._fd = self._opened()
+        self._path, self._mirror = path, Path(f"{path}{MIRROR}")
+        self._flusher = ThreadPoolExecutor(1, "register-flush")
+        self._fds: list[int] = []
+        if is_new := not path.exists():  # removing the file discards the journal
+            self._mirror.unlink(missing_ok=True)
+        self._open()
         if is_new:
             fsync_directory(path.parent)
 
@@ -51,26 +91,44 @@ class DiskFile:
 
     def read(self) -> bytes:
         """Read the whole file."""
-        return self._path.read_bytes()
+        return read_stored(self._path)
+
+    def read_mirror(self) -> bytes:
+        """Read the whole mirror."""
+        return read_stored(self._mirror)
+
+    def set_aside(self, content: bytes) -> None:
+        """Store damaged content beside the file."""
+        write_durably(Path(f"{self._path}{DAMAGED}"), content)
 
     def append(self, data: bytes) -> None:
-        """Append and flush to disk."""
-        view = memoryview(data)
-        while view:
-            view = view[os.write(self._fd, view) :]
-        flush_data(self._fd)
+        """Append to both copies, and flush them in parallel so that a slow disk counts once."""
+        for fd in self._fds:
+            view = memoryview(data)
+            while view:
+                view = view[os.write(fd, view) :]
+        own, mirror = self._fds
+        flushed = self._flusher.submit(flush_data, mirror)
+        flush_data(own)
+        flushed.result()
 
     def replace(self, content: bytes) -> None:
-        """Replace the content atomically and durably, then reopen the file."""
+        """Replace each copy atomically and durably, then reopen them."""
         write_durably(self._path, content)
-        os.close(self._fd)
-        self._fd = self._opened()
+        write_durably(self._mirror, content)
+        self._close_descriptors()
+        self._open()
 
     def close(self) -> None:
-        """Close the descriptor; idempotent."""
-        if self._fd >= 0:
-            os.close(self._fd)
-            self._fd = -1
+        """Close both copies; idempotent."""
+        self._flusher.shutdown()
+        self._close_descriptors()
 
-    def _opened(self) -> int:
-        return os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o600)
+    def _open(self) -> None:
+        flags = os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
+        for path in (self._path, self._mirror):
+            self._fds.append(os.open(path, flags, 0o600))
+
+    def _close_descriptors(self) -> None:
+        while self._fds:
+            os.close(self._fds.pop())

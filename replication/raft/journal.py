@@ -8,6 +8,9 @@ the entries that replace the cut ones are atomic. Whoever sends a message calls 
 is group commit too. The commit index is not kept: Raft finds it again, and a kept one that is
 ahead of the entries is a false acknowledgement (E6).
 
+Damage is repaired from memory while the voter runs (`scrub`), and from the mirror at a start. If
+both copies lack a batch, the voter starts empty and on probation (`peers.py`).
+
 Growth: dead records (old terms, cut entries) are dropped by rewriting the file when it is
 REWRITE_FACTOR times its live content. Live entries are never dropped while the register runs: at
 ENTRIES_MAX new changes are refused (`is_full`), long after `is_filling_up` was reported.
@@ -15,12 +18,14 @@ ENTRIES_MAX new changes are refused (`is_full`), long after `is_filling_up` was 
 
 from __future__ import annotations
 
+import logging
 import secrets
+from pathlib import Path
 from typing import Any, Final, overload
 
 from pysyncobj.journal import Journal
 
-from replication.raft.file import JournalFile
+from replication.raft.file import DAMAGED, MIRROR, JournalFile, MirroredFile, read_stored
 from replication.raft.records import (
     ENTRY,
     HARD_STATE,
@@ -41,8 +46,12 @@ from replication.raft.records import (
     pack_seen,
     pack_truncate,
     records_of,
+    repaired,
 )
 from replication.register import RegisterError
+from storage.format import crc32c, crc32c_extend
+
+log = logging.getLogger("lockstep.register")
 
 Entry = tuple[bytes, int, int]
 """Command, index, term: the order that pysyncobj wants."""
@@ -69,13 +78,28 @@ class RaftHalted(RegisterError):
 
 
 class JournalRefused(RegisterError):
-    """The journal is damaged, or belongs to somebody else; the voter does not start."""
+    """The journal cannot be used, or belongs to somebody else; the voter does not start."""
+
+
+def check_journal(path: Path) -> str:
+    """The damage in a journal or its mirror; "" if there is none. Raises OSError.
+
+    It only reads, and is safe beside a running voter.
+    """
+    for copy in (path, Path(f"{path}{MIRROR}")):
+        try:
+            for body in batches(read_stored(copy))[0]:
+                list(records_of(body))
+        except RecordError as error:
+            return f"{copy}: {error}"
+    return ""
 
 
 class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
     """Entries in memory, all changes on disk after `sync`. One thread.
 
-    Raises JournalRefused for a journal that is damaged or of another node or cluster, OSError.
+    Raises JournalRefused for a journal of another node, cluster or format, and for a damaged one
+    that is no `MirroredFile`. Raises OSError.
     """
 
     def __init__(
@@ -92,14 +116,13 @@ class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
         self._untold_seen: set[str] = set()
         self._pending = bytearray()
         self._batch_number = 0
-        self._file_bytes = 0
+        self._file_bytes = self._file_crc = 0
         self.store_id = 0
         self.standing = FRESH
         self.applied_index = 0
         self.halted = ""
-        content = file.read()
         try:
-            self._load(content)
+            self._load()
         except RecordError as error:
             raise JournalRefused(
                 f"{file.name}: {error}. A voter that forgot its vote could elect two leaders, so "
@@ -242,10 +265,20 @@ class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
         self._pending.clear()
         self._batch_number += 1
         self._file_bytes += len(batch)
+        self._file_crc = crc32c_extend(self._file_crc, batch)
         if self._file_bytes > REWRITE_BYTES_MIN and (
             self._file_bytes > REWRITE_FACTOR * len(self._live())
         ):
             self._rewrite()
+
+    def scrub(self) -> None:
+        """Rewrite the file from memory if it is not as written. Raises RaftHalted, OSError."""
+        self.sync()
+        for content in self._copies():
+            if (len(content), crc32c(content)) != (self._file_bytes, self._file_crc):
+                self._set_aside(content, "it has changed on disk, and is rewritten from memory")
+                self._rewrite()
+                return
 
     def halt(self, why: str) -> RaftHalted:
         """Stop all writing and sending permanently; return the error to raise."""
@@ -262,7 +295,7 @@ class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
         self._pending.clear()
         self._untold_seen.clear()
         self._batch_number = 1
-        self._file_bytes = len(content)
+        self._file_bytes, self._file_crc = len(content), crc32c(content)
 
     def _live(self) -> bytes:
         records = [pack_identity(self.store_id, self._cluster, self._node)]
@@ -273,17 +306,43 @@ class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
         records += [pack_entry(index, term, command) for command, index, term in self._entries]
         return b"".join(records)
 
-    def _load(self, content: bytes) -> None:
-        found, end = batches(content)
+    def _copies(self) -> tuple[bytes, bytes]:
+        file, content = self._file, self._file.read()
+        return content, file.read_mirror() if isinstance(file, MirroredFile) else content
+
+    def _set_aside(self, content: bytes, what: str) -> None:
+        name = self._file.name
+        log.warning("%s: %s. Check the disk; the old content is in %s", name, what, name + DAMAGED)
+        if isinstance(self._file, MirroredFile):
+            self._file.set_aside(content)
+
+    def _load(self) -> None:
+        content, mirror = self._copies()
+        whole, damage = repaired(content, mirror)
+        if damage and not isinstance(self._file, MirroredFile):
+            raise RecordError(damage)
+        found, end = batches(whole)
         for body in found:
             for kind, fields in records_of(body):
                 self._take(kind, fields)
-        if content and not self.store_id:
+        if damage:
+            self._set_aside(content, f"{damage}; this voter recovers from the other two")
+            self._start_over()
+            return
+        if found and not self.store_id:
             raise RecordError("there is no identity in it")
-        self._batch_number, self._file_bytes = len(found), end
+        if not whole.startswith(content[:end]):
+            self._set_aside(content, "it is damaged, and is repaired from its mirror")
+        self._batch_number, self._file_bytes, self._file_crc = len(found), end, crc32c(whole)
         dead = REWRITE_FACTOR * len(self._live())
-        if found and (end < len(content) or end > max(dead, REWRITE_BYTES_MIN)):
+        if found and (not content == mirror == whole or end > max(dead, REWRITE_BYTES_MIN)):
             self._rewrite()
+
+    def _start_over(self) -> None:
+        """Become a new store without a vote. The peers' ids still expose an emptied disk."""
+        self._entries.clear()
+        self._seen.clear()
+        self.store_id, self.standing = 0, ON_PROBATION
 
     def _take(self, kind: int, fields: Any) -> None:
         if (kind == IDENTITY) == bool(self.store_id):

@@ -8,7 +8,8 @@ probation: it accepts entries but neither votes nor stands until it holds everyt
 It accepts no entries until both peers have greeted it and it has adopted their newest term. It may
 have voted in that term, and must not form a majority with an older leader. Peers record the new id
 only once its greeting shows that probation is durable, since a crash could otherwise erase that. So
-a voter that lost state never elects a leader, and if too many did, none is elected.
+a voter that lost state never elects a leader, and if too many did, none is elected. The term
+of a peer that is on probation too does not count: the two may have elected a leader and forgotten.
 
 A journal restored from an old copy keeps its id. To detect that, voters also record each peer's
 newest term and its log position in that term. A voter that is behind this record goes on probation
@@ -35,6 +36,7 @@ class RaftPeers:
     Attributes:
         own_boot: this process's boot id.
         problems: a message for the operator, by peer.
+        on_probation: the peers whose last greeting said so.
     """
 
     def __init__(self, journal: RaftJournal, *, voters: tuple[str, ...], boot: int) -> None:
@@ -42,6 +44,7 @@ class RaftPeers:
         self._voters = tuple(sorted(voters))
         self.own_boot = boot
         self.problems: dict[str, str] = {}
+        self.on_probation: set[str] = set()
         self._boots: dict[str, int] = {}
         self._terms: dict[str, int] = {}
         self._told: dict[str, int] = {}  # own standing in the last greeting
@@ -94,8 +97,8 @@ class RaftPeers:
             self._journal.see(peer, *told)
 
     def newest_term(self) -> int | None:
-        """The newest term among all others, once each of them greeted this process; else None."""
-        if len(self._terms) < len(self._voters) - 1:
+        """The newest term among all others, once each has greeted with a vote; else None."""
+        if self.on_probation or len(self._terms) < len(self._voters) - 1:
             return None
         return max(self._terms.values())
 
@@ -134,4 +137,7 @@ class RaftPeers:
         self.problems.pop(peer, None)
         self._boots[peer] = greeting.boot
         self._terms[peer] = greeting.term
+        self.on_probation.discard(peer)
+        if greeting.standing == ON_PROBATION:
+            self.on_probation.add(peer)
         return True

@@ -27,9 +27,9 @@ Record: u8 kind, then
 Text: u16 length, UTF-8.
 
 Damage. Only the last batch can be torn by a crash, and it was not relied on by anybody: nothing is
-sent before `sync` returns. A last batch counts as torn when the file ends inside it, or holds only
-zeros from its header on. Every other difference is corruption: terms and votes may be lost with
-it, so the journal is refused.
+sent before `sync` returns. It counts as torn only if the file ends inside it, because a flush also
+makes the file's length durable. Every other difference is damage, zeros at the end included: votes
+and committed entries may have been there.
 """
 
 from __future__ import annotations
@@ -112,24 +112,54 @@ def batches(content: bytes) -> tuple[list[bytes], int]:
     """
     found: list[bytes] = []
     begin = 0
-    while begin < len(content):
-        if len(content) - begin < BATCH_HEADER_BYTES or not any(content[begin:]):
-            break
+    while batch := _batch_at(content, begin, len(found)):
+        found.append(batch[BATCH_HEADER_BYTES:])
+        begin += len(batch)
+    return found, begin
+
+
+def repaired(content: bytes, mirror: bytes) -> tuple[bytes, str]:
+    """The leading batches that either copy has, and the damage that ends them, if any.
+
+    The mirror never proves where the journal ends: releases up to 0.4.0 do not keep it up to date.
+    """
+    whole, number = bytearray(), 0
+    while True:
+        own, damage = _batch_or_damage(content, len(whole), number)
+        other, mirror_damage = _batch_or_damage(mirror, len(whole), number)
+        if own and other and own != other:  # the mirror of an earlier file
+            return repaired(content, b"")
+        if not (own or other):
+            is_cut_short = len(content) < max(len(whole), 1)
+            return bytes(whole), mirror_damage if is_cut_short else damage
+        whole += own or other
+        number += 1
+
+
+def _batch_or_damage(content: bytes, begin: int, number: int) -> tuple[bytes, str]:
+    try:
+        return _batch_at(content, begin, number), ""
+    except RecordError as error:
+        return b"", str(error)
+
+
+def _batch_at(content: bytes, begin: int, expected: int) -> bytes:
+    """A batch with its header; empty if the file ends before it does. Raises RecordError."""
+    end = begin + BATCH_HEADER_BYTES
+    if end <= len(content):
         length, crc, number = _BATCH_FIRST.unpack_from(content, begin)
         (header_crc,) = _U32.unpack_from(content, begin + _BATCH_FIRST.size)
         if header_crc != crc32c(content[begin : begin + _BATCH_FIRST.size]):
-            raise RecordError(f"batch {len(found)} at byte {begin}: header checksum is wrong")
-        if number != len(found) or length > BATCH_BYTES_MAX:
-            raise RecordError(f"batch {len(found)} at byte {begin}: it says it is batch {number}")
-        end = begin + BATCH_HEADER_BYTES + length
-        if end > len(content):
-            break
-        records = content[begin + BATCH_HEADER_BYTES : end]
-        if crc32c(records) != crc:
-            raise RecordError(f"batch {number} at byte {begin}: checksum is wrong")
-        found.append(records)
-        begin = end
-    return found, begin
+            raise RecordError(f"batch {expected} at byte {begin}: header checksum is wrong")
+        if number != expected or length > BATCH_BYTES_MAX:
+            raise RecordError(f"batch {expected} at byte {begin}: it says it is batch {number}")
+        if end + length <= len(content):
+            if crc32c(content[end : end + length]) != crc:
+                raise RecordError(f"batch {number} at byte {begin}: checksum is wrong")
+            return content[begin : end + length]
+    if content and not expected:  # it is written atomically
+        raise RecordError("the file ends inside its first batch")
+    return b""
 
 
 def records_of(body: bytes) -> Iterator[tuple[int, Fields]]:

@@ -63,6 +63,9 @@ SUBMIT_AGAIN_S: Final = 0.1
 HEALTHY_S: Final = 0.6
 """The register is healthy, as a lease requires, if a leader was heard within this time."""
 
+SCRUB_S: Final = 60.0
+"""How often a voter compares its journal on disk with what it wrote."""
+
 INBOX_MAX: Final = 20_000
 """Frames and calls that wait for the register's thread; Raft sends again what is dropped."""
 
@@ -141,6 +144,7 @@ class RaftRegister:
         self._wake = threading.Condition()
         self._queue: collections.deque[_Proposal] = collections.deque()
         self._number = 0
+        self._scrubbed_s = time.monotonic()
         self._is_asked = False  # since the register's thread last looked
         self._halted = ""
         self._status = RegisterStatus(healthy=False, voters=len(settings.voters), leader="")
@@ -307,6 +311,9 @@ class RaftRegister:
         self._core.tick()
         self._tell()
         self._report()
+        if time.monotonic() - self._scrubbed_s >= SCRUB_S:
+            self._journal.scrub()
+            self._scrubbed_s = time.monotonic()
 
     def _submit(self) -> None:
         now = time.monotonic()

@@ -194,8 +194,8 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
     def _on_greeting(self, peer: str, greeting: Greeting) -> None:
         self.on_down(peer)
         if self.peers.admit(peer, greeting):
-            if self._journal.is_on_probation and not self.peers.told_probation(peer):
-                self.on_up(peer)  # greet again, now announcing probation
+            if self._journal.is_on_probation != self.peers.told_probation(peer):
+                self.on_up(peer)  # greet again, with the present standing
             newest = self.peers.newest_term()
             if self._journal.is_on_probation and newest is not None:
                 self.pass_term(newest)
@@ -360,6 +360,8 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
             self._raft._SyncObj__setCurrentTerm(message.term, peer)  # noqa: SLF001  # no other way
             journal.set_standing(LEVEL)
             journal.sync()
+            for linked in list(self.linked_since_s):
+                self.on_up(linked)  # its own probation would wait for the end of this one
 
     def _refuse(self, peer: str, why: str) -> None:
         self.peers.problems[peer] = why

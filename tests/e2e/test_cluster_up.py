@@ -169,9 +169,7 @@ def test_a_node_that_refuses_to_start_does_not_keep_the_others_from_serving(data
     status_when(Exctl(up(data).endpoint), is_whole)
     exchange("down", "--data", str(data))
     register = data / "nodes" / "n1" / "data" / "register.log"
-    content = bytearray(register.read_bytes())
-    content[len(content) // 2] ^= 1
-    register.write_bytes(content)
+    register.write_bytes((data / "nodes" / "n2" / "data" / "register.log").read_bytes())
 
     started = exchange("up", "--detach", "--no-services", "--data", str(data), timeout=120)
     assert started.returncode == 0, started.stderr
@@ -179,7 +177,7 @@ def test_a_node_that_refuses_to_start_does_not_keep_the_others_from_serving(data
     exctl = Exctl(Up(data).endpoint)
     exctl("order", "submit", "--member", "alice", "ABC", "buy", "1", "99")
     refused = exchange("up", "--data", str(data))
-    assert (refused.returncode, "register.log: batch" in refused.stderr) == (1, True)
+    assert (refused.returncode, "journal of node 'n2'" in refused.stderr) == (1, True)
 
     command = next(line for line in refused.stderr.splitlines() if line.startswith("  mv "))
     subprocess.run(command.split(), check=True)

@@ -83,6 +83,27 @@ class Disk:
         return
 
 
+class MirroredDisk(Disk):
+    """A journal file with its mirror. A crash tears the two independently."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.mirror = self.aside = b""
+
+    def read_mirror(self) -> bytes:
+        return self.mirror
+
+    def set_aside(self, content: bytes) -> None:
+        self.aside = content
+
+    def append(self, data: bytes) -> None:
+        self.mirror += self.tear(data) if self.tear else data
+        super().append(data)
+
+    def replace(self, content: bytes) -> None:
+        self.content = self.mirror = content
+
+
 class Voter(Protocol):
     """A voter of either kind. `applied`: commands in order, of the present process."""
 

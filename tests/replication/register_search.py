@@ -9,6 +9,10 @@ resends them in messages of 300 bytes, so that a resend spans several (the condi
 bare library loses); `register` makes a change now and then, in messages of any size, and breaks
 more; `emptied` is `register` with disks that are emptied, one at a time, `restored` with disks that
 get an old copy of themselves, while the two others hold everything.
+
+`damaged` flips bits and zeroes, tears or misplaces blocks, in one copy on any voters and in both
+copies on one, and boots the voters in any order. `ruined` damages both copies on any voters: the
+register may then stop, if it says why, but must not go on without a commit.
 """
 
 from __future__ import annotations
@@ -20,12 +24,15 @@ import sys
 import time
 from dataclasses import dataclass, field
 
+from chaos.block_damage import KINDS, damaged
 from replication.raft.journal import RaftJournal
+from replication.raft.records import repaired
 from tests.replication.raft_cluster import (
     NAMES,
     TICK_S,
     Cluster,
     Disk,
+    MirroredDisk,
     OurVoter,
     simulated,
 )
@@ -33,11 +40,13 @@ from tests.replication.raft_cluster import (
 FAULT_SECONDS = 12.0
 HEAL_SECONDS = 15.0
 POWER_LOST = "power lost"
-LOADS = ("order", "register", "emptied", "restored")
+LOADS = ("order", "register", "emptied", "restored", "damaged", "ruined")
 CRASHES, TEARS, BREAKS, CUTS, PAUSES = "crashes", "tears", "breaks", "cuts", "pauses"
 EMPTIED = "emptied"
 EMPTIED_OFTEN = 0.02
 RESTORED = "restored"
+DAMAGED, RUINED = "damaged", "ruined"
+DAMAGED_OFTEN = 0.02
 
 
 @dataclass
@@ -52,12 +61,13 @@ class Verdict:
     faults: dict[str, int] = field(default_factory=dict)
     halts: list[str] = field(default_factory=list)
     healed_s: float | None = None
+    says_why_stopped: bool = False
 
     @property
     def is_good(self) -> bool:
         """Whether the cluster converged with no loss, divergence, duplicate or halt."""
         broken = self.lost or self.divergences or self.duplicates or self.halts
-        return not broken and self.healed_s is not None
+        return not broken and (self.healed_s is not None or self.says_why_stopped)
 
 
 def search(seed: int, load: str, *, is_ours: bool) -> Verdict:
@@ -73,6 +83,8 @@ def search(seed: int, load: str, *, is_ours: bool) -> Verdict:
             batch_bytes=300 if load == "order" else 1 << 24,
             preferred=NAMES[-1] if seed % 2 else "",
         )
+        if load in {DAMAGED, RUINED}:
+            cluster.disks = {name: MirroredDisk() for name in NAMES}
         cluster.start()
         trouble = Trouble(cluster, rng, often=0.05 if load == "order" else 0.06)
         count = 0
@@ -82,6 +94,8 @@ def search(seed: int, load: str, *, is_ours: bool) -> Verdict:
             trouble.step()
             if load in {EMPTIED, RESTORED}:
                 trouble.lose_a_disk(is_restored=load == RESTORED)
+            elif load in {DAMAGED, RUINED}:
+                trouble.damage(is_ruinous=load == RUINED)
             cluster.step()
         trouble.end()
         verdict.faults = dict(trouble.counts)
@@ -89,6 +103,9 @@ def search(seed: int, load: str, *, is_ours: bool) -> Verdict:
         if cluster.run(HEAL_SECONDS, lambda: _is_level(cluster, rng)):
             verdict.healed_s = round(clock.now - began, 2)
             verdict.lost = len(set(cluster.lost()))
+        elif load == RUINED:
+            cores = [x.core for x in cluster.voters.values() if isinstance(x, OurVoter)]
+            verdict.says_why_stopped = all("Stop all three" in str(x.problems) for x in cores)
         verdict.acknowledged = len(set(cluster.acknowledged))
         verdict.divergences = len(cluster.divergences())
         verdict.duplicates = cluster.duplicates()
@@ -131,7 +148,8 @@ class Trouble:
             self._cluster.network.heal(*heal[1:])
             self._heals.remove(heal)
         for restart in [restart for restart in self._restarts if restart[0] <= now]:
-            self._cluster.start(restart[1])
+            if restart[1] not in self._cluster.voters:
+                self._cluster.start(restart[1])
             self._restarts.remove(restart)
 
     def lose_a_disk(self, *, is_restored: bool) -> None:
@@ -155,6 +173,33 @@ class Trouble:
         if is_restored:
             cluster.disks[name].content = self._copies[name]
         self._restarts.append((cluster.clock.now + self._rng.uniform(TICK_S, 0.5), name))
+
+    def damage(self, *, is_ruinous: bool) -> None:
+        """Perhaps damage some journals, when all are up. Each voter then scrubs or restarts."""
+        cluster, rng = self._cluster, self._rng
+        if not cluster.acknowledged or len(cluster.voters) < len(NAMES):
+            return
+        if rng.random() >= DAMAGED_OFTEN:
+            return
+        may_lose = not any(journal_of(cluster, name).is_on_probation for name in NAMES)
+        for name in rng.sample(NAMES, rng.randint(1, len(NAMES))):
+            disk, count = cluster.disks[name], rng.randint(1, 2) if may_lose or is_ruinous else 1
+            may_lose = may_lose and count == 1
+            size = len(disk.content)
+            at = rng.choice((rng.randrange(size), size - 1))
+            for copy in rng.sample(("content", "mirror"), count):
+                kind, content = rng.choice((*KINDS, "zeroed tail")), getattr(disk, copy)
+                self.counts[kind] += 1
+                if kind in KINDS:
+                    setattr(disk, copy, damaged(content, kind, at, rng))
+                else:  # from the start of a batch, as a torn write could leave it
+                    kept = len(repaired(content[:at], b"")[0])
+                    setattr(disk, copy, content[:kept].ljust(size, b"\0"))
+            if rng.random() < 0.2:
+                journal_of(cluster, name).scrub()
+            else:
+                cluster.crash(name)
+                self._restarts.append((cluster.clock.now + rng.uniform(TICK_S, 1.5), name))
 
     def end(self) -> None:
         """Heal all faults. A halted voter stays down, as it would in production."""

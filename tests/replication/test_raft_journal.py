@@ -1,4 +1,4 @@
-"""The Raft journal is durable and atomic, and refuses corruption.
+"""The Raft journal is durable and atomic, and survives damage.
 
 Covers experiment E4 (see `test_raft_experiments.py`) and invariants I10 and I11.
 """
@@ -19,7 +19,7 @@ from replication.raft import journal as raft_journal
 from replication.raft.file import DiskFile
 from replication.raft.journal import ON_PROBATION, JournalRefused, RaftHalted, RaftJournal
 from tests.effort import often
-from tests.replication.raft_cluster import Disk
+from tests.replication.raft_cluster import Disk, MirroredDisk
 
 CLUSTER = bytes(range(16))
 
@@ -104,23 +104,32 @@ def test_a_file_truncated_at_any_byte_recovers_a_synced_state() -> None:
         assert entries(opened(cut)) == entries(journal)
 
 
-def test_zeros_at_the_end_are_a_torn_write() -> None:
-    disk = Disk()
-    states = filled(disk)
-    disk.content += bytes(100)
-    assert entries(opened(disk)) == states[-1][1]
-
-
-def test_a_flipped_bit_anywhere_is_refused() -> None:
+def test_damage_at_any_byte_is_repaired_from_the_mirror_or_costs_the_vote() -> None:
     """I11; the last batch too, since a vote could be in it."""
-    disk = Disk()
+    disk = MirroredDisk()
+    expected, whole = filled(disk)[-1][1], disk.content
+    for at in range(len(whole.rstrip(b"\0"))):
+        flipped = whole[:at] + bytes([whole[at] ^ 0x10]) + whole[at + 1 :]
+        zeroed = whole[:at].ljust(len(whole), b"\0")
+        for bad in (flipped, zeroed, whole[:at]):
+            for copies in ((bad, whole), (whole, bad)):
+                disk.content, disk.mirror = copies
+                journal = opened(disk)
+                assert (entries(journal), journal.is_on_probation) == (expected, False)
+                assert disk.content == disk.mirror
+        for bad in (flipped, zeroed):
+            for mirror in (bad, whole[:at], b""):
+                disk.content, disk.mirror = bad, mirror
+                assert opened(disk).is_on_probation
+                assert (opened(disk).is_on_probation, disk.aside) == (True, bad)
+
+
+def test_the_mirror_of_an_earlier_journal_is_ignored() -> None:
+    disk, new = MirroredDisk(), Disk()
     filled(disk)
-    whole = disk.content
-    for at in range(len(whole)):
-        flipped = Disk()
-        flipped.content = whole[:at] + bytes([whole[at] ^ 0x10]) + whole[at + 1 :]
-        with pytest.raises(JournalRefused, match="its vote back"):
-            opened(flipped)
+    opened(new)
+    disk.content = new.content
+    assert entries(opened(disk)) == []
 
 
 @pytest.mark.parametrize("content", [b"x", b"garbage" * 10, bytes(5)])

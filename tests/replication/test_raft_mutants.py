@@ -12,6 +12,7 @@ import pytest
 
 from replication.raft.journal import LEVEL, RaftJournal
 from replication.raft.messages import Append
+from replication.raft.records import repaired
 from replication.raft.transport import RaftTransport
 from tests.replication.register_search import search
 
@@ -58,6 +59,11 @@ def let_an_emptied_voter_vote(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(RaftJournal, "set_standing", at_once)
 
 
+def take_damage_for_a_torn_write(patch: pytest.MonkeyPatch) -> None:
+    """Go on with the batches before the damage."""
+    patch.setattr("replication.raft.journal.repaired", lambda *both: (repaired(*both)[0], ""))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("mutant", "load", "seeds"),
@@ -65,6 +71,7 @@ def let_an_emptied_voter_vote(patch: pytest.MonkeyPatch) -> None:
         (cut_without_conflict, "order", range(50, 60)),  # seeds 53 and 56; 26 and 46 before
         (send_before_sync, "register", range(10)),
         (let_an_emptied_voter_vote, "emptied", range(20)),
+        (take_damage_for_a_torn_write, "ruined", range(30)),
     ],
 )
 def test_the_search_detects_a_disabled_safety_rule(

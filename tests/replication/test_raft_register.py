@@ -12,7 +12,7 @@ import pytest
 
 from replication.raft import journal as raft_journal
 from replication.raft.file import DiskFile
-from replication.raft.journal import JournalRefused, RaftJournal
+from replication.raft.journal import JournalRefused, RaftJournal, check_journal
 from replication.raft.register import RaftRegister
 from replication.register import (
     CasOutcome,
@@ -215,7 +215,8 @@ def test_a_voter_with_an_old_copy_of_its_journal_elects_nobody(trio: Trio) -> No
         assert trio.registers["n1"].compare_and_set(version, value(version + 1))
     trio.wait(lambda: trio.registers["n2"].read() == value(3))
     trio.stop("n2", "n1")
-    (trio.folder / "n2.log").write_bytes(old)
+    for name in ("n2.log", "n2.log.mirror"):
+        (trio.folder / name).write_bytes(old)
     trio.start("n2")
     trio.wait(lambda: "an old copy" in trio.registers["n2"].status().problem)
     trio.skip(1.5)  # longer than any election
@@ -287,16 +288,41 @@ def test_waiting_on_the_registers_thread_is_refused(trio: Trio) -> None:
     trio.wait(lambda: bool(raised))
 
 
-def test_a_damaged_journal_does_not_start(trio: Trio, tmp_path: Path) -> None:
+def flip_a_bit(path: Path) -> None:
+    with path.open("r+b") as file:
+        byte = file.read(21)[-1]
+        file.seek(20)
+        file.write(bytes([byte ^ 1]))
+
+
+def test_damaged_journals_recover_from_mirrors_and_peers(trio: Trio, tmp_path: Path) -> None:
     assert trio.registers["n1"].compare_and_set(0, value(1))
-    trio.stop("n1")
-    path = tmp_path / "n1.log"
-    raw = bytearray(path.read_bytes())
-    raw[len(raw) // 2] ^= 1
-    path.write_bytes(bytes(raw))
-    with pytest.raises(JournalRefused):
-        trio.start("n1")
-    assert trio.registers["n2"].compare_and_set(1, value(2))
+    names = list(trio.registers)
+    for name in names:
+        trio.stop(name)
+        flip_a_bit(tmp_path / f"{name}.log")
+    flip_a_bit(tmp_path / "n1.log.mirror")
+    assert "checksum is wrong" in check_journal(tmp_path / "n1.log")
+    for name in names:
+        trio.start(name)
+    assert trio.registers["n1"].wait_ready(30) == value(1)
+    trio.wait(lambda: not trio.registers["n1"].status().problem)
+    for name in names:
+        assert check_journal(tmp_path / f"{name}.log") == ""
+        assert check_journal(tmp_path / f"{name}.log.damaged")
+
+
+def test_a_running_voter_rewrites_its_damaged_journal(
+    trio: Trio, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert trio.registers["n1"].compare_and_set(0, value(1))
+    for name in ("n1.log.mirror", "n1.log"):
+        flip_a_bit(tmp_path / name)
+        assert name in check_journal(tmp_path / "n1.log")
+    monkeypatch.setattr("replication.raft.register.SCRUB_S", 0.05)
+    trio.wait(lambda: not check_journal(tmp_path / "n1.log"))
+    assert trio.registers["n1"].wait_ready(30) == value(1)
+    assert not (tmp_path / "n2.log.damaged").exists()
 
 
 def test_a_journal_of_another_generation_does_not_start(tmp_path: Path, make: Make) -> None:

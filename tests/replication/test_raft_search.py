@@ -33,5 +33,12 @@ def test_raft_core_loses_no_commands(load: str, chunk: int) -> None:
         assert verdict.faults
 
 
+@pytest.mark.parametrize("load", ["damaged", "ruined"])
+def test_damage_loses_no_commands(load: str) -> None:
+    for seed in range(3):
+        verdict = search(seed, load, is_ours=True)
+        assert verdict.is_good, verdict
+
+
 def test_a_seed_gives_the_same_run_again() -> None:
     assert search(5, "register", is_ours=True) == search(5, "register", is_ours=True)

@@ -9,7 +9,7 @@ import pytest
 
 from exchange.config.cluster_config import REGISTER_FILE
 from replication.raft.file import DiskFile
-from replication.raft.journal import JournalRefused, RaftJournal
+from replication.raft.journal import RaftJournal
 from storage.data_directory import DataDirectory
 from tests.cli.conftest import run
 
@@ -21,7 +21,7 @@ def journal(data: Path) -> RaftJournal:
 
 
 @pytest.mark.parametrize("is_arbiter", [False, True])
-def test_damage_that_the_node_refuses_is_found(tmp_path: Path, *, is_arbiter: bool) -> None:
+def test_damage_is_found(tmp_path: Path, *, is_arbiter: bool) -> None:
     data = tmp_path / "data"
     if is_arbiter:
         data.mkdir()
@@ -39,8 +39,6 @@ def test_damage_that_the_node_refuses_is_found(tmp_path: Path, *, is_arbiter: bo
     path = data / REGISTER_FILE
     content = path.read_bytes()
     path.write_bytes(content.replace(b"change", b"chance", 1))
-    with pytest.raises(JournalRefused, match="checksum is wrong"):
-        journal(data)
     damaged = run(*verify)
     assert damaged.exit_code == 5
     (fault,) = json.loads(damaged.stdout)["faults"]
