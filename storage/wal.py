@@ -128,25 +128,26 @@ def read_wal(path: Path) -> Lap:
     Raises:
         CorruptionError: a frame that was durable is damaged, or a part of the file is missing.
     """
-    return _read(path, _content(path))
+    return _read(path, _content(path), HALF_BYTES)
 
 
-def inspect_wal(path: Path) -> Inspection:
-    """Read whatever is valid in a file that nobody writes to."""
+def inspect_wal(path: Path, half_bytes: int = 0) -> Inspection:
+    """Read whatever is valid in a file that nobody writes to. `half_bytes`: as its writer's."""
+    half_bytes = half_bytes or HALF_BYTES
     content, damage = _content(path), None
     try:
-        _read(path, content)
+        _read(path, content, half_bytes)
     except CorruptionError as error:
         damage = error
-    lap, before = _laps(content)
+    lap, before = _laps(content, half_bytes)
     frames = {(one.lap, one.number): one for one in _sealed_frames(content, lap.salt)}
     for one in (before, lap):
         for number, body in enumerate(one.bodies, 1):
             frames[one.number, number] = _Frame(one.number, number, body, 0)
-    start = lap.number % 2 * HALF_BYTES
+    start = lap.number % 2 * half_bytes
     last = _Frame(lap.number, len(lap.bodies), b"", start + lap.end)
     last = max([last, *frames.values()], key=lambda frame: frame[:2])
-    lacks_durable = max(_durable(content, lap.salt).items(), default=(0, 0)) > last[:2]
+    lacks_durable = max(_durable(content, lap.salt, half_bytes).items(), default=(0, 0)) > last[:2]
     noted_lap, _ = _read_note(content, last.end, lap.salt) or (0, 0)
     has_no_seals = content[start : start + _BEGIN] == _plain_head(lap.number, lap.salt)
     has_end = noted_lap == last.lap or (has_no_seals and not damage)
@@ -163,14 +164,14 @@ def _content(path: Path) -> bytes:
         return b""
 
 
-def _read(path: Path, content: bytes) -> Lap:
-    lap, before = _laps(content)
-    durable = _durable(content, lap.salt)
+def _read(path: Path, content: bytes, half_bytes: int) -> Lap:
+    lap, before = _laps(content, half_bytes)
+    durable = _durable(content, lap.salt, half_bytes)
     _check(path, lap, durable.get(lap.number, 0))
     if (later := max(durable, default=0)) > lap.number:  # that lap lost its first sector
         _check(path, Lap(later, [], _BEGIN), durable[later])
-    if lap.number and len(content) != 2 * HALF_BYTES:
-        raise _corrupt(path, "", f"it has {len(content)} bytes, not {2 * HALF_BYTES}")
+    if lap.number and len(content) != 2 * half_bytes:
+        raise _corrupt(path, "", f"it has {len(content)} bytes, not {2 * half_bytes}")
     if not before.number:
         if lap.number > LAPS_MADE or lap.bodies:
             raise _corrupt(path, "", f"of two laps only lap {lap.number} can be read")
@@ -212,9 +213,9 @@ def _corrupt(path: Path, where: str, what: str) -> CorruptionError:
     return CorruptionError(str(path), "", where, what=what, action=WAL_ACTION)
 
 
-def _laps(content: bytes) -> list[Lap]:
+def _laps(content: bytes, half_bytes: int) -> list[Lap]:
     """The lap in each half of the file, the newer first."""
-    halves = [content[at : at + HALF_BYTES] for at in (0, HALF_BYTES)]
+    halves = [content[at : at + half_bytes] for at in (0, half_bytes)]
     salts = [half[_NOTE.size : _SALTED_NOTE_AT].rstrip(b"\0") for half in halves]
     for half, salt in zip(halves, salts, strict=True):
         if _read_note(half, _SALTED_NOTE_AT, salt):  # the other half's salt may be damaged
@@ -266,10 +267,10 @@ def _sealed_frames(content: bytes, salt: bytes) -> Iterator[_Frame]:
             yield frame
 
 
-def _durable(content: bytes, salt: bytes) -> dict[int, int]:
+def _durable(content: bytes, salt: bytes, half_bytes: int) -> dict[int, int]:
     """By lap, how many frames are proven to have been durable, if any."""
     magic = _MAGIC.to_bytes(4, "little")
-    counts = [_read_note(content, at) for at in (0, HALF_BYTES)]
+    counts = [_read_note(content, at) for at in (0, half_bytes)]
     counts += [_read_note(content, at - _CRC_BYTES, salt) for at in _places(content, magic)]
     counts += [(frame.lap, frame.number - 1) for frame in _sealed_frames(content, salt)]
     return {lap: frames for lap, frames in sorted(filter(None, counts)) if frames}
@@ -304,21 +305,30 @@ def _read_note(half: bytes, at: int, salt: bytes = b"") -> tuple[int, int] | Non
 
 
 class WriteAheadLog:
-    """WAL writer, for the journal's writer thread only. Methods that do I/O raise OSError.
+    """WAL writer, for one thread only. Methods that do I/O raise OSError.
 
     Args:
         path: of the file; made when missing.
         found: what `read_wal` found in it; the next frame goes behind that.
+        half_bytes: half the size of the file; 0 = HALF_BYTES.
     """
 
-    def __init__(self, path: Path, found: Lap) -> None:
+    def __init__(self, path: Path, found: Lap, half_bytes: int = 0) -> None:
+        self._half_bytes = half_bytes or HALF_BYTES
         self._lap, self._frames, self._end = found.number, len(found.bodies), found.end
         self.is_lent = False  # the other writer may be ahead, so a write here could erase a frame
         self._noted = 0  # frames of this lap counted by the trailing note
         self._salt = found.salt or secrets.token_bytes(_SALT_BYTES).rstrip(b"\0")
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
+        try:
+            self._prepare(path, found)
+        except OSError:
+            self.close()
+            raise
+
+    def _prepare(self, path: Path, found: Lap) -> None:
         if not found.number:
-            self._write(0, bytes(2 * HALF_BYTES))
+            self._write(0, bytes(2 * self._half_bytes))
             flush_all(self._fd)
             fsync_directory(path.parent)
             self.wipe()
@@ -347,10 +357,10 @@ class WriteAheadLog:
 
     def has_room(self, size: int) -> bool:
         """Whether a body of so many bytes fits into what is left of this lap."""
-        return self._end + _FRAME.size + size + _SEAL.size + _NOTE.size <= HALF_BYTES
+        return self._end + _FRAME.size + size + _SEAL.size + _NOTE.size <= self._half_bytes
 
-    def append(self, body: bytes) -> None:
-        """Write a frame; durable on return."""
+    def append(self, body: bytes, *, flush: bool = True) -> None:
+        """Write a frame; durable on return. Without `flush`, a power cut can damage the log."""
         number = self._frames + 1
         body += _seal(self._salt, len(body))
         note = self._end_note(self._frames)
@@ -360,9 +370,14 @@ class WriteAheadLog:
             self._write(self._half(), self._head(), frame, body, note)
         else:
             self._write(self._half() + self._end, frame, body, note)
-        flush_data(self._fd)
+        if flush:
+            self.flush()
         self._frames = number
         self._end += _FRAME.size + len(body)
+
+    def flush(self) -> None:
+        """Make all frames durable."""
+        flush_data(self._fd)
 
     def note_durable(self) -> None:
         """Write a note that marks the last frame as durable; the next frame has the same effect."""
@@ -405,7 +420,7 @@ class WriteAheadLog:
             raise OSError(errno.EIO, f"the disk took {written} of {len(data)} bytes")
 
     def _half(self) -> int:
-        return self._lap % 2 * HALF_BYTES
+        return self._lap % 2 * self._half_bytes
 
     def _head(self) -> bytes:
         plain = _plain_head(self._lap, self._salt)[:_SALTED_NOTE_AT]

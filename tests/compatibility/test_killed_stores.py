@@ -82,6 +82,20 @@ async def test_the_commit_count_notices_a_missing_redo_log(open_store, tmp_path)
         BufferedStore(store.engine, folder, fsync=False, commits=store.commits)
 
 
+@pytest.mark.parametrize("at", [15, 22, 500, -1], ids=["seed", "size", "middle", "last"])
+async def test_damage_in_the_redo_log_is_noticed_without_the_count(open_store, tmp_path, at):
+    store, _ = await open_store("fix")
+    store.commits.buffered[0] = 0  # as after a power cut
+    folder = tmp_path / "data/services/fix"
+    path = max(folder.glob("redo-*"), key=lambda one: one.stat().st_size)
+    content = bytearray(path.read_bytes())
+    content[at] ^= 1
+    path.write_bytes(content)
+
+    with pytest.raises(StoreWentBack):
+        BufferedStore(store.engine, folder, fsync=False, commits=store.commits)
+
+
 async def test_the_commit_counts_agree_with_their_stores(open_store):
     for service in SQL_STORES.split():
         _, loss = await open_store(service)

@@ -10,6 +10,7 @@ so that an older or missing redo log is noticed too.
 from __future__ import annotations
 
 import asyncio
+import logging
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -19,15 +20,15 @@ from msgspec import msgpack
 
 from exchange.errors import OperatorFault
 from exchange.services.fix.changes import Change
-from exchange.services.fix.redo_log import RedoLog, read_records
+from exchange.services.fix.redo_log import FILE_BYTES, RedoLog, find_loss, read_records, set_aside
 from exchange.services.fix.store import SessionStore, StoredJournal, TakenOverError
 from exchange.services.runtime.state.commit_count import CommitCount
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
+log = logging.getLogger("lockstep.fix")
+
 APPLY_AFTER_S = 1.0
 APPLY_AFTER_BYTES = 1 << 20
-FILE_BYTES = 8 << 20
-"""Of one redo file. Commits wait for the database rather than overwrite what it lacks."""
 
 _encode = msgpack.Encoder().encode
 _decode = msgpack.Decoder(list[Change]).decode
@@ -35,7 +36,7 @@ _decode = msgpack.Decoder(list[Change]).decode
 
 def refuse_unapplied(directory: Path) -> None:
     """Raise OperatorFault if another kind of store would ignore commits in the redo log."""
-    if any(read_records(directory)):
+    if any(read_records(directory)) or find_loss(directory, lambda _: False):
         raise OperatorFault(
             f"fix.database is set, but the redo log in {directory} has commits that only the "
             "default store reads; start once without fix.database, and stop cleanly"
@@ -45,7 +46,7 @@ def refuse_unapplied(directory: Path) -> None:
 class BufferedStore(SessionStore):
     """`on_problem` and `on_timeout` may be called on the thread.
 
-    Raises StoreWentBack if database and redo log together lack a commit.
+    Raises StoreWentBack if database and redo log together may lack a commit.
     """
 
     def __init__(
@@ -65,30 +66,45 @@ class BufferedStore(SessionStore):
         self._logged = self._applied = self._logged_at_switch = 0  # counts of changes
         self._new_bytes, self._logged_since_ns = 0, time.time_ns()
         self._is_full = asyncio.Event()
-        self._recover(directory)
-        self._redo = RedoLog(directory, fsync=fsync)
+        try:
+            self._recover(directory)
+            self._redo = RedoLog(directory, fsync=fsync)
+        except BaseException:
+            super().close()
+            raise
 
     def _recover(self, directory: Path) -> None:
         """Apply the changes that continue a session. A backup may also have some after a gap."""
         logged = {(x.comp_id, x.base): x for raw in read_records(directory) for x in _decode(raw)}
-        changes, newest = [], 0
-        for row in self.sessions():
-            revision = row.revision
-            while change := logged.get((row.comp_id, revision)):
+        stored = {row.comp_id: row.revision for row in self.sessions()}
+        loss = find_loss(
+            directory, lambda raw: all(x.revision <= stored.get(x.comp_id, 0) for x in _decode(raw))
+        )
+        changes = []
+        for comp_id in list(stored):
+            while change := logged.get((comp_id, stored[comp_id])):
                 changes.append(change)
-                revision = change.revision
-            newest = max(newest, revision)
-        if self.commits and newest < self._newest[0]:
-            raise self.commits.lost()
+                stored[comp_id] = change.revision
+        if loss:  # first, because applied changes would make a gap before them look harmless
+            log.error("%s; every session must reset its sequence numbers", loss)
+            self.mark_outdated()
         if changes:
             self._apply(changes)
+        if loss or changes:
+            self._checkpoint()  # durable even without `fsync`, before the log goes
+        is_behind = loss or max(stored.values(), default=0) < self._newest[0]
+        went_back = self.commits.lost() if self.commits and is_behind else None
+        if loss:
+            set_aside(directory)
+        if went_back:
+            raise went_back
 
     def close(self) -> None:
         """Leave everything in the database. If that fails, the redo log stays."""
         try:
             self.settle()
             self._newest[0] = 0
-            self._redo.clear()
+            self._redo.remove()
         finally:
             self._redo.close()
             super().close()
@@ -147,18 +163,27 @@ class BufferedStore(SessionStore):
         self.settle()
         self._checkpoint()
 
+    def _save_directly(self, changes: list[Change]) -> None:
+        self.settle()
+        self._apply(changes)
+        for one in changes:
+            self._revisions[one.comp_id] = self._applied_revisions[one.comp_id] = one.revision
+
     def _save(self, changes: list[Change]) -> None:
         revisions, redo = self._revisions, self._redo
         for change in changes:
             if revisions.get(change.comp_id) != change.base:
                 raise TakenOverError(f"FIX session {change.comp_id} has been opened again")
-        if redo.size >= FILE_BYTES:
-            if self._applied < self._logged_at_switch:
-                self.settle()
-            self._logged_at_switch = self._logged
-            redo.switch()
         record = _encode(changes)
+        if len(record) > FILE_BYTES // 2:
+            self._save_directly(changes)
+            return
+        if (is_full := not redo.has_room(record)) and self._applied < self._logged_at_switch:
+            self.settle()
         try:
+            if is_full:
+                redo.switch()
+                self._logged_at_switch = self._logged
             redo.append(record)
         except OSError as error:
             self._report(problem := f"cannot write the fix redo log: {error}")

@@ -1,93 +1,130 @@
-"""Two files of checksummed records that are overwritten in turn.
+"""The session store's commits in a write-ahead log (`storage.wal`).
 
-Each pass over a file has a new random seed for its checksums. So reading ends at a torn record, and
-at what an earlier pass has left.
+A frame holds its record's number, the number of the oldest record that the database may lack, and
+the record. While the log is in use, `redo-0` says so: release 0.4.0 then refuses to start, and this
+one notices a missing log.
 """
 
 from __future__ import annotations
 
-import os
-import secrets
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
-from xxhash import xxh3_64_intdigest
-
-from exchange.model.versions.stored_format import check_format
-from storage.durable import fsync_directory
+from exchange.services.fix.redo_v1 import SUPERSEDED, read_file
+from exchange.services.runtime.state.rebuilding import SUFFIX
+from storage.durable import PARTIAL, PRIVATE, fsync_directory, move_durably, write_durably
+from storage.wal import Lap, WriteAheadLog, inspect_wal
 
 NAMES = ("redo-0", "redo-1")
-_MAGIC, _VERSION = b"FIX redo", 1
-_HEADER = struct.Struct("<8sIQ")  # magic, version, seed
-_RECORD = struct.Struct("<IQ")  # size, checksum
-_sync = getattr(os, "fdatasync", os.fsync)
+WAL_NAME = "redo-log"
+FILE_BYTES = 2 << 20
+"""Of each half of the log. Commits wait for the database rather than overwrite what it lacks."""
+
+_NUMBERS = struct.Struct("<QQ")
 
 
 def read_records(directory: Path) -> Iterator[bytes]:
-    """The whole records of both files. Either file may have the older ones."""
-    for path in (directory / name for name in NAMES):
-        data = path.read_bytes() if path.exists() else b""
-        if len(data) < _HEADER.size or not data.startswith(_MAGIC):
-            continue  # its first write did not reach the disk
-        _, version, seed = _HEADER.unpack_from(data)
-        check_format(f"the fix redo log {path}", version, _VERSION)
-        at = _HEADER.size
-        while (start := at + _RECORD.size) <= len(data):
-            size, checksum = _RECORD.unpack_from(data, at)
-            record = data[start : (at := start + size)]
-            if xxh3_64_intdigest(record, seed) != checksum:
-                break
-            yield record
+    """The valid records of both formats, in any order."""
+    for name in NAMES:
+        yield from read_file(directory / name)[0]
+    if (path := directory / WAL_NAME).exists():
+        yield from (body[_NUMBERS.size :] for body in inspect_wal(path, FILE_BYTES).bodies)
+
+
+def find_loss(directory: Path, is_applied: Callable[[bytes], bool]) -> str:
+    """Why a commit may be in neither the log nor the database; "" if none is.
+
+    An unreadable last frame counts as lost: no other copy can say whether its messages were sent.
+    """
+    for name in NAMES:
+        if read_file(directory / name)[1]:
+            return f"{directory / name} has a damaged record"
+    path, marker = directory / WAL_NAME, directory / NAMES[0]
+    if not path.exists():
+        return f"{path} is missing" if marker.exists() and marker.read_bytes() == SUPERSEDED else ""
+    found = inspect_wal(path, FILE_BYTES)
+    if not found.is_end_proven:
+        return f"the end of {path} is damaged or torn"
+    records = {_NUMBERS.unpack_from(body)[0]: body[_NUMBERS.size :] for body in found.bodies}
+    last, oldest = _NUMBERS.unpack_from(found.bodies[-1]) if records else (0, 0)
+    gap = max(set(range(oldest, last)) - records.keys(), default=0)
+    if gap and not is_applied(records[gap + 1]):  # the database takes records in order
+        return f"commit {gap} of {last} in {path} is damaged"
+    return ""
+
+
+def set_aside(directory: Path) -> None:
+    """Keep the files of a damaged log under other names."""
+    for name in (*NAMES, WAL_NAME):
+        if (path := directory / name).exists():
+            move_durably(path, directory / f"{name}{SUFFIX}")
 
 
 class RedoLog:
-    """The writer. It starts with empty files.
+    """The writer. It starts with an empty log. Its methods raise OSError.
 
     Attributes:
-        size: the bytes written to the current file.
+        size: the bytes of the records in the current half.
     """
 
     def __init__(self, directory: Path, *, fsync: bool) -> None:
-        self._directory = directory
-        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
-        self._files = [os.open(directory / name, flags, 0o600) for name in NAMES]
-        self.set_fsync(fsync=fsync)
-        self.size, self._seed = 0, secrets.randbits(64)
+        self._directory, self._fsync, self._open = directory, fsync, ExitStack()
+        self._next = self._oldest = self._first_of_half = self.size = 0
+        self.clear()
+        try:
+            write_durably(directory / NAMES[0], SUPERSEDED, PRIVATE)
+            (directory / NAMES[1]).unlink(missing_ok=True)
+        except OSError:
+            self.close()
+            raise
 
     def set_fsync(self, *, fsync: bool) -> None:
         """With `fsync`, make what is there and each later record durable."""
         self._fsync = fsync
         if fsync:
-            for file in self._files:
-                _sync(file)
-            fsync_directory(self._directory)
+            self._wal.flush()
+
+    def has_room(self, record: bytes) -> bool:
+        """Whether a record fits without a `switch`."""
+        return self._wal.has_room(_NUMBERS.size + len(record))
 
     def append(self, record: bytes) -> None:
-        """Raises OSError; the next record then takes the place of this one."""
-        file, at, seed = self._files[0], self.size, self._seed
-        data = _RECORD.pack(len(record), xxh3_64_intdigest(record, seed)) + record
-        if not at:
-            data = _HEADER.pack(_MAGIC, _VERSION, seed) + data
-        done = os.pwrite(file, data, at)
-        while done < len(data):
-            done += os.pwrite(file, data[done:], at + done)
-        if self._fsync:
-            _sync(file)
-        self.size = at + done
+        """After an error, the next record takes the place of this one."""
+        if not self.has_room(record):
+            raise OSError(f"a record of {len(record)} bytes does not fit; call switch() first")
+        self._wal.append(_NUMBERS.pack(self._next, self._oldest) + record, flush=self._fsync)
+        self._next += 1
+        self.size += len(record)
 
     def switch(self) -> None:
-        """Go on at the start of the other file, whose records are lost."""
-        self._files.reverse()
-        self.size, self._seed = 0, secrets.randbits(64)
+        """Go on at the start of the other half, whose records are lost."""
+        self._wal.begin_anew()
+        self._oldest, self._first_of_half, self.size = self._first_of_half, self._next, 0
 
     def clear(self) -> None:
-        """Drop all records."""
-        self.switch()
-        for file in self._files:
-            os.ftruncate(file, 0)
+        """Drop all records. A new file takes the place of the old one, so that none lingers."""
+        partial = self._directory / f"{WAL_NAME}{PARTIAL}"
+        partial.touch(PRIVATE)
+        with ExitStack() as opened:
+            wal = WriteAheadLog(partial, Lap(0, [], 0), FILE_BYTES)
+            opened.callback(wal.close)
+            partial.rename(self._directory / WAL_NAME)
+            self.close()
+            self._wal: WriteAheadLog = wal
+            self._open = opened.pop_all()
+        self._next = self._oldest = self._first_of_half = 1
+        self.size = 0
+        fsync_directory(self._directory)
+
+    def remove(self) -> None:
+        """Delete the log, whose records the database has. Any release can then open the store."""
+        for name in (NAMES[0], WAL_NAME):
+            if (path := self._directory / name).exists():
+                path.unlink()
+                fsync_directory(self._directory)
 
     def close(self) -> None:
-        """Close the files."""
-        while self._files:
-            os.close(self._files.pop())
+        """Close the file."""
+        self._open.close()

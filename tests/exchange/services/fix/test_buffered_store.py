@@ -5,23 +5,28 @@ from __future__ import annotations
 import asyncio
 import errno
 import os
+import random
 import sqlite3
 import time
 from contextlib import AsyncExitStack, closing
 from unittest import mock
 
 import pytest
+from msgspec import msgpack
 
+from chaos.block_damage import KINDS, damaged
 from exchange.errors import OperatorFault
 from exchange.files.live_copy import read_tree
 from exchange.model.versions.stored_format import Unreadable
-from exchange.services.fix import buffered_store
+from exchange.services.fix import buffered_store, redo_log
 from exchange.services.fix.buffered_store import BufferedStore
-from exchange.services.fix.store import MIGRATIONS, TakenOverError
+from exchange.services.fix.store import MIGRATIONS, OUTDATED, TakenOverError
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 from tests.exchange.services.fix.test_store import changed_journals, send, stored
 from tests.waiting import eventually
+
+HALF_BYTES = 4096
 
 
 @pytest.fixture
@@ -42,7 +47,9 @@ async def start(tmp_path):
 
 
 @pytest.fixture
-async def store(start):
+async def store(start, monkeypatch):
+    for module in (redo_log, buffered_store):
+        monkeypatch.setattr(module, "FILE_BYTES", HALF_BYTES)
     sessions = await start({}, "live")
     sessions.create("A", "alice", "FIX.4.4", 0)
     return sessions
@@ -66,32 +73,66 @@ async def test_commits_survive_before_the_database_has_them(store, start, backup
         assert stored(copy, name) == (2, [(1, f"to {name}")], {f"from {name}": 1.5}, {7: name})
 
 
-async def test_recovery_skips_what_was_applied_and_ends_at_a_torn_record(store, start, backup):
+@pytest.mark.parametrize("seeds", [20, pytest.param(200, marks=pytest.mark.slow)])
+async def test_damage_loses_no_commit_or_demands_a_reset(store, start, backup, seeds):
+    journal, outcomes = store.open("A"), set()
+    for seed in range(seeds):
+        chance = random.Random(seed)
+        send(journal, chance.randint(1, 9))
+        content = (files := backup())["redo-log"]
+        last = content.index(msgpack.encode([journal.next_out - 1, f"m{journal.next_out - 1}"]))
+        at = chance.choice((last, chance.randrange(len(content))))
+        files["redo-log"] = damaged(content, chance.choice(KINDS), at, chance)
+        with closing(await start(files, str(seed))) as copy:
+            outcomes.add(must_reset := bool(copy.open("A").notes(OUTDATED)))
+            assert must_reset or frames(copy) == list(range(1, journal.next_out)), seed
+    assert outcomes == {False, True}
+
+
+async def test_damage_to_what_the_database_has_is_no_loss(store, start, backup):
     send(journal := store.open("A"), 2)
     store.settle()
     send(journal, 2)
     files = backup()
-    assert frames(await start(files | {"redo-0": files["redo-0"][:-1]})) == [1, 2, 3]
+    copy = await start(files | {"redo-log": files["redo-log"].replace(b"\xa2m1", b"\xa2m0")})
+    assert (frames(copy), bool(copy.open("A").notes(OUTDATED))) == ([1, 2, 3, 4], False)
 
 
-async def test_files_are_reused_without_loss(store, start, backup, monkeypatch):
-    monkeypatch.setattr(buffered_store, "FILE_BYTES", 500)
+async def test_a_missing_log_demands_a_reset(store, start, backup):
+    del (files := backup())["redo-log"]
+    assert (await start(files)).open("A").notes(OUTDATED)
+
+
+async def test_a_commit_that_is_larger_than_the_log_is_stored(store, start, backup):
+    send(journal := store.open("A"), 1)
+    journal.log("event", "x" * 3 * HALF_BYTES)
+    send(journal, 2)
+    assert frames(await start(backup())) == [1, 2, 3]
+
+
+def test_only_a_clean_stop_lets_an_earlier_release_open_the_store(store, backup):
+    assert backup()["redo-0"].startswith(b"FIX redo\2")
+    store.close()
+    assert list(backup()) == ["store.sqlite"]
+
+
+async def test_files_are_reused_without_loss(store, start, backup):
     send(journal := store.open("A"), 2)
     store.settle()
     early = backup()["store.sqlite"]
     send(journal, 98)
     files = backup()
-    assert len(files["redo-0"] + files["redo-1"]) < 1200
-    assert frames(await start(files)) == list(range(1, 101))
+    assert len(files["redo-log"]) == 2 * HALF_BYTES
+    assert frames(copy := await start(files)) == list(range(1, 101))
+    assert not copy.open("A").notes(OUTDATED)
     assert frames(await start(files | {"store.sqlite": early}, "slow backup")) == [1, 2]
 
 
-def test_a_database_that_fails_stops_commits_once_both_files_are_full(store, monkeypatch):
-    monkeypatch.setattr(buffered_store, "FILE_BYTES", 1)
+def test_a_database_that_fails_stops_commits_once_both_halves_are_full(store):
     journal, full = store.open("A"), sqlite3.OperationalError("database or disk is full")
     with mock.patch.object(store, "execute", side_effect=full), pytest.raises(type(full)):
-        send(journal, 3)
-    assert frames(store) == [1, 2]
+        send(journal, 100)
+    assert frames(store) == list(range(1, journal.next_out - 1))
 
 
 def test_a_failed_write_raises_an_alarm_and_stores_nothing(store):
@@ -136,8 +177,8 @@ async def test_a_thread_applies_commits(store, tmp_path, monkeypatch):
 
 
 async def test_a_later_format_is_refused(start):
-    with pytest.raises(Unreadable, match="format version 2"):
-        await start({"redo-1": b"FIX redo\2".ljust(20, b"\0")})
+    with pytest.raises(Unreadable, match="format version 3"):
+        await start({"redo-1": b"FIX redo\3".ljust(20, b"\0")})
 
 
 async def test_another_store_is_refused_until_the_log_is_applied(store, tmp_path):
@@ -151,4 +192,4 @@ async def test_another_store_is_refused_until_the_log_is_applied(store, tmp_path
 async def test_pruned_messages_leave_the_log_too(store, backup):
     store.commit(changed_journals(store))
     assert store.prune("A", time.time_ns())
-    assert (backup()["redo-0"], backup()["redo-1"]) == (b"", b"")
+    assert b"to A" not in backup()["redo-log"]

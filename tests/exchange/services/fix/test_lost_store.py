@@ -16,6 +16,7 @@ from tests.service_rig import venue
 from tests.waiting import eventually
 
 ORDER = "35=D|55=@|54=1|38=1|40=2|44=1|11="
+PARTIAL = shutil.ignore_patterns("*.partial")
 
 
 async def must_reset(trader):
@@ -42,7 +43,7 @@ async def test_sessions_that_a_store_has_lost_must_reset(tmp_path, loss, has_url
         early, late, new = (Trader(v.endpoints["fix"], key, name) for name in ("A", "B", "C"))
         await (await early.logon()).logout()
         await v.stop("fix")
-        shutil.copytree(folder, tmp_path / "old")
+        shutil.copytree(folder, tmp_path / "old", ignore=PARTIAL)
         await v.restart("fix")
         assert v.host.runners["fix"].status().healthy
         for trader in (early, late):
@@ -67,9 +68,9 @@ async def test_commits_that_only_the_redo_log_had_are_missed(tmp_path, monkeypat
     async with venue(tmp_path, "fix") as v:
         trader = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
         await trader.ask(ORDER + "a", "150=0")
-        shutil.copytree(folder, tmp_path / "old")
+        shutil.copytree(folder, tmp_path / "old", ignore=PARTIAL)
         await trader.logout()
-        shutil.copytree(folder, tmp_path / "killed")
+        shutil.copytree(folder, tmp_path / "killed", ignore=PARTIAL)
         at_kill = count.read_bytes()
         await v.stop("fix")
         put_back(tmp_path / ("old" if is_lossy else "killed"), folder)
@@ -81,6 +82,29 @@ async def test_commits_that_only_the_redo_log_had_are_missed(tmp_path, monkeypat
         else:
             assert v.host.runners["fix"].status().healthy
             await (await trader.logon()).logout()
+
+
+@pytest.mark.parametrize("text", [b"\x01150=0", b"\x0135=5"], ids=["middle", "end"])
+async def test_a_damaged_redo_log_raises_the_alarm_and_sessions_reset(tmp_path, monkeypatch, text):
+    monkeypatch.setattr(buffered_store, "APPLY_AFTER_S", 1000)
+    monkeypatch.setattr(runner, "STANDBY_S", 0.01)
+    folder, count = tmp_path / "services/fix", tmp_path / "services/fix.commits"
+    async with venue(tmp_path, "fix") as v:
+        flushed = count.read_bytes()  # a power cut takes the later counts
+        trader = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
+        await trader.ask(ORDER + "a", "150=0")
+        await trader.logout()
+        shutil.copytree(folder, tmp_path / "killed", ignore=PARTIAL)
+        await v.stop("fix")
+        put_back(tmp_path / "killed", folder)
+        count.write_bytes(flushed)
+        content = bytearray((folder / "redo-log").read_bytes())
+        content[content.rindex(text)] ^= 1
+        (folder / "redo-log").write_bytes(content)
+        await v.restart("fix")
+        await has_noticed(v.host.runners["fix"])
+        await must_reset(trader)
+        assert (folder / "redo-log.unreadable").read_bytes() == content
 
 
 async def test_forgetting_the_newest_session_is_no_loss(tmp_path):

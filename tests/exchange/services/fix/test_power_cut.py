@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from exchange.services.fix import redo_log
+from storage.wal import WriteAheadLog
 from tests.exchange.services.fix.rig import Trader
 from tests.service_rig import venue
 from tests.waiting import eventually
@@ -11,7 +12,7 @@ from tests.waiting import eventually
 async def test_a_change_of_edition_makes_commits_durable(tmp_path, monkeypatch):
     synced, folder = [], tmp_path / "services/fix"
     monkeypatch.setattr(
-        redo_log, "_sync", lambda _: synced.append(b"".join(redo_log.read_records(folder)))
+        WriteAheadLog, "flush", lambda _: synced.append(b"".join(redo_log.read_records(folder)))
     )
     async with venue(tmp_path, "fix", edition="0.3") as v:
         trader = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
