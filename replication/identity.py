@@ -8,6 +8,7 @@ identifies one run of the process. Promoting a DR node raises the cluster's gene
 from __future__ import annotations
 
 import functools
+import re
 from typing import Final
 
 import msgspec
@@ -106,6 +107,12 @@ def cluster_hash(cluster_id: str) -> int:
 def compatible(mine: str, theirs: str) -> bool:
     """Whether two program versions may run in one cluster: the same major version."""
     return mine.split(".", 1)[0] == theirs.split(".", 1)[0]
+
+
+def release_of(software: str) -> tuple[int, int]:
+    """The major and minor number of a program version; zeros if it has none."""
+    found = re.match(r"(\d{1,9})\.(\d{1,9})", software)
+    return (int(found[1]), int(found[2])) if found else (0, 0)
 
 
 def with_newest_rules(software: str, newest: int) -> str:

@@ -16,6 +16,7 @@ Threads: one thread at a time may call `append` and `grant`. Everything else is 
 from __future__ import annotations
 
 import threading
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from functools import partial
@@ -31,6 +32,7 @@ from replication.native_port import Loop, Wire
 from replication.protocol import messages as m
 from replication.protocol.digest_watch import DIGEST_EVERY
 from replication.protocol.grant import Grant
+from replication.protocol.health import Vitals
 from replication.protocol.remote_copy import LossBound
 from replication.protocol.replica import NotPrimaryError, Replica
 from replication.protocol.replica_status import ReplicaStatus
@@ -67,6 +69,7 @@ class Replicator(GuardedReplica):
         hooks: callbacks into the node.
         clock_ns: a monotonic clock that keeps running during system suspend.
         lendable: None = this node gives no grants.
+        is_greeting: whether a peer without a link may be in a handshake.
     """
 
     def __init__(
@@ -80,16 +83,19 @@ class Replicator(GuardedReplica):
         hooks: Hooks,
         clock_ns: Callable[[], int] = monotonic_ns,
         lendable: Lendable | None = None,
+        is_greeting: Callable[[str], bool] = lambda _: False,
     ) -> None:
         super().__init__(
             replica, journal, links, register, snapshots, hooks=hooks, clock_ns=clock_ns
         )
         self._journal = journal
         self._lendable = lendable
+        self._is_greeting = is_greeting
         self._lent: LentLog | None = None
         self._is_pruning = False
         self._applied = (0, b"")
         self._told_applied = 0
+        self._vitals: deque[Vitals] = deque(maxlen=1)
         self._stopping = threading.Event()
         self._ticker = threading.Thread(target=self._tick_on, name="replica-ticker", daemon=True)
 
@@ -276,11 +282,17 @@ class Replicator(GuardedReplica):
         """
         return self._replica.peer_rules()
 
-    def set_clock(self, *, is_wrong: bool, is_unchecked: bool) -> None:
+    def set_clock(self, *, is_wrong: bool, is_unchecked: bool, is_outvoted: bool = False) -> None:
         """Report whether the other voters confirm this node's wall clock (rule 14)."""
         self._step(
-            lambda now: self._replica.on_clock(now, is_wrong=is_wrong, is_unchecked=is_unchecked)
+            lambda now: self._replica.on_clock(
+                now, is_wrong=is_wrong, is_unchecked=is_unchecked, is_outvoted=is_outvoted
+            )
         )
+
+    def set_vitals(self, vitals: Vitals) -> None:
+        """Report this node's measurements (rules 16 and 17). Never blocks: a tick takes them."""
+        self._vitals.append(vitals)
 
     def set_plan(self, plan: ClusterPlan) -> None:
         """Work with a changed node list."""
@@ -425,6 +437,10 @@ class Replicator(GuardedReplica):
                 with self._lock:
                     now_ns = self._clock_ns()
                     effects = self._replica.on_register_health(now_ns, healthy=register.healthy)
+                    if self._is_greeting(self.view.primary):
+                        effects += self._replica.on_relinking(now_ns)
+                    if self._vitals:
+                        effects += self._replica.on_vitals(now_ns, self._vitals.pop())
                     waits = self._lent.is_noting() if self._lent else False
                     waits |= self._writer.is_waited_for
                     effects += self._replica.on_tick(now_ns, write_waits=waits)

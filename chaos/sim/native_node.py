@@ -72,7 +72,11 @@ class NativeNode(SimNode):
         if not loop or (peer, link) not in loop.grant.links:
             self.pass_on(peer, link, frame)
             return
-        wrong = _wrong_copies(m.decode(frame), loop.shadow.replica.last_index)
+        envelope = m.decode(frame)
+        if isinstance(envelope.body, m.Health):  # the driver keeps these from the machine
+            self.pass_on(peer, link, frame)
+            return
+        wrong = _wrong_copies(envelope, loop.shadow.replica.last_index)
         if wrong and self.strikes("wrong frame", WRONG_FRAME_PERCENT):
             loop.receive(peer, link, m.encode(self._world.rng.choice(wrong)))
         loop.receive(peer, link, frame)

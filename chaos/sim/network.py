@@ -57,6 +57,7 @@ class Network:
         self._connections: dict[tuple[str, str], Connection] = {}
         self._numbers = 0
         self.delay_spike_ns = 0
+        self.dial_percent = 15
         self.frames = 0
         self.may_link: Callable[[str, str], bool] = lambda _one, _other: True
 
@@ -172,7 +173,12 @@ class Network:
             return
         both = self._endpoints[one].is_up and self._endpoints[other].is_up
         both = both and self.may_link(one, other)
-        if both and self.reaches(one, other) and self.reaches(other, one) and world.odds(15):
+        if (
+            both
+            and self.reaches(one, other)
+            and self.reaches(other, one)
+            and world.odds(self.dial_percent)
+        ):
             self._numbers += 1
             made = Connection(self._numbers, one, other)
             self._connections[one, other] = made

@@ -22,6 +22,7 @@ from replication.identity import DATA, ClusterPlan, Identity
 from replication.log_view import PRIMARY
 from replication.protocol import effects as e
 from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
+from replication.protocol.health import Vitals
 from replication.protocol.log_stream import SnapshotFacts
 from replication.protocol.messages import decode, encode
 from replication.protocol.node_state import StoredFacts
@@ -74,6 +75,7 @@ class SimNode:
         self.is_held = False
         self.on_promoted: Callable[[RegisterValue], None] = lambda _value: None
         self.disk = SimDisk(world, name, shape.plan.rank(name) + 1)
+        self.is_hasty = shape.buggify
         self.syncs = True
         self.promise_is_durable = True
         self.truncates_at_start = False
@@ -185,6 +187,14 @@ class SimNode:
         if self.is_up:
             self._input(self.replica.on_plan(self.now(), plan))
 
+    def measured(self, vitals: Vitals, *, is_clock_wrong: bool) -> None:
+        """Its shell has looked at disk, gateways and clock."""
+        if self.is_up and self.paused_until <= self._world.now:
+            effects = self.replica.on_clock(
+                self.now(), is_wrong=is_clock_wrong, is_unchecked=False, is_outvoted=is_clock_wrong
+            )
+            self._input(effects + self.replica.on_vitals(self.now(), vitals))
+
     def promote(self) -> None:
         """An operator promotes this DR node; it refuses while it hears a primary."""
         if self.is_up and self.paused_until <= self._world.now:
@@ -249,7 +259,7 @@ class SimNode:
     # --- inside ---
 
     def _chance(self, point: str) -> bool:
-        return self._shape.buggify and self._world.odds(BUGGIFY_PERCENT[point])
+        return self.is_hasty and self._world.odds(BUGGIFY_PERCENT[point])
 
     # True if the process is gone, or stands still: then `again` runs when it goes on.
     def _defer(self, again: Callable[[], None]) -> bool:

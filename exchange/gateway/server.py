@@ -244,6 +244,11 @@ class GatewayServer:
         return [one.name for one in self._runtime.absent()]
 
     @property
+    def gateway_heartbeats(self) -> int:
+        """How many heartbeats came from service processes that have clients. Not on an arbiter."""
+        return self._runtime.gateway_heartbeats
+
+    @property
     def port(self) -> int:
         """The port in use; 0 before `start`."""
         return self._port

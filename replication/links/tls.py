@@ -68,6 +68,12 @@ NO_SUCH_PURPOSE: Final = "has no links for"
 OLDER_PEER_RETRIES: Final = 10
 """A peer whose release lacks a purpose is dialed this many times less often."""
 
+WORKING_S: Final = 0.2
+"""A link that ends sooner was probably refused, and is dialed at the usual pace."""
+
+REDIAL_S: Final = (0.0, 0.01, 0.02, 0.04)
+"""The first delays after a working link breaks. They end before a standby would take over."""
+
 Address = tuple[str, int]
 
 
@@ -129,6 +135,7 @@ class TlsLinks:
         self._settings = settings
         # Never shrinks: link generations must keep rising if a removed peer is added again.
         self._peers: dict[str, PeerLink] = {}
+        self._reached: set[str] = set()  # dialed peers that accepted the TCP connection
         self._handler: LinkHandler | None = None
         self._stopping = threading.Event()
         self._threads: list[threading.Thread] = []
@@ -166,6 +173,13 @@ class TlsLinks:
     def wire(self, peer: str, generation: int) -> Wire | None:
         """A peer's connection for the native loop; None if it is gone."""
         return self._peers[peer].wire(generation)
+
+    def is_greeting(self, peer: str) -> bool:
+        """Whether a peer without a link may be in a handshake. An acceptor cannot know who is."""
+        link = self._peers.get(peer)
+        if link is None or link.state().connected:
+            return False
+        return peer in self._reached if link.dials else self._endpoint.is_greeting
 
     def start(self, handler: LinkHandler) -> None:
         """Register the handler and start dialing. Call once."""
@@ -224,15 +238,19 @@ class TlsLinks:
             thread.start()
 
     def _dial_on(self, link: PeerLink) -> None:
+        delays: list[float] = []
         while not self._stopping.is_set():
+            began = time.monotonic()
             try:
                 self._dial(link)
+                if time.monotonic() - began > WORKING_S:
+                    delays = list(REDIAL_S)
             except (Refused, ChannelClosed, FrameError, Busy) as problem:
                 link.problem = str(problem)
             except OSError as error:
                 link.problem = f"{link.endpoint}: {error}"
             retries = OLDER_PEER_RETRIES if NO_SUCH_PURPOSE in link.problem else 1
-            self._stopping.wait(retries * self._settings.retry_s)
+            self._stopping.wait(delays.pop(0) if delays else retries * self._settings.retry_s)
 
     def _dial(self, link: PeerLink) -> None:
         settings = self._settings
@@ -241,6 +259,7 @@ class TlsLinks:
             raise Refused(RETIRED)
         sock = socket.create_connection(address, timeout=settings.greeting_s)
         channel = self._endpoint.channel(sock, server_side=False)
+        self._reached.add(link.peer)
         try:
             deadline = time.monotonic() + settings.greeting_s
             names = channel.handshake(settings.greeting_s)
@@ -264,6 +283,7 @@ class TlsLinks:
                 channel, boot, reader, b"", lambda: self._settings.admits(link.peer, hello.cluster)
             )
         finally:
+            self._reached.discard(link.peer)
             channel.close("given up")
             channel.release()
 
@@ -280,7 +300,7 @@ class TlsEndpoint:
         self._settings = settings
         self._links: dict[str, TlsLinks] = {}
         self._stopping = threading.Event()
-        self._greeting = threading.Semaphore(GREETING_MAX)
+        self._greeting: set[socket.socket] = set()  # only the accepting thread adds
         self._open: set[AnyChannel] = set()
         self._open_lock = threading.Lock()
         self._listener = socket.create_server(settings.listen, backlog=GREETING_MAX)
@@ -294,6 +314,11 @@ class TlsEndpoint:
         """The port that is listened on."""
         port: int = self._listener.getsockname()[1]
         return port
+
+    @property
+    def is_greeting(self) -> bool:
+        """Whether an incoming connection is in its handshake."""
+        return bool(self._greeting)
 
     def links(self, purpose: str, peers: Iterable[str] | None = None) -> TlsLinks:
         """The links of a purpose, to some peers or to all; before `start`."""
@@ -359,15 +384,15 @@ class TlsEndpoint:
                 # Out of descriptors or a connection that was gone at once: the listener stays.
                 self._stopping.wait(self._settings.retry_s)
                 continue
-            if not self._greeting.acquire(blocking=False):
+            if len(self._greeting) >= GREETING_MAX:
                 sock.close()
                 continue
+            self._greeting.add(sock)
             name = f"link-from-{address[0]}:{address[1]}"
             threading.Thread(target=self._accepted, args=(sock,), name=name, daemon=True).start()
 
     def _accepted(self, sock: socket.socket) -> None:
         settings = self._settings
-        in_greeting = True
         channel = self.channel(sock, server_side=True)
         with self._open_lock:
             self._open.add(channel)
@@ -377,9 +402,8 @@ class TlsEndpoint:
             names = channel.handshake(settings.greeting_s)
             hello = unpack_hello(_first_frame(channel, reader, deadline, HELLO))
             links = self._admit(hello, names)
-            self._greeting.release()
-            in_greeting = False
             channel.start_writer(f"link-{hello.purpose}-{hello.node}-writer")
+            self._greeting.discard(sock)
             links.accept(channel, hello, reader)
         except Refused as refused:
             channel.send(pack_greeting(REFUSE, Refusal(str(refused)[:1000])))
@@ -388,8 +412,7 @@ class TlsEndpoint:
             # An unauthenticated client, or a peer that gave up and records its own `problem`.
             pass
         finally:
-            if in_greeting:
-                self._greeting.release()
+            self._greeting.discard(sock)
             channel.close("given up")
             channel.release()
             with self._open_lock:

@@ -24,8 +24,8 @@ from replication.protocol.timing import MS
 PAUSE_NS: Final = 100 * MS
 """Between two grants, so that the replica has a few ticks to deal with what ended the first."""
 
-_FROM_GRANTED: Final = (m.Heartbeat, m.DigestReport)
-_FROM_UNCOUNTED: Final = (m.Ack, m.DigestReport, m.ProbeReply, m.SnapshotPull)
+_FROM_GRANTED: Final = (m.Heartbeat, m.DigestReport, m.Health)
+_FROM_UNCOUNTED: Final = (m.Ack, m.DigestReport, m.ProbeReply, m.SnapshotPull, m.Health)
 
 
 class Grant(NamedTuple):
@@ -189,7 +189,7 @@ class Grantor:
         if primary.bump_to > state.epoch:
             return "the cluster is changing"
         for name, peer in primary.peers.items():  # it must reach a commit index that stands still
-            is_outside = peer.kind == DATA and name not in counted
+            is_outside = peer.kind == DATA and name not in counted and not primary.is_too_slow(name)
             if is_outside and name not in state.register.fenced and not primary.is_answerless(peer):
                 return "a node is joining"
         return ""

@@ -2,6 +2,7 @@
 
 - Rule 2: a member counts until the register commits its removal. A joiner must hold every committed
   entry and counts from the proposal on.
+- Rule 17: a member with a much slower disk stays out while two quicker copies are in sync.
 - If a follower has promised a higher epoch, the primary raises its own within the same leadership.
 - Rule 3: the commit index is recorded periodically, which exposes a log restored from an old copy
   even when no other node is left.
@@ -82,6 +83,9 @@ class Membership:
             self._propose(f"{', '.join(silent)} left", left)
         elif len(left) == 1 and not self._one_is_enough():
             self._bring_spare(left)
+        elif slow := next(filter(primary.is_too_slow, others), ""):
+            del in_sync[slow]
+            self._propose(f"{slow} left: its disk is slow", in_sync)
         elif primary.needs_confirmation or self._is_note_due:
             state.propose(COMMIT_NOTE)
 
@@ -101,6 +105,7 @@ class Membership:
             and peer.name not in state.register.fenced
             and state.register.in_sync.get(peer.name) != peer.hello.incarnation
             and not self._primary.is_answerless(peer)
+            and not self._primary.is_too_slow(peer.name)
         )
 
     def _expand(self, in_sync: Mapping[str, int], joiner: Progress) -> None:
@@ -154,8 +159,9 @@ class Membership:
                     f"one copy of the log is left and on_single_copy is {mode!r}: nothing is "
                     f"acknowledged until another node is level, or {DEGRADE}"
                 )
-        elif any(self._primary.is_silent(name) for name in self._primary.counted()):
-            waits = not self._one_is_enough()
+        elif silent := set(filter(self._primary.is_silent, self._primary.counted())):
+            # A pause ends sessions. If two copies answer, commits wait only for the shrink.
+            waits = not self._one_is_enough() and len(state.register.in_sync.keys() - silent) <= 1
             text = "a member of the in-sync set is silent; acknowledgements wait for it"
             if waits:
                 text += f", or for {DEGRADE}"

@@ -244,6 +244,25 @@ class TransferRefused(Message, frozen=True, tag=15):
     text: str
 
 
+class Health(Message, frozen=True, tag=16):
+    """F. How well a data node could serve; `health.Vitals` explains the first four fields.
+
+    Attributes:
+        may_lead: its clock and its view of the register would let it accept an offer.
+        rest_ns: what is left of the rest after the last hand-over that it knows of.
+    """
+
+    least_flush_ns: int
+    usual_flush_ns: int
+    has_room: bool
+    hears_gateways: bool
+    may_lead: bool
+    rest_ns: int
+
+
+SINCE_RELEASE: Final[dict[type[Message], tuple[int, int]]] = {Health: (0, 5)}
+"""Earlier releases close the link on these messages, so ask `NodeState.understands` first."""
+
 Body = (
     Hello
     | Refused
@@ -260,6 +279,7 @@ Body = (
     | SnapshotChunk
     | TransferOffer
     | TransferRefused
+    | Health
 )
 
 FROM_PRIMARY = (

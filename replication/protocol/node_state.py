@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from replication.identity import DATA, DR, ClusterPlan, Identity
+from replication.identity import DATA, DR, ClusterPlan, Identity, release_of
 from replication.protocol.effects import Alarm, Effect, Halt, Promise, Send
-from replication.protocol.messages import Body, Envelope, Hello
+from replication.protocol.messages import SINCE_RELEASE, Body, Envelope, Hello, Message
 from replication.protocol.register_change import RegisterChange
 from replication.protocol.tail import LogView, Tail
 from replication.protocol.timing import Timing
@@ -17,9 +17,11 @@ PRIMARY_ALARMS = (
     "COPIES",
     "DISK_STALLED",
     "DR_LAG_",
+    "HAND_OVER",
     "LOG_DIFFERS_",
     "NO_SNAPSHOT_FOR_",
     "REGISTER",
+    "SLOW_MEMBER_",
     "STATE_DIFFERS_",
 )
 """Name prefixes of the alarms that only a primary raises."""
@@ -102,7 +104,7 @@ class NodeState:
         self.out: list[Effect] = []
         self.recall: Callable[[str], bool] = never  # `Grantor.recall`
         self.is_halted = False
-        self.is_clock_wrong = self.is_clock_unchecked = False
+        self.is_clock_wrong = self.is_clock_unchecked = self.is_clock_outvoted = False
         # The primary and epoch as this node knows them.
         self.primary = ""
         self.epoch = 0
@@ -151,6 +153,13 @@ class NodeState:
         """Whether the peer's log diverges from ours at the peer's last index."""
         digest = self.tail.digest(hello.last_index)
         return digest not in {None, hello.last_digest}
+
+    def understands(self, peer: str, kind: type[Message]) -> bool:
+        """Whether a peer is linked, has greeted, and runs a release that knows a message."""
+        link = self.links.get(peer)
+        if link is None or link.hello is None:
+            return False
+        return release_of(link.hello.software) >= SINCE_RELEASE.get(kind, (0, 0))
 
     def send(self, peer: str, body: Body) -> None:
         """Send a message stamped with the known epoch and primary; dropped without a link."""

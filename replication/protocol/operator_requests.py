@@ -19,6 +19,12 @@ from replication.protocol.node_state import NodeState
 from replication.protocol.primary import Primary
 from replication.protocol.progress import Stage
 
+OWN_REQUEST: Final = -1
+"""The number of a switch that the primary began by itself, for which nobody awaits an Answer."""
+
+SLOW_SWITCH_FACTOR: Final = 3
+"""Such a switch gets this many times as long unless refused, since it may wait for a slow disk."""
+
 REQUESTS_MAX: Final = 16
 PROMOTED_STAYS: Final = (
     "this node was promoted and leads by a register of its own, in which no other node has a vote: "
@@ -58,6 +64,10 @@ class OperatorRequests:
             self.answer(request.number, ok=False, text="too many requests wait")
         else:
             self._waiting.append(request)
+
+    def hand_over(self, target: str) -> None:
+        """Begin a planned switch that no operator asked for."""
+        self.ask(Request(OWN_REQUEST, "transfer", target, "", self._state.now_ns))
 
     def on_tick(self, primary: Primary | None) -> None:
         """Carry out the first request, or refuse it when its time is over."""
@@ -145,6 +155,8 @@ class OperatorRequests:
     def _transfer(self, request: Request, primary: Primary | None) -> None:
         state = self._state
         target = request.subject
+        is_patient = request.number == OWN_REQUEST and not self._refusal
+        patience = state.timing.transfer * (SLOW_SWITCH_FACTOR if is_patient else 1)
         if primary is None:
             self._done(ok=False, text="this node does not lead")
         elif state.is_promoted:
@@ -159,7 +171,7 @@ class OperatorRequests:
                 self.transfer_to = target
                 state.out.append(Hold(on=True))
                 self._offer(primary)
-        elif state.now_ns - request.since_ns > state.timing.transfer:
+        elif state.now_ns - request.since_ns > patience:
             text = f"{target} did not take over in time; this node goes on{self._refusal}"
             self._done(ok=False, text=text, is_open=self.is_offered)
         else:
@@ -193,4 +205,5 @@ class OperatorRequests:
 
     def answer(self, number: int, *, ok: bool, text: str, is_open: bool = False) -> None:
         """Answer a request."""
-        self._state.out.append(Answer(number, ok, text, is_open))
+        if number != OWN_REQUEST:
+            self._state.out.append(Answer(number, ok, text, is_open))

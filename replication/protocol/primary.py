@@ -17,18 +17,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from replication.identity import ARBITER, DATA
+from replication.identity import ARBITER
 from replication.protocol.effects import Committed
 from replication.protocol.greeting import hello_of
+from replication.protocol.hand_over import HandOver
+from replication.protocol.health import HealthWatch
 from replication.protocol.log_stream import LogStream
-from replication.protocol.messages import (
-    Ack,
-    Heartbeat,
-    Hello,
-    ProbeReply,
-    SnapshotPull,
-    TransferOffer,
-)
+from replication.protocol.messages import Ack, Heartbeat, Hello, ProbeReply, SnapshotPull
 from replication.protocol.node_state import NodeState
 from replication.protocol.progress import Progress, Stage
 
@@ -49,14 +44,16 @@ class Primary:
         state: the node's shared state; `state.epoch` is the epoch won in the register.
     """
 
-    def __init__(self, state: NodeState) -> None:
+    def __init__(self, state: NodeState, health: HealthWatch | None = None) -> None:
         self._state = state
+        self._health = health or HealthWatch(state)
+        self._hand_over = HandOver(state, self, self._health)
         self.leadership_epoch = state.epoch
         self.began_at = state.tail.last_index  # its own first entry comes after this one
         self.peers: dict[str, Progress] = {}
         self.stream = LogStream(state, self._limit)
         self.bump_to = 0  # epoch needed to exceed a follower's promise
-        self.is_stepping_aside = False
+        self.is_stalled = self.is_stepping_aside = False
         self.is_quiet = False  # no entry came since the tick before
         self._last_at_tick = -1
         self._began_ns = state.now_ns
@@ -64,8 +61,6 @@ class Primary:
         self._asked_ns = state.now_ns
         self._flushed_ns = state.now_ns  # when flushing last made progress
         self._flushed = state.tail.durable_index
-        self._registered_ns = state.now_ns  # newest moment at which the register answered here
-        self._offers = 0
         self._boots = dict(state.boots_at_takeover)
         self._counts_from: dict[str, int] = {}  # register version, by member that has restarted
 
@@ -123,13 +118,17 @@ class Primary:
     def _flushed_on(self, name: str) -> int:
         """A member's flushed index; 0 unless it is streaming with its listed incarnation."""
         peer = self.peers.get(name)
-        state = self._state
         if peer is None or peer.stage is not Stage.STREAMING:
             return 0
+        return peer.match if peer.hello.incarnation == self._listed(name) else 0
+
+    def _listed(self, name: str) -> int | None:
+        """The incarnation under which a peer is in sync, or else proposed."""
+        state = self._state
         listed = state.register.in_sync.get(name)
         if listed is None and state.change.pending is not None:
-            listed = state.change.pending.new.in_sync.get(name)
-        return peer.match if peer.hello.incarnation == listed else 0
+            return state.change.pending.new.in_sync.get(name)
+        return listed
 
     @property
     def next_beat_ns(self) -> int:
@@ -233,7 +232,7 @@ class Primary:
         self.peers.pop(name, None)
 
     def on_tick(self, *, write_waits: bool) -> None:
-        """Send heartbeats, retry timed-out sync steps, and step aside if the disk has stalled.
+        """Send heartbeats, retry timed-out sync steps, and notice if the disk has stalled.
 
         `write_waits`: the log writer or the native loop is busy with a write that is no entry.
         """
@@ -265,32 +264,32 @@ class Primary:
             return min(since_ns + still_ns, now_ns)
 
         self._began_ns, self._flushed_ns = later(self._began_ns), later(self._flushed_ns)
-        self._registered_ns = later(self._registered_ns)
+        self._hand_over.on_resume(still_ns)
         self._acked_ns = {name: later(at_ns) for name, at_ns in self._acked_ns.items()}
         for peer in self.peers.values():
             peer.heard_ns, peer.behind_ns = later(peer.heard_ns), later(peer.behind_ns)
 
-    def give_way(self) -> None:
-        """Offer leadership to a caught-up standby if the register stays unreachable here.
+    def give_way(self, *, is_switching: bool = False) -> str:
+        """Apply rule 16. Returns the target of a planned switch to begin, or ""."""
+        return self._hand_over.on_tick(is_switching=is_switching)
 
-        Both stay in sync, as in a planned switch. A standby that also lacks a quorum refuses.
-        """
-        state, tail = self._state, self._state.tail
-        if state.register_healthy:
-            self._registered_ns = state.now_ns
-        elif state.now_ns - self._registered_ns > state.timing.shrink:
-            level = [
-                name
-                for name in self.counted()
-                if state.plan.kind(name) == DATA
-                and self._flushed_on(name) == tail.last_index
-                and (state.committed == tail.last_index or self.needs_confirmation)
-            ]
-            if level and not self.is_stepping_aside:
-                self._registered_ns = state.now_ns - state.timing.shrink + state.timing.retry
-                self._offers += 1
-                offer = TransferOffer(tail.last_index, tail.last_digest, keeps_me=True)
-                state.send(level[self._offers % len(level)], offer)
+    def answering(self) -> dict[str, int]:
+        """The flushed index of each counted member that answers."""
+        return {
+            name: self._flushed_on(name)
+            for name in self.counted()
+            if name in self.peers and not self.is_answerless(self.peers[name])
+        }
+
+    def is_too_slow(self, name: str) -> bool:
+        """Whether a peer belongs outside the in-sync set: it is slow, and another member is not."""
+        slow, in_sync = self._health.slow, self._state.register.in_sync
+        return name in slow and any(
+            other != self._state.me.name
+            and other not in slow
+            and not (self.is_gone(other) or self.is_silent(other))
+            for other in in_sync
+        )
 
     def lease_until_ns(self) -> int:
         """Until when reads and feeds may be served; 0 = not now."""
@@ -325,7 +324,7 @@ class Primary:
         since = self._acked_ns.get(name, self._began_ns)
         peer = self.peers.get(name)
         if peer is not None:
-            if peer.hello.incarnation != state.register.in_sync.get(name):
+            if peer.hello.incarnation != self._listed(name):
                 return True
             since = min(since, peer.behind_ns)
         return state.now_ns - since > state.timing.shrink
@@ -343,23 +342,17 @@ class Primary:
         """Whether a connected follower has not answered, or not progressed, for `shrink`."""
         return self._state.now_ns - min(peer.heard_ns, peer.behind_ns) > self._state.timing.shrink
 
-    # A hung disk raises no error. Offer leadership and stop heartbeats so a standby takes over.
+    # A hung disk raises no error.
     def _watch_disk(self, *, write_waits: bool) -> None:
         state = self._state
         tail = state.tail
         is_idle = tail.durable_index == tail.last_index and not write_waits
         if tail.durable_index != self._flushed or is_idle:
             self._flushed, self._flushed_ns = tail.durable_index, state.now_ns
-            self.is_stepping_aside = False
+            self.is_stalled = self.is_stepping_aside = False
             state.alarm("DISK_STALLED", "")
-        elif state.now_ns - self._flushed_ns > state.timing.stall and not self.is_stepping_aside:
-            others = [name for name in self.counted() if not self.is_silent(name)]
-            if others:
-                self.is_stepping_aside = True
-                state.alarm("DISK_STALLED", "the log was not flushed in time; stepping aside")
-                for name in others:
-                    offer = TransferOffer(tail.last_index, tail.last_digest, keeps_me=False)
-                    state.send(name, offer)
+        elif state.now_ns - self._flushed_ns > state.timing.stall:
+            self.is_stalled = True
 
     def _limit(self, peer: Progress) -> int:
         return self._state.tail.last_index if peer.takes_all else self._state.committed

@@ -21,6 +21,7 @@ from replication.protocol.digest_watch import DIGEST_EVERY, DigestWatch
 from replication.protocol.effects import Effect, ReadChunk, ReadEntries, Role
 from replication.protocol.grant import Grant, Grantor, Machine
 from replication.protocol.greeting import GENERATION_OLD
+from replication.protocol.health import Vitals
 from replication.protocol.log_stream import SNAPSHOT_GAP_ENTRIES, SnapshotFacts
 from replication.protocol.node_state import Chance, Link, NodeState, StoredFacts, never
 from replication.protocol.operator_requests import Request
@@ -199,6 +200,12 @@ class Replica:
             self._roles.link_lost(peer)
         return self._effects()
 
+    def on_relinking(self, now_ns: int) -> list[Effect]:
+        """A handshake is under way that may restore the link to the primary. Call before a tick."""
+        self._beside_grant(now_ns)
+        self._roles.takeover.on_relinking()
+        return self._effects()
+
     def on_message(self, now_ns: int, peer: str, link: int, envelope: m.Envelope) -> list[Effect]:
         """A message came over a link."""
         state = self._beside_grant(now_ns)
@@ -235,10 +242,19 @@ class Replica:
             state.alarm("REGISTER", text)
         return self._effects()
 
-    def on_clock(self, now_ns: int, *, is_wrong: bool, is_unchecked: bool) -> list[Effect]:
+    def on_clock(
+        self, now_ns: int, *, is_wrong: bool, is_unchecked: bool, is_outvoted: bool = False
+    ) -> list[Effect]:
         """What the comparison of the voters' wall clocks says of this node's (rule 14)."""
         state = self._beside_grant(now_ns)
         state.is_clock_wrong, state.is_clock_unchecked = is_wrong, is_unchecked
+        state.is_clock_outvoted = is_outvoted
+        return self._effects()
+
+    def on_vitals(self, now_ns: int, vitals: Vitals) -> list[Effect]:
+        """What the shell has measured (rules 16 and 17). Call every `health.REPORT_NS`."""
+        self._beside_grant(now_ns)
+        self._roles.health.on_vitals(vitals)
         return self._effects()
 
     def on_cas_result(self, now_ns: int, token: int, outcome: CasOutcome) -> list[Effect]:
@@ -374,8 +390,10 @@ class Replica:
         self._roles.greet()
         if self._roles.primary is not None and self._roles.membership is not None:
             self._roles.primary.on_tick(write_waits=write_waits)
-            if not self._roles.requests.transfer_to:
-                self._roles.primary.give_way()
+            requests = self._roles.requests
+            if target := self._roles.primary.give_way(is_switching=bool(requests.transfer_to)):
+                self.grantor.recall("the cluster is changing")
+                requests.hand_over(target)
             self._roles.membership.on_tick(is_offered=self.is_offered)
             self._roles.lag.on_tick(self._roles.primary)
         else:

@@ -10,6 +10,7 @@ from replication.protocol.effects import CloseLink, Role
 from replication.protocol.fencing import Standing, standing
 from replication.protocol.follower import Follower
 from replication.protocol.greeting import CODES, GENERATION_OLD, GIVEN_UP, given_up, hello_of, judge
+from replication.protocol.health import HealthWatch
 from replication.protocol.log_stream import SnapshotFacts
 from replication.protocol.membership import Membership
 from replication.protocol.node_state import Link, NodeState
@@ -46,6 +47,7 @@ class Roles:
         self.intake = SnapshotIntake(state, self.follower)
         self.digests = digests
         self.requests = OperatorRequests(state)
+        self.health = HealthWatch(state)
         self.lag = LagMeter(state)
         self.primary: Primary | None = None
         self.membership: Membership | None = None
@@ -294,6 +296,8 @@ class Roles:
                 primary.on_pull(peer, body)
             case m.DigestReport():
                 self.digests.on_report(peer, body)
+            case m.Health():
+                self.health.on_report(peer, body)
             case m.TransferRefused():
                 self.requests.refused(peer, body.text)
             case _:
@@ -336,7 +340,7 @@ class Roles:
         state.alarm("NO_PRIMARY", "")
         self.takeover.on_lead()
         self.follower.leave()
-        self.primary = Primary(state)
+        self.primary = Primary(state, self.health)
         self.primary.stream.snapshot = self.snapshot
         self.primary.stream.snapshot_gap = self.snapshot_gap
         self.membership = Membership(state, self.primary)
@@ -350,5 +354,6 @@ class Roles:
             self.state.end_alarms_of_a_primary()
             self.primary = None
             self.membership = None
+            self.health.forget_peers()
             self.follower.deposed()
             self.requests.deposed(successor)

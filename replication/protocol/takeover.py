@@ -33,6 +33,7 @@ class Takeover:
         self._link_down_ns: int | None = None
         self._stale_since_ns: int | None = None
         self._is_new = True  # nobody has led since the start, as far as is known here
+        self._accepted = (0, 0)  # a planned switch: the epoch that offered it, and its deadline
         self._forced_until_ns = 0
         self._fence: dict[str, str] = {}
 
@@ -62,6 +63,15 @@ class Takeover:
         if peer == self._state.primary:
             self._link_down_ns = self._state.now_ns
 
+    def on_relinking(self) -> None:
+        """The primary may be connecting again, which a dead process cannot: wait a little longer.
+
+        A takeover for its silence is not delayed.
+        """
+        state = self._state
+        if self._link_down_ns is not None:
+            self._link_down_ns = max(self._link_down_ns, state.now_ns - state.timing.link_down // 2)
+
     def on_resume(self) -> None:
         """Restart the failure timers after this process itself was paused."""
         state = self._state
@@ -77,6 +87,9 @@ class Takeover:
     def on_tick(self) -> None:
         """Update the NO_PRIMARY alarm, and attempt a takeover if one is due."""
         state = self._state
+        link = state.links.get(state.primary)
+        if link is not None and link.hello is None:
+            self.on_relinking()
         is_forced = state.now_ns <= self._forced_until_ns and state.register.primary in self._fence
         if state.me.kind == DATA:
             is_long = state.now_ns - max(self._follower.heard_ns, self._started_ns) > PATIENCE
@@ -89,6 +102,8 @@ class Takeover:
             return  # our register value does not show the current primary yet
         if state.register.version == 0:
             self._begin_register()
+        elif self._is_complete and self._is_still_offered:
+            self._try(dict(state.register.in_sync), {})
         elif (
             self._is_complete
             and self._is_agreed
@@ -117,9 +132,16 @@ class Takeover:
             in_sync = {state.me.name: state.me.incarnation}
             if offer.keeps_me:
                 in_sync = dict(state.register.in_sync)
+                self._accepted = state.epoch, state.now_ns + state.timing.transfer
             self._try(in_sync, {})
             return
         state.send(state.primary, TransferRefused(why))
+
+    # An offer can overtake the news of the primary's last change, against which the takeover loses.
+    @property
+    def _is_still_offered(self) -> bool:
+        state, (epoch, until_ns) = self._state, self._accepted
+        return not state.primary and state.register.epoch == epoch and state.now_ns < until_ns
 
     # A restored directory keeps its incarnation, so being listed in sync is not enough.
     @property

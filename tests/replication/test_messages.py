@@ -29,6 +29,7 @@ BODIES: list[m.Body] = [
     m.SnapshotChunk(1, 5, 0, b"data"),
     m.TransferOffer(5, DIGEST, True),
     m.TransferRefused("no"),
+    m.Health(1, 2, True, False, True, 0),
 ]
 
 

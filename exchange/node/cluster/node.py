@@ -38,6 +38,7 @@ from exchange.node.cluster.membership_recorder import MembershipRecorder
 from exchange.node.cluster.operator_actions import ClusterSteering
 from exchange.node.cluster.snapshot_exchange import SnapshotExchange
 from exchange.node.cluster.status import ClusterStatus
+from exchange.node.cluster.vitals import report_vitals
 from exchange.node.data.node_identity import NodeFacts
 from exchange.node.data.open_data import open_data
 from exchange.node.data.superseded import refuse_given_up, refuse_superseded, supersede
@@ -105,6 +106,7 @@ class ClusterNode:
         self._turning = asyncio.Lock()
         self._stopped = False
         self._watch: asyncio.Task[None] | None = None
+        self._vitals: asyncio.Task[None] | None = None
         self._clocks: asyncio.Task[None] | None = None
 
     @property
@@ -201,13 +203,16 @@ class ClusterNode:
         self._watch = self._loop.create_task(watch, name="certificates")
         if clocks is not None:
             self._clocks = self._loop.create_task(clocks.run(), name="clocks")
+        if self._cluster.kind == DATA:
+            vitals = report_vitals(self._host, data.path / "log", replicator.set_vitals)
+            self._vitals = self._loop.create_task(vitals, name="vitals")
         log.info("node %s answers at %s", self.config.node_name, self.endpoint)
 
     async def stop(self) -> None:
         """Stop serving, answer what was admitted, close everything. Safe after a failed start."""
         self._stopped = True
         self._recorder.stop()
-        for task in filter(None, (self._watch, self._clocks)):
+        for task in filter(None, (self._watch, self._clocks, self._vitals)):
             cancel_until_done(task)
         async with self._turning:
             if self._host is not None:
@@ -230,8 +235,7 @@ class ClusterNode:
     def _clock_watch(self, host: MarketHost, replicator: Replicator) -> ClockWatch | None:
         if not isinstance(self._register, RaftRegister):  # only voters compare clocks
             return None
-        others = [name for name in self._cluster.data_names if name != self.config.node_name]
-        report = ClockGuard(replicator, others).report
+        report = ClockGuard(replicator).report
         return ClockWatch(self.config, self.links_endpoint, host.clock, self._show_alarm, report)
 
     def _members_changed(self, cluster: ClusterConfig) -> None:
@@ -304,6 +308,7 @@ class ClusterNode:
             ),
             clock_ns=monotonic_ns,
             lendable=lendable if self._is_native else None,
+            is_greeting=self._endpoint_links.is_greeting,
         )
 
     # Any thread.

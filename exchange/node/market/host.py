@@ -78,6 +78,9 @@ log = logging.getLogger("lockstep.node")
 SNAPSHOT_PACE_BYTES_PER_S = 128 << 20
 """Most of a snapshot that is written in a second: the log needs the disk too."""
 
+ROOM_MARGIN_BYTES = 64 << 20
+"""Free space above the reserve that makes a node worth handing over to; disks fill together."""
+
 DISK_CHECK_PERIOD_S = 1.0
 LEASE_AWAITED_S = 0.05
 """How often a leader without a lease looks for it, to show that it serves."""
@@ -127,6 +130,7 @@ class MarketHost:
         self.config = config
         self.recovery: RecoveryReport | None = None
         self.alarms = Alarms()
+        self.has_room = False
         self._data = data
         self._log = replicated
         self._around = around
@@ -162,6 +166,11 @@ class MarketHost:
     def port(self) -> int:
         """Port of the API; 0 while it is not served."""
         return self._server.port if self._server else 0
+
+    @property
+    def gateway_heartbeats(self) -> int:
+        """How many heartbeats gateways have sent since the market opened."""
+        return self._server.gateway_heartbeats if self._server else 0
 
     async def open(self, *, until_leading: bool) -> None:
         """Recover, then serve.
@@ -481,12 +490,12 @@ class MarketHost:
         reserve = self.config.limits.disk_reserve_bytes
         text = ""
         self._disk.note(time.monotonic(), free := self._data.free_bytes())
+        self.has_room = free >= reserve + min(reserve, ROOM_MARGIN_BYTES)
         if free < reserve:
-            way_on = "" if self._around.cluster is None else ": `exctl cluster transfer` to another"
             text = (
                 f"{self._data.path}: free disk is below the reserve of {reserve >> 20} MiB "
                 "(limits.disk_reserve_bytes). While this node leads, only risk-reducing "
-                f"commands are accepted{way_on}. `exctl journal prune` frees space, and "
+                "commands are accepted. `exctl journal prune` frees space, and "
                 "[retention] does so automatically; log_map_bytes and index_map_bytes bound it "
                 "too, if given"
             )

@@ -58,6 +58,7 @@ class RuntimeServicer:
         self._expected, self._installed = expected, service_names()
         self._started_at = time.monotonic()
         self._covered_at: dict[str, float] = {}
+        self.gateway_heartbeats = 0
         self._ouch = ouch
         self._core = core
         self._credentials = credentials
@@ -76,6 +77,8 @@ class RuntimeServicer:
             if service.HasField("seq"):
                 service.lag_events = lag_events(core.directory.records, service.seq, core.last_seq)
         self._covered_at.update(dict.fromkeys(request.covering[:INSTANCES_MAX], time.monotonic()))
+        if request.covering or any(service.endpoints for service in request.services):
+            self.gateway_heartbeats += 1
         if request.services:
             self._instances[request.instance] = time.monotonic(), list(request.services)
         response = pb.HeartbeatResponse(

@@ -39,7 +39,7 @@ class Loop {
     if (log_ || links.size() != grant.sync_ids.size() || grant.leads != orders_.has_value())
       throw std::logic_error("the grant does not fit this loop");
     log_.emplace(grant), wal_.emplace(std::move(wal));
-    wal_fd_ = wal_fd, is_replicated_ = !grant.envelope.empty();
+    wal_fd_ = wal_fd, envelope_ = grant.envelope, is_replicated_ = !envelope_.empty();
     for (const auto& link : links) {
       uint64_t key = kFirstLink + links_.size();
       bool is_lent = link && link->lend();
@@ -210,10 +210,16 @@ class Loop {
     }
   }
 
+  // These are for the replica, and do not end the grant.
+  bool is_health_report(View frame) const {
+    constexpr uint64_t kHealth = 16;
+    return frame.starts_with(envelope_) && tag_of(frame.substr(envelope_.size())) == kHealth;
+  }
+
   void read_link(size_t peer) {
     Wire& link = *links_[peer];
     View why = link.offer_frames([&](View frame) {
-      bool is_taken = log().on_frame(peer, frame);
+      bool is_taken = !is_health_report(frame) && log().on_frame(peer, frame);
       if (is_taken) link.loop_received_bytes += frame.size();
       return is_taken;
     });
@@ -363,6 +369,7 @@ class Loop {
   std::shared_ptr<Gateways> gateways_;
   std::optional<OrderMachine> orders_;
   Wires links_;
+  std::string envelope_;
   std::unordered_map<uint32_t, std::shared_ptr<Wire>> sockets_;
   int wal_fd_ = -1;
   int64_t clock_offset_ns_ = 0;
