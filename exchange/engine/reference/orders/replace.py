@@ -89,7 +89,7 @@ _POST_ONLY = OrderFlag.POST_ONLY.value | _REPRICE
 
 
 class Change(NamedTuple):
-    """A replace and what the order would be after it. `requeues`: even on the same terms."""
+    """A replace and what the order would be after it."""
 
     command: ReplaceOrder
     changed: ChangedTerms
@@ -97,7 +97,6 @@ class Change(NamedTuple):
     order_qty: int
     price: int
     terms: OrderTerms
-    requeues: bool = False
 
     @property
     def new(self) -> NewOrder | None:
@@ -125,7 +124,14 @@ class Change(NamedTuple):
 
     def is_reduction(self) -> bool:
         """Whether it does nothing but lower the quantity."""
-        return self.keeps_terms() and self.order_qty < self.order.order_qty and not self.requeues
+        return self.keeps_terms() and self.order_qty < self.order.order_qty
+
+
+class _Requeue(Change):
+    """A replace that loses priority even on the same terms."""
+
+    def is_reduction(self) -> bool:
+        return False
 
 
 def replace_order(state: State, out: Emitter, command: ReplaceOrder, origin: Origin) -> None:
@@ -158,7 +164,7 @@ def _replace_order(
     if (new := change.new) and new.ord_type != order.ord_type:
         change = change._replace(price=new.price, terms=retyped_terms(order, terms, changed))
     if order.cum_qty < order_qty <= order.order_qty and is_ouch_replace(state, command):
-        change = change._replace(requeues=change.keeps_terms())
+        change = _Requeue(*change)
     reason = _refuse_change(state, change, origin.session_id)
     if reason:
         reject_replace(state, out, command, origin, (reason, order))
@@ -309,7 +315,7 @@ def _refuse_unchanged(state: State, change: Change, session_id: int) -> int:
     order = change.order
     if change.order_qty != order.order_qty or not change.keeps_terms():
         return NOT_REFUSED
-    if not change.requeues:
+    if not isinstance(change, _Requeue):
         return NOT_REFUSED if _ends_following(state, change) else R.NOTHING_TO_REPLACE
     is_too_fast = is_rate_exceeded(state, order.account_id, session_id)
     return R.ORDER_RATE_EXCEEDED if is_too_fast else NOT_REFUSED
