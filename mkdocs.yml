@@ -86,6 +86,7 @@ nav:
       - venue/cluster-changes.md
       - venue/shards.md
       - venue/regions.md
+      - venue/damaged-data.md
       - venue/disaster-recovery.md
   - Back office:
       - back-office/clearing.md

@@ -15,7 +15,8 @@ from replication.protocol import effects as fx
 from replication.protocol.replica import Replica
 from replication.register import CasOutcome, ConsensusRegister, RegisterError, RegisterValue
 from replication.snapshot_port import SnapshotPort
-from storage.errors import EntryNotFoundError
+from storage.errors import CorruptionError, EntryNotFoundError
+from storage.log_table import LogTable
 
 Effects = list[fx.Effect]
 Step = Callable[[Callable[[int], Effects]], None]
@@ -104,11 +105,18 @@ class Errands:
                 if entries and size > effect.bytes_max:
                     break
                 entries.append(entry)
+        except CorruptionError:
+            if not self._is_repairable():
+                raise
         except EntryNotFoundError:
             if effect.first >= self._journal.first_index:
                 raise
             entries.clear()  # dropped as prefix meanwhile: the peer is given a snapshot
         self._step(lambda now_ns: self._replica.on_entries_read(now_ns, effect, entries))
+
+    # A damaged record is repaired in the background, and the replica asks again at its next tick.
+    def _is_repairable(self) -> bool:
+        return isinstance(self._journal, LogTable) and bool(self._journal.damaged)
 
     def _read_chunk(self, effect: fx.ReadChunk) -> None:
         data = self._snapshots.read_chunk(effect.log_index, effect.chunk)

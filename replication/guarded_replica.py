@@ -50,6 +50,7 @@ class GuardedReplica(PublishedLog):
         self._register = register
         self._snapshots = snapshots
         self._hooks = hooks
+        self.clear_doubt: Callable[[], None] = lambda: None  # a hook, for a replica with a doubt
         self._lock = threading.Lock()
         self._reshaping = threading.Lock()  # keeps pruning apart from truncation and install
         self._todo: deque[fx.Effect] = deque()
@@ -131,6 +132,8 @@ class GuardedReplica(PublishedLog):
                 self._hold(on)
             case fx.Promise(epoch):
                 self._hooks.promise(epoch)
+            case fx.ClearDoubt():
+                self.clear_doubt()
             case fx.CompareAndSet():
                 self._errands.change(self._register, effect)
             case fx.Truncate():

@@ -298,6 +298,11 @@ class Replicator(GuardedReplica):
         """Work with a changed node list."""
         self._step(lambda now_ns: self._replica.on_plan(now_ns, plan))
 
+    def skip_damaged(self, index: int) -> None:
+        """Send a snapshot to followers that need an entry which cannot be repaired."""
+        with self._lock:
+            self._replica.skip_damaged(index)
+
     def snapshot_stored(self) -> None:
         """Make the newest stored snapshot available to followers."""
         facts = self._snapshots.newest()

@@ -21,6 +21,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
@@ -98,10 +99,11 @@ class DataDirectory:
         self._lock = lock
         self._envs = envs
         log_env, index_env = envs
-        self.journal = LmdbJournal(log_env)
         self.meta = LmdbMeta(log_env)
+        self.meta.items()  # a value with a damaged key would pass for one that was never stored
         self.snapshots = LmdbSnapshotStore(index_env)
         self.events = LmdbEventStore(index_env)
+        self.journal = LmdbJournal(log_env)
 
     @classmethod
     def open(
@@ -245,6 +247,12 @@ def check_wal(path: Path, read: Callable[[Path], Lap] = read_wal) -> None:
     if not read(file).number:
         what = "it is not there" if not file.exists() else "no lap of it can be read"
         raise CorruptionError(str(file), "", "", what=what, action=WAL_ACTION)
+
+
+def check_identity(path: Path, cluster_id: str, key: str) -> None:
+    """Refuse a foreign directory or a wrong key as `open` does, but let damage pass."""
+    with suppress(CorruptionError):
+        _unlock(path, _identify(path, cluster_id, create=False), key)
 
 
 def archive_path(path: Path) -> Path:

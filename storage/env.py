@@ -73,6 +73,7 @@ class LmdbEnv:
         *,
         readonly: bool,
         cipher: Cipher | None = None,
+        create: bool = True,
     ) -> None:
         """Wrap an open environment; use `open_environment`."""
         self.raw = raw
@@ -86,7 +87,8 @@ class LmdbEnv:
         self.file = str(path / DATA_FILE)
         self._mark: CommitMark | None = None
         self._fault: DiskFaultError | None = None
-        self._databases = {name: raw.open_db(name.encode(), create=not readonly) for name in names}
+        create &= not readonly  # a database with a damaged name must not come back empty
+        self._databases = {name: raw.open_db(name.encode(), create=create) for name in names}
 
     def database(self, name: str) -> lmdb._Database:
         """Return the handle of a database named at opening."""
@@ -299,7 +301,7 @@ def open_environment(
     except (lmdb.Error, OSError) as error:
         raise StorageError(f"cannot open the LMDB environment {path}: {error}") from error
     try:
-        env = LmdbEnv(raw, path, databases, readonly=readonly, cipher=cipher)
+        env = LmdbEnv(raw, path, databases, readonly=readonly, cipher=cipher, create=create)
     except CorruptionError:
         raw.close()
         raise

@@ -18,14 +18,14 @@ from pathlib import Path
 from typing import Final
 
 RENEW: Final = (
-    "While another node of its cluster leads, empty the data directory: this node then copies "
-    "everything from the primary. Restore a copy only for a node that runs alone: in a cluster "
-    "an older one has forgotten votes and promises, which nobody would notice."
+    "A node of a cluster repairs this from its peers, so keep its data directory, and never put "
+    "back an older copy, which has forgotten votes and promises. For a node that runs alone, "
+    "restore a backup, or go on without the entries: `exctl journal accept-loss`."
 )
 
 REBUILD: Final = (
-    "All of the index is derived from the log: `exctl journal rebuild-index` sets it aside, and "
-    "the next start rebuilds it. Where the log was pruned, it says what to do instead."
+    "All of the index is derived from the log, and the node rebuilds it when it finds the damage. "
+    "`exctl journal rebuild-index` makes the next start do so, unless the log was pruned."
 )
 
 LOG_IS_BEHIND: Final = (

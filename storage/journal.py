@@ -37,8 +37,10 @@ from storage.env import LmdbEnv
 from storage.errors import StorageError
 from storage.format import corruption, next_chain_digest
 from storage.log_table import DATABASE, LogTable, Records
+from storage.meta import LmdbMeta
 from storage.pacing import background_thread
-from storage.wal import LAP_BYTES, WAL_FILE, Lap, WriteAheadLog, read_live, read_wal
+from storage.tail_doubt import TailDoubt, add_doubt
+from storage.wal import LAP_BYTES, WAL_FILE, Lap, WriteAheadLog, inspect_wal, read_live, read_wal
 
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
@@ -99,6 +101,8 @@ class LmdbJournal(LogTable):
             self._take(records, digest, committed)
         self._wal: WriteAheadLog | None = None
         if not env.readonly:
+            if lap.number and not inspect_wal(path).is_end_proven:
+                add_doubt(LmdbMeta(env), TailDoubt(self._last_index))
             self._wal = self.on_disk(WriteAheadLog, path, lap)
             if records and lap.before:
                 self.settle()  # the next lap will overwrite the previous one

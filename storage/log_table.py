@@ -18,7 +18,7 @@ bytes chain digest. The committed index is the key `committed_index` (u64) of th
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -26,7 +26,7 @@ import lmdb
 
 from storage import meta
 from storage.env import LmdbEnv
-from storage.errors import EntryNotFoundError
+from storage.errors import CorruptionError, EntryNotFoundError
 from storage.format import (
     ENTRY_BYTES_MAX,
     GENESIS_DIGEST,
@@ -38,6 +38,7 @@ from storage.format import (
     u64_key,
     unseal,
 )
+from storage.log_records import HOLE, LogRecord, patch_records
 from storage.pacing import paced
 from storage.segment import QUARANTINE, SegmentHeader, check_removable, write_segment
 
@@ -48,9 +49,9 @@ TAIL_ENTRIES_CHECKED: Final = 64
 
 _SLICE_BYTES: Final = 4 * 1024 * 1024  # longest stretch read in one read transaction
 _SLICE_ENTRIES: Final = 4096
-_BASE_KEY: Final = u64_key(0)
-_BASE = struct.Struct("<Q16s")
-_COMMITTED_KEY: Final = b"committed_index"
+BASE_KEY: Final = u64_key(0)
+BASE = struct.Struct("<Q16s")
+COMMITTED_KEY: Final = b"committed_index"
 _COMMITTED = struct.Struct("<Q")
 
 
@@ -59,7 +60,11 @@ Records = list[tuple[int, bytes]]
 
 
 class LogTable:
-    """The log in LMDB; see the module docstring."""
+    """The log in LMDB; see the module docstring.
+
+    Attributes:
+        damaged: the entries that a read found damaged, until they are patched.
+    """
 
     def __init__(self, env: LmdbEnv) -> None:
         """Open the log and verify its base and its last entries.
@@ -74,11 +79,16 @@ class LogTable:
         self.cipher = env.cipher
         self._db = env.database(DATABASE)
         self._committed: int | None = None  # loaded lazily
+        self.damaged: set[int] = set()
         with env.read() as txn:
             self._base = read_base(env, txn)
             self._last_index = self._read_last_index(txn)
+            start = max(self.first_index, self._last_index - TAIL_ENTRIES_CHECKED + 1)
+            for index in range(start - 1, self._last_index):
+                if txn.get(u64_key(index), b"", db=self._db).startswith(HOLE):
+                    start = index + 2  # known damage; a scan reads the entry before its start
         self._last_digest = self.chain_digest(self._last_index)
-        for _ in self.scan(max(self.first_index, self._last_index - TAIL_ENTRIES_CHECKED + 1)):
+        for _ in self.scan(start):
             pass  # scan verifies what it yields
 
     @property
@@ -109,7 +119,7 @@ class LogTable:
         """
         if self._committed is None:
             with self._env.read() as txn:
-                record = txn.get(_COMMITTED_KEY, db=self._env.database(meta.DATABASE))
+                record = txn.get(COMMITTED_KEY, db=self._env.database(meta.DATABASE))
             self._committed = 0 if record is None else self._unsealed(record)
         return self._committed
 
@@ -165,6 +175,18 @@ class LogTable:
         """
         return self._record(index)[1]
 
+    def sound_record(self, index: int) -> LogRecord | None:
+        """Return the record at `index`; None if it is damaged or not in the log."""
+        try:
+            return LogRecord(*self._record(index))
+        except (CorruptionError, EntryNotFoundError):
+            return None
+
+    def patch(self, records: Mapping[int, LogRecord]) -> None:
+        """Replace damaged records, on any thread; durable on return."""
+        patch_records(self._env, records)
+        self.damaged.difference_update(records)
+
     def chain_digest(self, index: int) -> bytes:
         """Return the chain digest (16 bytes) of entry `index`, or of the base `first_index - 1`.
 
@@ -202,7 +224,7 @@ class LogTable:
         digest = self.chain_digest(start - 1)
         while start < end:
             for index, record in self._slice(start, end):
-                found, entry = self._env.records.decode_log(record, index, self._env.file)
+                found, entry = self._decode(index, record)
                 digest = next_chain_digest(digest, entry)
                 if found != digest:
                     what = f"chain digest is {found.hex()}, the entries give {digest.hex()}"
@@ -256,10 +278,10 @@ class LogTable:
         if before <= self.first_index:
             return
         digest = self.chain_digest(before - 1)
-        body = _BASE.pack(before - 1, digest)
+        body = BASE.pack(before - 1, digest)
         first = self.first_index
         with self._env.write() as txn:
-            txn.put(_BASE_KEY, seal(DATABASE, _BASE_KEY, body), db=self._db)
+            txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, body), db=self._db)
             for index in range(first, before):
                 txn.delete(u64_key(index), db=self._db)
             # Set before the commit, so that readers report the entry as pruned, not corrupt.
@@ -284,10 +306,10 @@ class LogTable:
                 f"cannot begin after {index} ({len(chain_digest)} digest bytes): the log ends at "
                 f"{self._last_index}"
             )
-        body = _BASE.pack(index, chain_digest)
+        body = BASE.pack(index, chain_digest)
         with self._env.write() as txn:
             txn.drop(self._db, delete=False)
-            txn.put(_BASE_KEY, seal(DATABASE, _BASE_KEY, body), db=self._db)
+            txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, body), db=self._db)
             self._note_committed(txn, index)
             # Set before the commit, as in delete_prefix.
             self._base = (index, chain_digest)
@@ -295,12 +317,12 @@ class LogTable:
         self._committed = index
 
     def _note_committed(self, txn: lmdb.Transaction[bytes], index: int) -> None:
-        record = seal(meta.DATABASE, _COMMITTED_KEY, _COMMITTED.pack(index))
-        txn.put(_COMMITTED_KEY, record, db=self._env.database(meta.DATABASE))
+        record = seal(meta.DATABASE, COMMITTED_KEY, _COMMITTED.pack(index))
+        txn.put(COMMITTED_KEY, record, db=self._env.database(meta.DATABASE))
 
     def _unsealed(self, record: bytes) -> int:
-        name = f"key {_COMMITTED_KEY.decode()!r}"
-        body = unseal(meta.DATABASE, _COMMITTED_KEY, record, file=self._env.file, name=name)
+        name = f"key {COMMITTED_KEY.decode()!r}"
+        body = unseal(meta.DATABASE, COMMITTED_KEY, record, file=self._env.file, name=name)
         if len(body) != _COMMITTED.size:
             raise corruption(self._env.file, meta.DATABASE, name, f"it has {len(body)} bytes")
         committed: int = _COMMITTED.unpack(body)[0]
@@ -323,7 +345,14 @@ class LogTable:
             record = txn.get(u64_key(index), db=self._db)
         if record is None:
             raise self._lost(index)
-        return self._env.records.decode_log(record, index, self._env.file)
+        return self._decode(index, record)
+
+    def _decode(self, index: int, record: bytes) -> tuple[bytes, bytes]:
+        try:
+            return self._env.records.decode_log(record, index, self._env.file)
+        except CorruptionError:
+            self.damaged.add(index)
+            raise
 
     def _raw(self, start: int) -> Iterator[bytes]:
         while start <= self._last_index:
@@ -331,7 +360,7 @@ class LogTable:
                 if self.cipher is None:
                     yield record
                 else:  # a segment holds plain records and is encrypted as a whole
-                    digest, entry = self._env.records.decode_log(record, index, self._env.file)
+                    digest, entry = self._decode(index, record)
                     yield encode_log_record(index, digest, entry)
                 start = index + 1
 
@@ -372,11 +401,11 @@ def read_base(env: LmdbEnv, txn: lmdb.Transaction[bytes]) -> tuple[int, bytes]:
 
     Raises CorruptionError when the base record is damaged.
     """
-    record = txn.get(_BASE_KEY, db=env.database(DATABASE))
+    record = txn.get(BASE_KEY, db=env.database(DATABASE))
     if record is None:
         return 0, GENESIS_DIGEST
-    body = unseal(DATABASE, _BASE_KEY, record, file=env.file, name="base record")
-    if len(body) != _BASE.size:
+    body = unseal(DATABASE, BASE_KEY, record, file=env.file, name="base record")
+    if len(body) != BASE.size:
         raise corruption(env.file, DATABASE, "base record", f"its body has {len(body)} bytes")
-    index, digest = _BASE.unpack(body)
+    index, digest = BASE.unpack(body)
     return index, digest

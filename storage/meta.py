@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from storage.env import LmdbEnv
-from storage.format import seal, unseal
+from storage.format import corruption, seal, unseal
 
 DATABASE: Final = "meta"
 
@@ -40,9 +40,15 @@ class LmdbMeta:
 
     def items(self) -> dict[str, bytes]:
         """Return all values by name. Raises CorruptionError."""
+        file, values = self._env.file, {}
         with self._env.read() as txn:
-            names = [key.decode() for key, _ in txn.cursor(self._db)]
-        return {name: self.get(name) or b"" for name in names}
+            for key, record in txn.cursor(self._db):
+                name = key.decode(errors="backslashreplace")
+                values[name] = unseal(DATABASE, key, record, file=file, name=f"key {name!r}")
+            stored = txn.stat(self._db)["entries"]
+        if len(values) != stored:
+            raise corruption(file, DATABASE, "", f"{len(values)} of {stored} values can be read")
+        return values
 
     def put_many(self, values: Mapping[str, bytes]) -> None:
         """Put all values in one transaction; all are durable on return, or none is there.

@@ -60,6 +60,7 @@ class LmdbSnapshotStore:
         self._chunks = env.database(CHUNK_DATABASE)
         self._writing = threading.Lock()
         self._coming = 0  # log index of the snapshot being received
+        self.has_damage = False  # as reads have shown, until `delete_damaged`
         if sweep:
             self._sweep()
 
@@ -172,6 +173,7 @@ class LmdbSnapshotStore:
             return self._chunk(info, number)
         except CorruptionError:
             self._info(log_index)  # it may have been deleted between the two reads
+            self.has_damage = True
             raise
 
     def put_chunk(self, log_index: int, number: int, data: bytes) -> None:
@@ -253,7 +255,7 @@ class LmdbSnapshotStore:
 
         Verifies one chunk at a time, so the payload need not fit in memory.
         """
-        return self._newest(self._look_through)
+        return self._newest(self.check)
 
     def oldest_verified(self) -> SnapshotInfo | None:
         """Return the oldest sound snapshot, or None: the log up to it is not needed to recover.
@@ -262,10 +264,28 @@ class LmdbSnapshotStore:
         """
         for index in reversed(self._indexes()):
             try:
-                return self._look_through(index)
+                return self.check(index)
             except (CorruptionError, EntryNotFoundError):
                 continue  # corrupt, or deleted concurrently in favour of newer ones
         return None
+
+    def all_sound(self) -> _Infos:
+        """Return the snapshots whose every byte verifies, newest first."""
+        found: _Infos = []
+        for index in self._indexes():
+            with suppress(CorruptionError, EntryNotFoundError):
+                found.append(self.check(index))
+        return found
+
+    def delete_damaged(self) -> _Indexes:
+        """Delete the snapshots that do not verify; return their log indexes."""
+        with self._writing:
+            sound = {info.log_index for info in self.all_sound()}
+            damaged = [index for index in self._indexes() if index not in sound]
+            for index in damaged:
+                self._delete(index)
+            self.has_damage = False
+        return damaged
 
     def delete_older_than_newest(self, keep: int) -> _Indexes:
         """Delete all but the newest `keep` (1 or more); return their log indexes, newest first.
@@ -290,10 +310,12 @@ class LmdbSnapshotStore:
             try:
                 return read(index), refused
             except CorruptionError as error:
+                self.has_damage = True
                 refused.append(RefusedSnapshot(index, str(error)))
         return None, refused
 
-    def _look_through(self, log_index: int) -> SnapshotInfo:
+    def check(self, log_index: int) -> SnapshotInfo:
+        """Verify a snapshot like `read`, one chunk at a time."""
         info = self._info(log_index)
         self._check_payload(info)
         return info

@@ -202,7 +202,7 @@ def _check_snapshots(env: LmdbEnv, findings: Findings) -> None:
     store = LmdbSnapshotStore(env, sweep=False)
     for done, key in enumerate(keys):
         try:
-            store.read(key_u64(key))
+            store.check(key_u64(key))
         except CorruptionError as error:
             findings.fault(error)
         except EntryNotFoundError:

@@ -24,6 +24,7 @@ PROCESS_CHECKS = (
     process_checks.safeguards,
     process_checks.storage,
     process_checks.disks,
+    process_checks.scrubs,
     process_checks.backups,
     process_checks.service_settings,
 )

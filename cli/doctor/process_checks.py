@@ -15,6 +15,7 @@ from exchange.model.venue.editions import DEFAULTS
 from exchange.model.venue.findings import Finding, some_of
 from exchange.services.runtime.definition import load_service, service_names
 
+SCRUB_DAYS = 7
 BACKUP_S = 26 * 3600
 ALARMS = "do what the alarm says; the log of that process has more"
 
@@ -196,6 +197,18 @@ def disks(venue: Processes) -> Iterator[Finding]:
                     "or retention.disk_percent",
                     serious=True,
                 )
+
+
+def scrubs(venue: Processes) -> Iterator[Finding]:
+    """Each node has read all its stored data lately. Damage that it found is an alarm."""
+    for name, node in venue.nodes.items():
+        since_s = node.scrub_time.seconds or node.start_time.seconds
+        if since_s and (days := (time.time() - since_s) / 86_400) > SCRUB_DAYS:
+            yield Finding(
+                "scrub",
+                f"{name} has not checked its stored data for {days:.0f} days",
+                "raise scrub.cpu_percent or lower scrub.pause_s in its node.toml, and restart it",
+            )
 
 
 def service_settings(venue: Processes) -> Iterator[Finding]:

@@ -6,15 +6,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from exchange.config.cluster_config import REGISTER_FILE
-from replication.raft.records import RecordError, batches, records_of
+from replication.raft.journal import check_journal
+from replication.raft.records import batches, records_of
 from storage.data_directory import environment_paths
 from storage.verify import VerifyReport
 from storage.verify_content import Fault
 
-ACTION = (
-    "Stop the node, move the file away and start the node: it gets its vote back when it is level "
-    "with the others."
-)
+ACTION = "Leave the file in place: the voter repairs it while it runs, or at its next start."
 
 
 def is_arbiter(data: Path) -> bool:
@@ -32,10 +30,9 @@ def with_register(report: VerifyReport) -> VerifyReport:
     path = report.path / REGISTER_FILE
     if not path.is_file():
         return report
-    try:
-        found, _ = batches(path.read_bytes())
-        count = sum(len(list(records_of(body))) for body in found)
-    except RecordError as error:
-        fault = Fault(str(path), "", "", str(error), ACTION)
+    if damage := check_journal(path):
+        fault = Fault(str(path), "", "", damage.removeprefix(f"{path}: "), ACTION)
         return replace(report, faults=(*report.faults, fault))
+    found, _ = batches(path.read_bytes())
+    count = sum(len(list(records_of(body))) for body in found)
     return replace(report, facts={**report.facts, "register_records": count})

@@ -120,6 +120,18 @@ class LimitsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     memory_bytes: Annotated[int, msgspec.Meta(ge=0)] = 0
 
 
+class ScrubConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The background check that reads all stored data, so that damage is repaired early.
+
+    Attributes:
+        cpu_percent: the share of one core that it uses while it runs; 0 = no check.
+        pause_s: seconds between two passes. The first begins at most five minutes after the start.
+    """
+
+    cpu_percent: Annotated[float, msgspec.Meta(ge=0, le=100)] = 2.0
+    pause_s: Annotated[float, msgspec.Meta(ge=1, le=30 * 86400)] = 6 * 3600.0
+
+
 class SnapshotConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Automatic snapshots of the engine's state.
 
@@ -317,6 +329,7 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     edition: str | float = ""
     order_path: Literal["auto", "python", "native"] = "auto"
     link_listen: str = "auto"
+    scrub: ScrubConfig = ScrubConfig()
 
     def first_edition(self) -> str:
         """`edition` in its usual spelling. Raises OperatorFault for an unknown one."""

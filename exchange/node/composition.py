@@ -7,7 +7,8 @@ Stop: the reverse; what was admitted is answered first. A node of a cluster is i
 `node/cluster/node.py`.
 
 Fail-stop: after a disk fault or a broken invariant the process writes what it knows to
-`DATA/fault-*.txt` and exits at once with status 70; it never limps on.
+`DATA/fault-*.txt` and exits at once with status 70; it never limps on. Damage to stored data is
+repaired at the next start (`node/repair`).
 """
 
 from __future__ import annotations
@@ -39,6 +40,17 @@ from exchange.node.market.host import MarketHost, Surroundings
 from exchange.node.process.affinity import pin
 from exchange.node.process.allocator import keep_memory
 from exchange.node.process.fail_stop import EXIT_FAULT, fail_stop
+from exchange.node.repair.accept_loss import settle_doubt_alone
+from exchange.node.repair.at_start import repair_directory
+from exchange.node.repair.restart import (
+    allow_restarts,
+    crash_requests_repair,
+    describe_damage,
+    is_damage,
+    requested_repair,
+    restart_if_damaged,
+    restart_process,
+)
 from exchange.redaction import redact
 from exchange.rpc.access.open_files import raise_open_files
 from exchange.sequencer.recovery import RecoveryReport
@@ -46,6 +58,7 @@ from replication.local_log import LocalLog
 from replication.register import RegisterError, RegisterValue, SingleRegister
 from storage.data_directory import DataDirectory
 from storage.errors import StorageError
+from storage.salvage.index import discard_damaged_index
 
 log = logging.getLogger("lockstep.node")
 
@@ -76,7 +89,7 @@ class Node:
         check_config(config)
         self.config = config
         self._on_fault = on_fault or fail_stop(
-            config.node_name, Path(config.data_dir), self._standing
+            config.node_name, Path(config.data_dir), self._standing, restart_if_damaged
         )
         self._data: DataDirectory | None = None
         self._host: MarketHost | None = None
@@ -112,6 +125,7 @@ class Node:
         self._data = data = open_data(self.config)
         try:
             epoch = self._take_epoch(data)
+            settle_doubt_alone(data)
             self._host = MarketHost(
                 self.config,
                 data,
@@ -213,24 +227,61 @@ def build_node(
     return ClusterNode(config, on_fault=on_fault)
 
 
+async def _start_repaired(
+    config: NodeConfig, stop: asyncio.Event, restart: Callable[[], None]
+) -> AnyNode | None:
+    """Start the node, after a repair if its data needs one; None if it was stopped meanwhile."""
+    path = Path(config.data_dir)
+    why = requested_repair(path)
+    while True:
+        if why:
+            log.error("checking and repairing %s, because of: %s", path, why)
+            await asyncio.to_thread(repair_directory, config, stop.is_set)
+            if stop.is_set():
+                return None
+        node = build_node(config)
+        if isinstance(node, ClusterNode):
+            node.restart = restart
+        try:
+            with crash_requests_repair(path):
+                await node.start()
+        except (StorageError, InvariantViolation) as error:
+            if why or not is_damage(error) or isinstance(node, ArbiterNode):
+                raise
+            why = describe_damage(error)
+        else:
+            if why and not isinstance(node, ArbiterNode) and node.core.first_seq <= 1:
+                discard_damaged_index(path)  # all its events were rebuilt
+            return node
+
+
+# Returns whether the process is to start again.
 async def _serve(
     config: NodeConfig,
     on_started: Callable[[AnyNode], None] | None,
     source: Path | None,
     before_stop: Callable[[], Awaitable[None]] | None,
-) -> None:
+) -> bool:
     refuse_busy_port(*config.listen_address())
-    node = build_node(config)
-    stop = asyncio.Event()
+    stop, again = asyncio.Event(), asyncio.Event()
     loop = asyncio.get_running_loop()
 
     def told_to_stop(number: signal.Signals) -> None:
         log.info("node %s was stopped by %s", config.node_name, number.name)
+        again.clear()
         stop.set()
+
+    def restart() -> None:
+        if not stop.is_set():
+            log.warning("node %s restarts to repair its data", config.node_name)
+            again.set()
+            stop.set()
 
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, told_to_stop, number)
-    await node.start()
+    node = await _start_repaired(config, stop, restart)
+    if node is None:
+        return False
     gc.freeze()  # what recovery built lives long; the collector need not walk it
     try:
         if on_started is not None:
@@ -239,7 +290,8 @@ async def _serve(
             following = None
             if source is not None and not isinstance(node, Node):
                 following = group.create_task(node.members.follow(source), name="members")
-            await stop.wait()
+            with crash_requests_repair(Path(config.data_dir)):
+                await stop.wait()
             if following is not None:
                 cancel_until_done(following)
         if before_stop is not None:
@@ -247,6 +299,7 @@ async def _serve(
     finally:
         await node.stop()
     log.info("node %s has stopped in good order", config.node_name)
+    return again.is_set()
 
 
 def serve(
@@ -255,6 +308,7 @@ def serve(
     *,
     source: Path | None = None,
     before_stop: Callable[[], Awaitable[None]] | None = None,
+    restarts: bool = False,
 ) -> int:
     """Run a node until SIGINT or SIGTERM; the exit status of the process.
 
@@ -262,7 +316,10 @@ def serve(
         on_started: called once on the event loop thread when the node serves.
         before_stop: awaited after the signal, while the node still serves.
         source: the configuration file; a cluster node follows changes of the node list in it.
+        restarts: the process runs nothing else, so it may restart itself to repair its data.
     """
+    if restarts:
+        allow_restarts()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     gc.set_threshold(*COLLECT_AFTER)
     keep_memory()
@@ -271,7 +328,8 @@ def serve(
         give_way()
     try:
         pin(config.cpu)
-        uvloop.run(leaving_no_tasks(_serve(config, on_started, source, before_stop)))
+        if uvloop.run(leaving_no_tasks(_serve(config, on_started, source, before_stop))):
+            restart_process()
     except (OperatorFault, StorageError) as error:
         sys.stderr.write(f"exchange: {error}\n")
         return EXIT_REFUSED

@@ -63,6 +63,10 @@ class Promise(Effect, frozen=True):
     epoch: int
 
 
+class ClearDoubt(Effect, frozen=True):
+    """The log lacks nothing that this node acknowledged: remove the stored `TailDoubt`."""
+
+
 class CompareAndSet(Effect, frozen=True):
     """Run a compare-and-set on the register and report `on_cas_result` with `token`."""
 

@@ -33,6 +33,7 @@ class Follower:
         self.why_lost = ""
         self.is_primarys_log = True  # our log is a prefix of the latest primary's
         self.primary_end = 0  # where its log ended when it last said Hello
+        self._greeted_by = ""
         self._lost_ns = 0
 
     def follow(self, primary: str, epoch: int) -> None:
@@ -47,6 +48,7 @@ class Follower:
     def on_hello(self, last_index: int) -> None:
         """Record the primary's log end, all of which may be committed; ours is unverified."""
         self.primary_end = last_index
+        self._greeted_by = self._state.primary
         self.is_primarys_log = False
 
     @property
@@ -153,6 +155,8 @@ class Follower:
                 self.why_lost = f"entries up to {beat.sent_index} were sent and did not come"
                 return
             self.learn(beat.committed)
+            if beat.register_version and self._has_regained_tail:
+                state.clear_doubt()
         self.granted_ns = self._state.now_ns
         self.ack()
 
@@ -185,6 +189,12 @@ class Follower:
         if ready > state.committed:
             state.committed = ready
             state.out.append(Committed(ready))
+
+    # Whatever was committed with this node's help before its start, the primary had at its Hello.
+    @property
+    def _has_regained_tail(self) -> bool:
+        state = self._state
+        return self._greeted_by == state.primary and state.tail.durable_index >= self.primary_end
 
     def _know(self, committed: int) -> None:
         known = min(committed, self._state.tail.last_index)

@@ -51,8 +51,8 @@ def why_nobody_leads(state: NodeState) -> str:
     if any(state.plan.kind(name) == DR for name in whole):
         away = _and(name for name in register.in_sync if name not in whole)
         return (
-            f"no leader: start {away}, or go on without it and without a loss: the dr node has "
-            "everything, `exctl dr promote`"
+            "no leader: this node leads once it has caught up from the dr node, which is in sync. "
+            f"If that takes too long, start {away}, or run `exctl dr promote`"
         )
     if whole:
         return f"no leader: {_and(whole)} has everything; its alarms and its log say why it waits"

@@ -15,6 +15,7 @@ from typing import Final
 import msgspec
 
 from replication.links.port import FRAME_BYTES_MAX
+from storage.tail_doubt import TailDoubt
 
 DIGEST_BYTES: Final = 16
 
@@ -260,7 +261,51 @@ class Health(Message, frozen=True, tag=16):
     rest_ns: int
 
 
-SINCE_RELEASE: Final[dict[type[Message], tuple[int, int]]] = {Health: (0, 5)}
+class Fetch(Message, frozen=True, tag=20):
+    """B. While nobody leads: describe your log, and send what follows mine (`recovery.py`).
+
+    Attributes:
+        boot_id, register_version: of the sender; the answer counts only while they last.
+        last_index, last_digest: the end of its log.
+        doubt_after: it may have lost entries after this one.
+        promise: an epoch to promise first, if no primary is heard; 0 = none.
+    """
+
+    boot_id: int
+    register_version: int
+    last_index: int
+    last_digest: bytes
+    doubt_after: int
+    wants_entries: bool
+    promise: int
+
+
+class Fetched(Message, frozen=True, tag=21):
+    """B. Answers a Fetch. A digest is None where the sender's log does not have it.
+
+    Attributes:
+        entries: those after `asked.last_index`, or some of them.
+        digest: the chain digest after them.
+        digest_at_doubt: the one at `asked.doubt_after`.
+        last_index, last_digest, doubt, promised, boot_id: of the sender.
+    """
+
+    asked: Fetch
+    entries: list[bytes]
+    digest: bytes | None
+    digest_at_doubt: bytes | None
+    last_index: int
+    last_digest: bytes
+    doubt: TailDoubt | None
+    promised: int
+    boot_id: int
+
+
+SINCE_RELEASE: Final[dict[type[Message], tuple[int, int]]] = {
+    Health: (0, 5),
+    Fetch: (0, 5),
+    Fetched: (0, 5),
+}
 """Earlier releases close the link on these messages, so ask `NodeState.understands` first."""
 
 Body = (
@@ -280,6 +325,8 @@ Body = (
     | TransferOffer
     | TransferRefused
     | Health
+    | Fetch
+    | Fetched
 )
 
 FROM_PRIMARY = (

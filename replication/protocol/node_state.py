@@ -6,12 +6,13 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from replication.identity import DATA, DR, ClusterPlan, Identity, release_of
-from replication.protocol.effects import Alarm, Effect, Halt, Promise, Send
+from replication.protocol.effects import Alarm, ClearDoubt, Effect, Halt, Promise, Send
 from replication.protocol.messages import SINCE_RELEASE, Body, Envelope, Hello, Message
 from replication.protocol.register_change import RegisterChange
 from replication.protocol.tail import LogView, Tail
 from replication.protocol.timing import Timing
 from replication.register import RegisterValue
+from storage.tail_doubt import TailDoubt
 
 PRIMARY_ALARMS = (
     "COPIES",
@@ -96,6 +97,7 @@ class NodeState:
         self.promised = stored.promised
         self.committed = min(stored.committed, self.tail.last_index)
         self.committed_told = 0  # newest entry that any node, or the register, called committed
+        self.doubt: TailDoubt | None = None  # the log may have lost entries at its end
         self.applied_index = 0
         self.links: dict[str, Link] = {}
         self.boots_at_takeover: dict[str, int] = {}  # of the peers, when it was proposed
@@ -174,6 +176,12 @@ class NodeState:
         if epoch > self.promised:
             self.promised = epoch
             self.out.append(Promise(epoch))
+
+    def clear_doubt(self) -> None:
+        """The log is known to hold every committed entry that it ever had."""
+        if self.doubt is not None:
+            self.doubt = None
+            self.out.append(ClearDoubt())
 
     def propose(self, what: str, **fields: object) -> None:
         """Propose a change to the last known register value, including the commit index."""

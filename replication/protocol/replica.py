@@ -32,6 +32,7 @@ from replication.protocol.roles import OLD_GENERATION, Roles
 from replication.protocol.tail import LogView
 from replication.protocol.timing import Timing
 from replication.register import CasOutcome, RegisterValue
+from storage.tail_doubt import TailDoubt
 
 RESUMED_AFTER_TICKS = 2 * REST_MAX
 """A longer gap between ticks, in ns, means that the process was paused."""
@@ -57,6 +58,7 @@ class Replica:
         chance: fault injection of the simulator; production leaves it.
         digest_every: compare digests at multiples of this log index.
         snapshot_gap: a follower that lacks more entries before the newest snapshot gets that.
+        doubt: what the log may have lost at its end.
     """
 
     def __init__(
@@ -71,12 +73,13 @@ class Replica:
         chance: Chance = never,
         digest_every: int = DIGEST_EVERY,
         snapshot_gap: int = SNAPSHOT_GAP_ENTRIES,
+        doubt: TailDoubt | None = None,
     ) -> None:
         self._newest_link: dict[str, int] = {}
         self._state = state = NodeState(
             identity, plan, log, stored, timing=timing or Timing(), now_ns=now_ns, chance=chance
         )
-        state.epoch = stored.promised
+        state.epoch, state.doubt = stored.promised, doubt
         self._roles = Roles(state, DigestWatch(state, digest_every), snapshot_gap)
         self.grantor = Grantor(state, self._roles)
         state.recall = self.grantor.recall
@@ -316,6 +319,8 @@ class Replica:
             progress = self._roles.primary.peers.get(read.peer)
             if progress is not None and progress.link == read.link:
                 self._roles.primary.stream.on_entries_read(progress, read.first, entries)
+        else:
+            self._roles.donor.on_entries_read(read, entries)
         return self._effects()
 
     def on_chunk_read(self, now_ns: int, read: ReadChunk, data: bytes | None) -> list[Effect]:
@@ -359,6 +364,12 @@ class Replica:
             before = min(before, self._roles.primary.stream_from)
         self._state.tail.release(before)
         return before
+
+    def skip_damaged(self, index: int) -> None:
+        """An entry cannot be repaired: followers that need it get a newer snapshot, if any."""
+        snapshot, tail = self._roles.snapshot, self._state.tail
+        if snapshot is not None and index < snapshot.log_index <= tail.last_index:
+            tail.release(index + 2)  # the digest before the first entry must be readable
 
     def on_installed(self, now_ns: int, log_index: int, chain_digest: bytes) -> list[Effect]:
         """InstallSnapshot was performed; log and engine stand at `log_index`."""

@@ -16,6 +16,7 @@ from replication.protocol.membership import Membership
 from replication.protocol.node_state import Link, NodeState
 from replication.protocol.operator_requests import OperatorRequests
 from replication.protocol.primary import Primary
+from replication.protocol.recovery import Donor
 from replication.protocol.remote_copy import LagMeter
 from replication.protocol.snapshot_intake import SnapshotIntake
 from replication.protocol.takeover import Takeover
@@ -45,6 +46,7 @@ class Roles:
         self.follower = Follower(state)
         self.takeover = Takeover(state, self.follower)
         self.intake = SnapshotIntake(state, self.follower)
+        self.donor = Donor(state, self.follower)
         self.digests = digests
         self.requests = OperatorRequests(state)
         self.health = HealthWatch(state)
@@ -75,6 +77,8 @@ class Roles:
             if type(body) in m.FROM_PRIMARY:
                 if self._admit(peer, envelope):
                     self._obey(body)
+            elif isinstance(body, (m.Fetch, m.Fetched)):
+                self._recover(peer, body)
             elif self.primary is not None and (
                 (envelope.epoch, envelope.primary) == (state.epoch, state.me.name)
             ):
@@ -283,6 +287,14 @@ class Roles:
             case _:
                 state.halt("UNKNOWN_MESSAGE", f"{type(body).__name__} from a primary")
 
+    def _recover(self, peer: str, body: m.Fetch | m.Fetched) -> None:
+        if self.primary is not None or self.intake.is_active:
+            return
+        if isinstance(body, m.Fetch):
+            self.donor.on_fetch(peer, body)
+        else:
+            self.takeover.recovery.on_fetched(peer, body)
+
     def _lead(self, peer: str, body: m.Body) -> None:
         primary = self.primary
         if primary is None:
@@ -338,6 +350,7 @@ class Roles:
         state.primary = state.me.name
         state.epoch = state.register.epoch
         state.alarm("NO_PRIMARY", "")
+        state.clear_doubt()
         self.takeover.on_lead()
         self.follower.leave()
         self.primary = Primary(state, self.health)

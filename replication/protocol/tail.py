@@ -13,6 +13,7 @@ from typing import Final, Protocol
 
 import msgspec
 
+from storage.errors import CorruptionError
 from storage.format import next_chain_digest
 
 TAIL_BYTES_MAX: Final = 16 * 1024 * 1024
@@ -123,7 +124,10 @@ class Tail:
             return self._recent[at].digest
         if self._recent and at == -1 and index == self.durable_index:
             return self.durable_digest
-        return self._log.chain_digest(index)
+        try:
+            return self._log.chain_digest(index)
+        except CorruptionError:  # the journal has noted it for repair
+            return None
 
     def entries(self, first: int, last: int, bytes_max: int) -> list[TailEntry]:
         """Entries first..last from memory, at least one, in all at most `bytes_max` bytes."""
@@ -145,7 +149,10 @@ class Tail:
             return 0
         samples = min(span, SAMPLES)
         indexes = [first + span * number // samples for number in range(samples)]
-        return sum(len(self._log.read(index)) for index in indexes) * span // samples
+        try:
+            return sum(len(self._log.read(index)) for index in indexes) * span // samples
+        except CorruptionError:  # as in `digest`
+            return 0
 
     def total_at(self, index: int) -> int | None:
         """Sum of bytes up to an entry; None when it is older than what is in memory."""

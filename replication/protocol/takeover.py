@@ -5,6 +5,7 @@
 - Rule 4: it first promises, durably, to reject lower epochs.
 - Rule 13: a restarted promoted node leads once another node has answered it.
 - Rule 14: a node whose wall clock is wrong, or not yet compared, does not try.
+- Rule 18: a node that may lack committed entries completes its log first (`recovery.py`).
 - A new register waits for all data nodes and gives leadership to the longest log, so an empty node
   never overrides one with history. If logs diverge, nobody leads.
 - After a promotion it also waits for the DR node, which may be leading through a local register
@@ -21,6 +22,7 @@ from replication.protocol.follower import Follower
 from replication.protocol.leaderless import PATIENCE, why_nobody_leads
 from replication.protocol.messages import TransferOffer, TransferRefused
 from replication.protocol.node_state import NodeState
+from replication.protocol.recovery import Recovery
 
 
 class Takeover:
@@ -29,6 +31,7 @@ class Takeover:
     def __init__(self, state: NodeState, follower: Follower) -> None:
         self._state = state
         self._follower = follower
+        self.recovery = Recovery(state, follower)
         self._started_ns = state.now_ns
         self._link_down_ns: int | None = None
         self._stale_since_ns: int | None = None
@@ -40,6 +43,7 @@ class Takeover:
     def heard(self) -> None:
         """Reset the failure timers after a message from a primary in an accepted epoch."""
         self._follower.heard_ns = self._state.now_ns
+        self.recovery.stop()
         self._is_new = False
         self._link_down_ns = None
         self._stale_since_ns = None
@@ -93,7 +97,7 @@ class Takeover:
         is_forced = state.now_ns <= self._forced_until_ns and state.register.primary in self._fence
         if state.me.kind == DATA:
             is_long = state.now_ns - max(self._follower.heard_ns, self._started_ns) > PATIENCE
-            state.alarm("NO_PRIMARY", why_nobody_leads(state) if is_long else "")
+            state.alarm("NO_PRIMARY", self._why_leaderless() if is_long else "")
         if not state.register_known or not state.register_healthy or not state.may_lead:
             return
         if state.change.pending is not None or state.is_clock_wrong or state.is_clock_unchecked:
@@ -102,6 +106,8 @@ class Takeover:
             return  # our register value does not show the current primary yet
         if state.register.version == 0:
             self._begin_register()
+        elif self.recovery.applies:
+            self._recover()
         elif self._is_complete and self._is_still_offered:
             self._try(dict(state.register.in_sync), {})
         elif (
@@ -143,10 +149,26 @@ class Takeover:
         state, (epoch, until_ns) = self._state, self._accepted
         return not state.primary and state.register.epoch == epoch and state.now_ns < until_ns
 
+    def _recover(self) -> None:
+        state, recovery = self._state, self.recovery
+        if state.now_ns >= self._due_ns() or state.chance("hasty takeover"):
+            recovery.on_tick()
+            if self._is_agreed and not recovery.obstacle():
+                self._try({state.me.name: state.me.incarnation}, {}, recovery.promised)
+
+    def _why_leaderless(self) -> str:
+        state = self._state
+        may_recover = state.register_healthy and state.is_in_sync and not state.is_clock_wrong
+        if state.doubt and may_recover and (obstacle := self.recovery.obstacle()):
+            doubt = f"the log here may have lost entries after {state.doubt.after}"
+            return f"no leader: {doubt}, and {obstacle}"
+        return why_nobody_leads(state)
+
     # A restored directory keeps its incarnation, so being listed in sync is not enough.
     @property
     def _is_complete(self) -> bool:
-        return self._state.is_in_sync and not self._state.lacks_committed
+        state = self._state
+        return state.is_in_sync and not state.lacks_committed and state.doubt is None
 
     # A promoted node's local register cannot show whether the others continued without it. A peer
     # that answers has not. It leads alone only while its single-copy permission stands.
@@ -168,6 +190,7 @@ class Takeover:
         in_sync = {name: inc for name, inc in in_sync.items() if name not in fence}
         state.promise(epoch)
         self._follower.leave()
+        self.recovery.stop()
         state.primary, state.epoch = "", epoch
         fields: dict[str, object] = {"epoch": epoch, "primary": state.me.name, "in_sync": in_sync}
         if state.register.version == 0:

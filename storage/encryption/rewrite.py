@@ -38,6 +38,7 @@ from storage.format import key_u64
 from storage.journal import LmdbJournal
 from storage.lock import DirectoryLock
 from storage.marker import ENCRYPTED_VERSION, MARKER_FILE, Marker, read_marker, write_marker
+from storage.salvage.replacement import DAMAGED
 from storage.segment import ARCHIVE, QUARANTINE, read_segment
 
 _STAGING: Final = "rewrite.partial"
@@ -82,7 +83,7 @@ def _rewrite(path: Path, old: Cipher | None, new: Cipher) -> None:
     marker, staging = read_marker(path), path / _STAGING
     if marker is None:
         raise EncryptionError(f"{path} is not a data directory")
-    for aside in path.glob("index.aside-*"):
+    for aside in (*path.glob("index.aside-*"), *path.glob(f"*/*{DAMAGED}")):
         raise EncryptionError(f"{aside} would stay readable: delete it or move it away first")
     if marker.has_wal:
         check_wal(path)

@@ -106,8 +106,8 @@ def test_a_damaged_record_is_refused_where_it_is_read(
 ) -> None:
     flip(damaged / environment / "data.mdb", content)
     with (
-        DataDirectory.open(damaged, create=False) as directory,
         pytest.raises(CorruptionError) as caught,
+        DataDirectory.open(damaged, create=False) as directory,
     ):
         read(directory)
     assert named in str(caught.value)

@@ -77,7 +77,7 @@ def serve_command(config_path: Path, ouch: bool) -> None:
         write_endpoint(data, node.endpoint)
         click.echo(f"serving {node.endpoint}")
 
-    code = serve(config, on_started, source=config_path)
+    code = serve(config, on_started, source=config_path, restarts=True)
     if served:
         forget_endpoint(data)
     sys.exit(code)

@@ -220,6 +220,32 @@ def rebuild_index(app: App, data: Path, yes: bool) -> None:
     app.output.record({"data": str(data), "set_aside": str(aside)}, {"set aside": aside})
 
 
+@journal.command("accept-loss", cls=Verb)
+@data_option
+@click.option("--yes", is_flag=True, help="Confirm without asking.")
+@with_app
+def accept_loss(app: App, data: Path, yes: bool) -> None:
+    """Let a stopped node go on without damaged entries that no other node can supply.
+
+    A last resort: acknowledged orders may be lost. The log is cut before the first damaged entry
+    that recovery needs, and what follows is kept in a file. The node then starts a new history
+    with the market halted, as after a restore. Run it on one in-sync node only.
+
+    \b
+    Examples:
+      exctl journal accept-loss --data ./var/data/nodes/n1/data
+    """
+    from exchange.node.repair import accept_loss as repair
+
+    impact = f"gives up the entries that {data} cannot read; acknowledged orders may be lost"
+    with told(data), keeping_owner(data):
+        confirm(impact, data.resolve().name, yes=yes)
+        last, forks = repair.accept_loss(data)
+    outcome = "a new history, halted until `exctl resume`" if forks else "nothing was lost"
+    facts = {"data": str(data), "last_index": last, "new_history": forks}
+    app.output.record(facts, {"goes on after": last, "outcome": outcome})
+
+
 def _give_back(opened: DataDirectory) -> None:
     try:
         opened.give_back()

@@ -38,10 +38,12 @@ from storage.event_layout import encode_batch
 from storage.events import LmdbEventStore
 from storage.journal import LmdbJournal
 from storage.lock import is_held
+from storage.log_records import LAST_HOLE_KEY
 from storage.marker import read_marker
 from storage.meta import LmdbMeta
 from storage.snapshot_layout import encode_manifest
 from storage.snapshots import LmdbSnapshotStore
+from storage.tail_doubt import DOUBT_KEY
 from storage.wal import read_live
 
 COMMIT_WAIT_S: Final = 10.0
@@ -49,7 +51,7 @@ COMMIT_WAIT_S: Final = 10.0
 
 _IDENTITY: Final = {
     *(identity.INCARNATION_KEY, identity.PROMISED_KEY, identity.GENERATION_KEY),
-    *(identity.BEGUN_KEY, REGISTER_KEY, "committed_index"),
+    *(identity.BEGUN_KEY, REGISTER_KEY, "committed_index", DOUBT_KEY, LAST_HOLE_KEY),
 }
 
 

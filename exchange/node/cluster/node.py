@@ -47,6 +47,8 @@ from exchange.node.market.engine_recovery import known_committed
 from exchange.node.market.host import MarketHost, Surroundings
 from exchange.node.market.path_choice import why_python_only
 from exchange.node.process.fail_stop import fail_stop
+from exchange.node.repair.restart import restart_if_damaged
+from exchange.node.repair.while_running import PeerRepair
 from exchange.sequencer.clock import monotonic_ns
 from replication.absent_register import AbsentRegister
 from replication.hooks import Hooks, ReplicationHalt
@@ -66,8 +68,11 @@ from replication.register import (
     RegisterValue,
     SingleRegister,
 )
+from replication.repair.link import REPAIR_PURPOSE
 from replication.replicator import Lendable, Replicator
 from storage.data_directory import DataDirectory
+from storage.salvage.meta_copy import keep_meta_copy
+from storage.tail_doubt import clear_doubt, read_doubt
 
 log = logging.getLogger("lockstep.node")
 
@@ -93,7 +98,7 @@ class ClusterNode:
         self.config = config
         self._cluster: ClusterConfig = config.cluster
         self._on_fault = on_fault or fail_stop(
-            config.node_name, Path(config.data_dir), self._standing
+            config.node_name, Path(config.data_dir), self._standing, restart_if_damaged
         )
         self._is_native = not why_python_only(config)
         self._data: DataDirectory | None = None
@@ -105,6 +110,9 @@ class ClusterNode:
         self._host: MarketHost | None = None
         self._turning = asyncio.Lock()
         self._stopped = False
+        self.restart: Callable[[], None] | None = None  # asks for an orderly one, for a repair
+        self._repair: PeerRepair | None = None
+        self._repairing: asyncio.Task[None] | None = None
         self._watch: asyncio.Task[None] | None = None
         self._vitals: asyncio.Task[None] | None = None
         self._clocks: asyncio.Task[None] | None = None
@@ -158,6 +166,7 @@ class ClusterNode:
             self._facts = facts = NodeFacts(data.meta, self._cluster.generation, is_dr=is_dr)
             if facts.is_promoted:
                 refuse_given_up(facts.generation, self._cluster.given_up)
+            keep_meta_copy(data.path, data.meta.items())
             wires_of = Wires if self._is_native else None
             certificates = LinkCertificates(self._cluster.tls, self.config.node_name, wires_of)
             self._endpoint = TlsEndpoint(link_settings(self.config, certificates.identity))
@@ -189,6 +198,7 @@ class ClusterNode:
             )
             await self._host.open(until_leading=False)
             clocks = self._clock_watch(self._host, replicator)
+            self._start_repair(data, replicator, self._host)
             self._endpoint.start()
             replicator.start()
             if isinstance(register, RaftRegister):  # the others have nothing of their own to run
@@ -212,7 +222,7 @@ class ClusterNode:
         """Stop serving, answer what was admitted, close everything. Safe after a failed start."""
         self._stopped = True
         self._recorder.stop()
-        for task in filter(None, (self._watch, self._clocks, self._vitals)):
+        for task in filter(None, (self._watch, self._clocks, self._vitals, self._repairing)):
             cancel_until_done(task)
         async with self._turning:
             if self._host is not None:
@@ -223,9 +233,18 @@ class ClusterNode:
             await asyncio.to_thread(self._register.close)
         if self._endpoint is not None:
             await asyncio.to_thread(self._endpoint.stop)
+        if self._repair is not None:
+            await asyncio.to_thread(self._repair.close)
         if self._data is not None:
             self._data.close()
         self._host = self._replicator = self._register = self._endpoint = self._data = None
+
+    def _start_repair(self, data: DataDirectory, replicator: Replicator, host: MarketHost) -> None:
+        replicator.clear_doubt = partial(clear_doubt, data.meta)
+        self._repair_links = links = self.links_endpoint.links(REPAIR_PURPOSE, self._log_peers())
+        self._repair = PeerRepair(data, replicator, links, host.scrub, self.restart)
+        links.start(self._repair.link)
+        self._repairing = self._loop.create_task(self._repair.run(self._on_fault), name="repair")
 
     async def _watch_certificates(self, certificates: LinkCertificates) -> None:
         while True:
@@ -242,6 +261,7 @@ class ClusterNode:
         self._cluster = self.steering.cluster = self._status.cluster = cluster
         self.replicator.set_plan(plan_of(cluster))
         self._endpoint_links.add(self._log_peers())
+        self._repair_links.add(self._log_peers())
 
     def _log_peers(self) -> list[str]:
         peers = self._cluster.peers_of(self.config.node_name)
@@ -287,6 +307,7 @@ class ClusterNode:
             monotonic_ns(),
             timing=_timing(cluster),
             snapshot_gap=SNAPSHOT_GAP_ENTRIES,
+            doubt=read_doubt(data.meta),
         )
         self._endpoint_links = self.links_endpoint.links(LOG_PURPOSE, self._log_peers())
         loops = partial(new_loop, self.config.cpu.busy_poll_us)
@@ -353,6 +374,7 @@ class ClusterNode:
         if self._facts is None:
             raise InvariantViolation("NODE_NOT_STARTED")
         self._facts.begin_generation(value.generation, msgspec.json.encode(value), REGISTER_KEY)
+        keep_meta_copy(data.path, data.meta.items())
         return SingleRegister(data.meta, self.config.node_name, data.marker.cluster_id)
 
     # Under the replica's lock.

@@ -32,10 +32,10 @@ class SnapshotExchange:
         return SnapshotFacts(info.log_index, info.chain_digest, info.chunks, encode_manifest(info))
 
     def read_chunk(self, log_index: int, chunk: int) -> bytes:
-        """One chunk; b"" if the snapshot was deleted meanwhile."""
+        """One chunk; b"" if the snapshot was deleted meanwhile, or is damaged."""
         try:
             return self._data.snapshots.read_chunk(log_index, chunk)
-        except EntryNotFoundError:
+        except (EntryNotFoundError, CorruptionError):
             return b""
 
     def store_chunk(self, log_index: int, chunk: int, data: bytes) -> None:

@@ -14,6 +14,7 @@ from exchange.native.built_from import why_absent
 from exchange.sequencer.recovery import RecoveryReport, recover
 from storage.data_directory import DataDirectory
 from storage.errors import LOG_IS_BEHIND
+from storage.log_records import last_hole
 
 log = logging.getLogger("lockstep.node")
 
@@ -32,6 +33,15 @@ def known_committed(data: DataDirectory) -> int:
     floor = max(data.journal.committed_index, data.events.last_entry())
     floor = max(floor, data.snapshots.newest_of(data.journal.chain_digest))
     return min(floor, data.journal.last_index)
+
+
+def _start_of_rebuild(data: DataDirectory, oldest: int, newest: int) -> int:
+    """The snapshot from which a replay restores the most missing events; 0 = the first entry."""
+    usable = [info for info in data.snapshots.all_sound() if oldest <= info.log_index <= newest]
+    for info in usable:
+        if info.next_event_seq <= data.events.last_seq + 1:  # an earlier rebuild got this far
+            return info.log_index
+    return min((info.log_index for info in usable), default=newest) if oldest else 0
 
 
 def recover_engine(
@@ -53,10 +63,16 @@ def recover_engine(
     engine = build_engine(implementation)
     why = why_absent(EXTENSION) if implementation == AUTO else ""
     log.info("engine: %s%s", engine.name, f" ({why})" if why else "")
+    oldest_start = max(journal.first_index - 1, hole + 1 if (hole := last_hole(data.meta)) else 0)
     newest, refused = data.snapshots.newest_verified(at_most=committed)
+    if newest is not None and newest[0].next_event_seq > data.events.last_seq + 1:
+        start = _start_of_rebuild(data, oldest_start, newest[0].log_index)
+        if start != newest[0].log_index:
+            log.warning("rebuilding the events from entry %d on", start + 1)
+            newest = data.snapshots.read(start) if start else None
     for snapshot in refused:
         log.error("snapshot at log index %d is refused: %s", snapshot.log_index, snapshot.why)
-    if newest is not None and journal.first_index == newest[0].log_index + 1:
+    if newest is not None:
         history.begin_at(newest[0].next_event_seq)
     waiting: list[EventBatch] = []
     size, knows_perpetuals = 0, newest is None

@@ -26,7 +26,7 @@ from exchange.config.address import join_address
 from exchange.config.node_config import BACKDATE_VARIABLE, NodeConfig, RetentionConfig
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.port import Engine, digest_of
-from exchange.errors import InvariantViolation
+from exchange.errors import InvariantViolation, NotServing
 from exchange.feeds.index.history import History
 from exchange.feeds.refdata.records import alarm_text
 from exchange.files.disk_forecast import DiskForecast
@@ -56,6 +56,7 @@ from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
 from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
 from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
+from exchange.node.repair.scrub import Scrub
 from exchange.rpc.access.access_gaps import GapMarker
 from exchange.rpc.access.access_log import Origin
 from exchange.rpc.access.credentials import Credentials
@@ -131,6 +132,7 @@ class MarketHost:
         self.recovery: RecoveryReport | None = None
         self.alarms = Alarms()
         self.has_room = False
+        self.scrub = Scrub(config.scrub, data, self.alarms.set, self._renew_snapshot)
         self._data = data
         self._log = replicated
         self._around = around
@@ -230,6 +232,7 @@ class MarketHost:
             self._traces = OrderTraces(self.config.tracing, "lockstep-node", name)
             core.traces = EntryTraces(self._traces)
         self._capacity = CapacityWatch(core, pace, limits.memory_bytes)
+        core.scrubbed_s = lambda: self.scrub.finished_s
         core.start()
         self._start_pruner(history)
         if until_leading:
@@ -260,7 +263,12 @@ class MarketHost:
         perpetuals = PerpetualWatch(core)
         self._metrics = await serve_node_metrics(
             self.config,
-            CoreCollector(core, self._server.absent_services, perpetuals.metrics, self._since_s),
+            CoreCollector(
+                core,
+                self._server.absent_services,
+                lambda: [*perpetuals.metrics(), *self.scrub.metrics()],
+                self._since_s,
+            ),
             self.alarms,
             self._is_ready,
             self._credentials,
@@ -273,6 +281,7 @@ class MarketHost:
             loop.create_task(self._watch_disk(), name="disk"),
             loop.create_task(self._watch_clock(self._credentials), name="clock"),
             loop.create_task(self._watch_leadership(), name="leadership"),
+            loop.create_task(self.scrub.run(self._around.on_fault), name="scrub"),
         ]
 
     async def close(self) -> None:
@@ -328,6 +337,13 @@ class MarketHost:
         self._data.snapshots.delete_older_than_newest(self.config.snapshots.keep)
         self._around.snapshot_stored()
         return SnapshotResult(info.log_index, len(payload), info.state_digest)
+
+    async def _renew_snapshot(self) -> bool:
+        try:
+            await self.core.create_snapshot()
+        except NotServing:  # the log is empty, or the node is stopping
+            return False
+        return True
 
     def _start_pruner(self, history: History[EventBatchRecord]) -> None:
         self._pruner = Pruner(

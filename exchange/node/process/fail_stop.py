@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import sys
+import threading
 import time
 import traceback
 from collections.abc import Callable
@@ -21,7 +22,10 @@ EXIT_FAULT = 70
 
 
 def fail_stop(
-    node_name: str, data_dir: Path, state: Callable[[], str]
+    node_name: str,
+    data_dir: Path,
+    state: Callable[[], str],
+    before_exit: Callable[[Path, BaseException], None] = lambda *_: None,
 ) -> Callable[[BaseException], None]:
     """What a node calls when it must stop; any thread, and it does not return.
 
@@ -29,9 +33,12 @@ def fail_stop(
         node_name: of the node.
         data_dir: where `fault-*.txt` goes.
         state: a line on where the node stands; "" when it does not know.
+        before_exit: gets the directory and the error, and may restart the process instead.
     """
+    stopping = threading.Lock()
 
     def stop(error: BaseException) -> None:
+        stopping.acquire(timeout=1)  # a second fault must not cut the first one's restart short
         lines = [f"lockstep {__version__} node {node_name} stopped itself\n", state()]
         lines.extend(traceback.format_exception(error))
         text = redact("".join(lines))
@@ -42,6 +49,7 @@ def fail_stop(
                 text += f"and the fault could not be written down: {second}\n"
             sys.stderr.write(text)
             sys.stderr.flush()
+            before_exit(data_dir, error)
         finally:  # also where stderr is a file on the very disk that is full
             os._exit(EXIT_FAULT)
 

@@ -47,6 +47,8 @@ class ClusterServicer(MaintenanceServicer):
     async def GetStatus(self, request: pb.GetStatusRequest, call: Call) -> pb.GetStatusResponse:
         """The nodes, this one first."""
         nodes = [_node(status) for status in self._core.status()]
+        if scrubbed_s := getattr(self._core, "scrubbed_s", float)():  # an arbiter has no log
+            nodes[0].scrub_time.FromSeconds(int(scrubbed_s))
         if not allows(call.principal, Permission.VENUE_READ):
             for node in nodes:
                 _redact(node)
@@ -153,6 +155,7 @@ def _redact(node: pb.NodeStatus) -> None:
     node.overrides.clear()
     node.ClearField("disk_days_left")
     node.ClearField("backup_time")
+    node.ClearField("scrub_time")
     node.order_path_reason = ""
     if node.alarms:
         node.alarms[:] = ["an alarm is raised; staff credentials show it"]

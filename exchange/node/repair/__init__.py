@@ -1,0 +1,1 @@
+"""Find damage in a node's stored data, and repair it without staff."""

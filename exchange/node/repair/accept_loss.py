@@ -1,0 +1,76 @@
+"""Go on without entries of which no good copy is in reach."""
+
+from __future__ import annotations
+
+import logging
+from contextlib import closing
+from pathlib import Path
+
+import msgspec
+
+from exchange.model.wire.codec import decode_entry_head
+from exchange.node.data.forking import halt_fact
+from exchange.node.data.node_identity import PROMISED_KEY, is_of_cluster
+from replication.protocol.remote_copy import PROMOTION_EPOCHS
+from replication.register import REGISTER_KEY, SingleRegister
+from replication.repair.directory import DirectoryRepair
+from storage.archive import archive_log
+from storage.data_directory import DataDirectory
+from storage.errors import ForeignDataError, StorageError
+from storage.lock import DirectoryLock
+from storage.marker import read_marker
+from storage.tail_doubt import DOUBT_KEY, clear_doubt, read_doubt
+
+log = logging.getLogger("lockstep.node")
+
+
+def settle_doubt_alone(data: DataDirectory) -> None:
+    """A node without peers takes an unreadable last write for torn. Raises StorageError."""
+    if doubt := read_doubt(data.meta):
+        if doubt.is_unbounded or doubt.durable_to > data.journal.last_index:
+            raise StorageError(
+                f"{data.path}: entries after {doubt.after} are lost. Restore a backup, or run "
+                "`exctl journal accept-loss`"
+            )
+        log.warning("the write after entry %d was torn, and is left out", doubt.after)
+        clear_doubt(data.meta)
+
+
+def accept_loss(path: Path) -> tuple[int, bool]:
+    """Let a stopped node lead with what it can replay; return its last entry, and if it forks.
+
+    If entries may be lost, its next leadership starts a new history under a halt, as after a
+    restore. Raises StorageError, OSError.
+    """
+    marker = read_marker(path)
+    if marker is None:
+        raise ForeignDataError(path, "there is no data directory here", "Check the path.")
+    lock = DirectoryLock.acquire(path)
+    try:
+        with closing(DirectoryRepair(path, marker.cluster_id, 0)) as repair:
+            if not repair.has_start:
+                raise StorageError(f"{repair.problem}. Use another node, or restore a backup")
+            repair.give_up()
+    finally:
+        lock.release()
+    with DataDirectory.open(path, create=False) as data:
+        if may_have_lost := read_doubt(data.meta) is not None:
+            _fork(data)
+        return data.journal.last_index, may_have_lost
+
+
+def _fork(data: DataDirectory) -> None:
+    journal = data.journal
+    last = journal.sound_record(journal.last_index)
+    snapshot, _ = data.snapshots.newest_sound()
+    if snapshot and snapshot.log_index > journal.last_index:  # it has more than the log
+        list(archive_log(data, journal.last_index + 1))
+        journal.begin_after(snapshot.log_index, snapshot.chain_digest)
+    register = SingleRegister(data.meta, "", data.marker.cluster_id).read()
+    promised = int.from_bytes(data.meta.get(PROMISED_KEY) or b"", "little")
+    logged = decode_entry_head(last.entry).epoch if last else 0
+    epoch = max(promised, logged, register.epoch) + PROMOTION_EPOCHS
+    facts = {PROMISED_KEY: epoch.to_bytes(8, "little"), DOUBT_KEY: b""}
+    if not is_of_cluster(data.meta):
+        facts[REGISTER_KEY] = msgspec.json.encode(msgspec.structs.replace(register, epoch=epoch))
+    data.meta.put_many(facts | halt_fact(epoch, halted=True))

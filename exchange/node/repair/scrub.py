@@ -1,0 +1,173 @@
+"""Run `storage.scrub` now and then, and sort what it finds by the repair that it needs."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+import signal
+import sys
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
+
+from exchange.cancellation import TaskGroup
+from exchange.config.node_config import ScrubConfig
+from exchange.node.repair.restart import request_repair
+from storage.child import child_environment
+from storage.data_directory import DataDirectory
+from storage.log_records import last_hole
+from storage.segment import ARCHIVE, QUARANTINE
+from storage.verify_content import Fault
+
+if TYPE_CHECKING:
+    from prometheus_client.metrics_core import Metric
+
+FIRST_PASS_S: Final = 300.0
+LOOK_PERIOD_S: Final = 0.5
+_CRASHES: Final = {-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT}
+
+
+class Scrub:
+    """The known damage of one node. Event loop thread.
+
+    Args:
+        alarm: sets an alarm by name.
+        renew_snapshot: takes a snapshot; False if that is not possible now.
+
+    Attributes:
+        finished_s: when the last whole pass ended, in Unix time; 0 before the first.
+        repaired: entries and snapshots that were replaced since the start.
+        needs_restart: damage that only the next start can repair; "" if there is none.
+    """
+
+    def __init__(
+        self,
+        config: ScrubConfig,
+        data: DataDirectory,
+        alarm: Callable[[str, str], None],
+        renew_snapshot: Callable[[], Awaitable[bool]],
+    ) -> None:
+        self._config, self._data, self._alarm = config, data, alarm
+        self._renew_snapshot = renew_snapshot
+        self.finished_s = 0.0
+        self.repaired = 0
+        self.needs_restart = ""
+        self._segments: list[str] = []
+
+    async def run(self, on_fault: Callable[[BaseException], None]) -> None:
+        """Look for damage until cancelled."""
+        try:
+            async with TaskGroup() as group:
+                group.create_task(self._scrub_on())
+                group.create_task(self._watch())
+        except ExceptionGroup as errors:  # outermost: a failed write stops the node
+            on_fault(errors.exceptions[0])
+
+    # The first pass begins at once if the start has left damaged entries.
+    async def _scrub_on(self) -> None:
+        journal, pause_s = self._data.journal, self._config.pause_s
+        journal.sound_record(last_hole(self._data.meta))
+        await asyncio.sleep(0 if journal.damaged else min(FIRST_PASS_S, pause_s))
+        while self._config.cpu_percent:
+            try:
+                await self._scrub()
+                self._alarm("scrub", "")
+            except OSError as error:
+                self._alarm("scrub", f"stored data could not be checked: {error}")
+            await asyncio.sleep(pause_s)
+
+    # Keeps the alarm current, and a sound snapshot that is newer than any damaged entry.
+    async def _watch(self) -> None:
+        journal, snapshots = self._data.journal, self._data.snapshots
+        seen: set[int] = set()
+        while True:
+            await asyncio.sleep(LOOK_PERIOD_S)
+            found = journal.damaged.copy()
+            kept = range(journal.first_index, journal.last_index + 1)
+            journal.damaged.difference_update([index for index in found if index not in kept])
+            lasting, seen = found & seen, found
+            self._alarm("damage", self._describe(lasting))
+            is_exposed = (
+                lasting and snapshots.newest_index <= max(lasting) < journal.committed_index
+            )
+            if (snapshots.has_damage or is_exposed) and await self._renew_snapshot():
+                self.repaired += snapshots.has_damage
+                await asyncio.to_thread(snapshots.delete_damaged)
+
+    def metrics(self) -> Iterator[Metric]:
+        """The scrub's Prometheus metrics."""
+        damaged = len(self._data.journal.damaged) + len(self._segments)
+        damaged += bool(self.needs_restart) + self._data.snapshots.has_damage
+        text = "End of the last whole scrub; 0 = none since the start"
+        yield GaugeMetricFamily("exchange_scrub_timestamp_seconds", text, value=self.finished_s)
+        text = "Entries and files that are known to be damaged"
+        yield GaugeMetricFamily("exchange_storage_damaged", text, value=damaged)
+        text = "Entries and snapshots that were repaired while running"
+        yield CounterMetricFamily("exchange_storage_repaired", text, value=self.repaired)
+
+    def _describe(self, entries: set[int]) -> str:
+        found = []
+        if entries:
+            found.append(f"no good copy of log entry {min(entries)} is in reach")
+        if len(entries) > 1:
+            found.append(f"nor of {len(entries) - 1} more")
+        if self._data.snapshots.has_damage:
+            found.append("a snapshot is to be replaced")
+        if self.needs_restart:
+            found.append(f"{self.needs_restart}; see `exctl journal verify`")
+        if self._segments:
+            found.append(f"{self._segments[0]} is unreadable: restore it or move it away")
+        return f"stored data is damaged, so check the disk: {'; '.join(found)}" if found else ""
+
+    async def _scrub(self) -> None:
+        faults = await self._one_pass()
+        if faults:  # a truncation or a snapshot install during a pass can look like damage
+            faults = await self._one_pass()
+        segments = {ARCHIVE, QUARANTINE}
+        self._segments = [one.file for one in faults if Path(one.file).suffix in segments]
+        others = [f"{one.file}: {one.what}" for one in faults if one.file not in self._segments]
+        self.needs_restart = others[0] if others else ""
+        if others:
+            request_repair(self._data.path, self.needs_restart)
+        self.finished_s = time.time()
+
+    # Returns one fault for each file whose damage the running node cannot repair.
+    async def _one_pass(self) -> list[Fault]:
+        path = str(self._data.path)
+        child = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-P", "-m", "storage.scrub", path, str(self._config.cpu_percent)),
+            env=child_environment(),
+            stdout=asyncio.subprocess.PIPE,
+        )
+        faults: dict[str, Fault] = {}
+        try:
+            while child.stdout and (line := await child.stdout.readline()):
+                fault = Fault(**json.loads(line))
+                if not fault.file:  # a key is out of reach, for example
+                    raise OSError(fault.what)
+                if not self._queue_repair(fault):
+                    faults.setdefault(fault.file, fault)
+            status = await child.wait()
+        finally:
+            if child.returncode is None:
+                child.kill()
+        if status in _CRASHES:
+            faults[path] = Fault(path, "", "", "a damaged page crashed the check", "")
+        elif status:
+            raise OSError(f"the check ended with status {status}; the node's log has its output")
+        return list(faults.values())
+
+    def _queue_repair(self, fault: Fault) -> bool:
+        journal = self._data.journal
+        if fault.database.startswith("snapshot"):
+            self._data.snapshots.has_damage = True
+            return True
+        entry = re.fullmatch(r"index (\d+)", fault.key)
+        if fault.database != "log" or not entry:
+            return False
+        journal.sound_record(int(entry[1]))
+        return int(entry[1]) in journal.damaged

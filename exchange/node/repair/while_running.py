@@ -1,0 +1,112 @@
+"""Repair a running cluster node from its peers, and serve their repairs."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from typing import Final
+
+from msgspec.structs import replace
+
+from exchange.node.repair.restart import may_restart
+from exchange.node.repair.scrub import Scrub
+from replication.links.port import Links
+from replication.log_view import PRIMARY, STANDBY
+from replication.register import OutcomeUnknown
+from replication.repair.copies import Have, Want, answer, repair_from
+from replication.repair.link import RepairLink
+from replication.replicator import Replicator
+from storage.data_directory import DataDirectory
+
+log = logging.getLogger("lockstep.node")
+
+LOOK_PERIOD_S: Final = 0.25
+PATIENCE_S: Final = 3.0
+"""After this, a follower that needs a damaged entry gets a snapshot instead."""
+
+TRANSFER_PAUSE_S: Final = 30.0
+
+
+class PeerRepair:
+    """Start `link` on `links`, then `run`.
+
+    Args:
+        restart: asks for an orderly restart of the node; None if it cannot restart itself.
+    """
+
+    def __init__(
+        self,
+        data: DataDirectory,
+        replicator: Replicator,
+        links: Links,
+        scrub: Scrub,
+        restart: Callable[[], None] | None,
+    ) -> None:
+        self._data, self._replicator, self._scrub, self._restart = data, replicator, scrub, restart
+        self.link = RepairLink(links, self._serve)
+        self._transfer_s = 0.0
+        self._worker = ThreadPoolExecutor(1, "repair")
+
+    async def run(self, on_fault: Callable[[BaseException], None]) -> None:
+        """Repair what reads and the scrub find, until cancelled."""
+        try:
+            await self._repair_on()
+        except Exception as error:  # outermost: a failed write stops the node
+            on_fault(error)
+
+    def close(self) -> None:
+        """Wait for a repair that is under way; the links must have stopped."""
+        self._worker.shutdown()
+
+    async def _repair_on(self) -> None:
+        journal, whole_s = self._data.journal, time.monotonic()
+        while True:
+            await asyncio.sleep(LOOK_PERIOD_S)
+            if journal.damaged and (
+                count := await asyncio.wrap_future(self._worker.submit(self._fetch))
+            ):
+                self._scrub.repaired += count
+                log.warning("entries repaired from peers: %d", count)
+            if not (last_damaged := max(journal.damaged.copy(), default=0)):
+                whole_s = time.monotonic()
+            elif time.monotonic() - whole_s > PATIENCE_S:
+                await asyncio.to_thread(self._replicator.skip_damaged, last_damaged)
+            if self._scrub.needs_restart and self._restart and may_restart():
+                await self._restart_if_spared(self._restart)
+
+    def _fetch(self) -> int:
+        journal = self._data.journal
+        for known in journal.damaged.copy():  # a run is repaired from its end, so find that
+            if journal.sound_record(known):
+                journal.damaged.discard(known)
+            for index in range(known + 1, journal.last_index + 1):
+                if index in journal.damaged or journal.sound_record(index):
+                    break
+        return sum(repair_from(journal, ask)[0] for ask in self.link.peers().values())
+
+    def _serve(self, peer: str, want: Want) -> Have:
+        data, status = self._data, self._replicator.status()
+        if peer in status.register.fenced:
+            return Have([])
+        have = answer(data.journal, data.snapshots, want)
+        is_whole = max(data.journal.damaged.copy(), default=-1) < data.snapshots.newest_index
+        leads = status.role.role == PRIMARY and status.register_healthy and is_whole
+        return replace(have, leads=status.register.generation if leads else 0)
+
+    # A primary hands over first. A follower waits while commits would pause without it.
+    async def _restart_if_spared(self, restart: Callable[[], None]) -> None:
+        status = await asyncio.to_thread(self._replicator.status)
+        others = [peer for peer in status.peers if peer.in_sync and peer.linked]
+        is_counted = status.role.role in {PRIMARY, STANDBY}
+        if is_counted and len(others) < (1 if status.register.on_single_copy == "continue" else 2):
+            return
+        if status.role.role != PRIMARY:
+            restart()
+        elif time.monotonic() > self._transfer_s:
+            self._transfer_s = time.monotonic() + TRANSFER_PAUSE_S
+            with suppress(OutcomeUnknown):  # the next look shows who leads
+                await asyncio.wrap_future(self._replicator.ask("transfer", others[0].name))

@@ -1,0 +1,1 @@
+"""Repair damaged log entries from the other nodes, whoever leads and even if none does."""

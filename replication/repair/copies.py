@@ -1,0 +1,99 @@
+"""Ask a peer for its copies of entries, and answer such a request. The transport is a callable."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Annotated, Final
+
+import msgspec
+
+from storage.errors import CorruptionError, EntryNotFoundError
+from storage.log_records import LogRecord, PatchableLog, patch_verified
+from storage.memory_index import MemorySnapshotStore
+from storage.snapshot_layout import decode_manifest, encode_manifest
+from storage.snapshots import LmdbSnapshotStore
+
+WANTED_MAX: Final = 256
+ANSWER_BYTES: Final = 1024 * 1024
+"""An answer ends with the entry that crosses this size."""
+
+
+class Want(msgspec.Struct, frozen=True, tag=1):
+    """Asks for entries by index, for a chunk of the snapshot at a log index, or for neither."""
+
+    indexes: Annotated[
+        list[Annotated[int, msgspec.Meta(ge=1)]], msgspec.Meta(max_length=WANTED_MAX)
+    ]
+    chunk: tuple[int, int] | None = None
+
+
+class Have(msgspec.Struct, frozen=True, tag=2):
+    """Answers a Want.
+
+    Attributes:
+        records: for the first indexes that were asked for; None where the peer has no good copy.
+        leads: the generation in which the peer leads and can bring a follower up to date; else 0.
+        snapshots: the manifests of its snapshots, if nothing else was asked for.
+        chunk: empty if it is gone or damaged.
+    """
+
+    records: list[LogRecord | None]
+    leads: int = 0
+    snapshots: list[bytes] = []
+    chunk: bytes = b""
+
+
+SnapshotSource = LmdbSnapshotStore | MemorySnapshotStore
+
+Ask = Callable[[Want], Have | None]
+"""Asks one peer and waits; None if it does not answer."""
+
+
+def answer(
+    log: PatchableLog | None, snapshots: SnapshotSource | None, want: Want, leads: int = 0
+) -> Have:
+    """The good copies that a node has."""
+    if snapshots and not want.indexes:
+        try:
+            if want.chunk:
+                return Have([], chunk=snapshots.read_chunk(*want.chunk))
+            return Have([], leads, [encode_manifest(info) for info in snapshots.list()])
+        except (CorruptionError, EntryNotFoundError):
+            return Have([])
+    records, size = [], 0
+    for index in want.indexes:
+        record = log.sound_record(index) if log else None
+        records.append(record)
+        size += len(record.entry) if record else 0
+        if size >= ANSWER_BYTES:
+            break
+    return Have(records, leads)
+
+
+def repair_from(log: PatchableLog, ask: Ask) -> tuple[int, bool]:
+    """Ask one peer for all damaged entries; return how many it repaired, and if it answered."""
+    wanted, repaired = sorted(log.damaged), 0
+    while wanted:
+        indexes = wanted[-WANTED_MAX:][::-1]
+        have = ask(Want(indexes))
+        if have is None or not have.records:
+            return repaired, False
+        answered = zip(indexes, have.records, strict=False)
+        repaired += patch_verified(log, [(index, copy) for index, copy in answered if copy])
+        del wanted[-len(have.records) :]
+    return repaired, True
+
+
+def copy_snapshot(store: LmdbSnapshotStore, ask: Ask, manifest: bytes) -> bool:
+    """Copy one of a peer's snapshots; False if it did not arrive whole."""
+    info = decode_manifest(manifest)
+    for number in range(info.chunks):
+        have = ask(Want([], (info.log_index, number)))
+        if have is None or not have.chunk:
+            return False
+        store.put_chunk(info.log_index, number, have.chunk)
+    try:
+        store.adopt(manifest)
+    except CorruptionError:
+        return False
+    return True

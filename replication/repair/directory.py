@@ -1,0 +1,145 @@
+"""Repair the data directory of a node that cannot start.
+
+The node can start once it has a snapshot, or the beginning of the log, and every later entry. Until
+then it keeps all that it has and serves it to the others, which may need it for their own repair.
+Only when a primary cannot supply an entry does the node cut its log there: that entry was never
+committed, or the primary's snapshot stands for it.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from pathlib import Path
+
+from replication.repair.copies import Ask, Have, Want, answer, copy_snapshot, repair_from
+from storage.encryption.keyring import read_keyring
+from storage.env import LmdbEnv
+from storage.errors import CorruptionError
+from storage.events import LmdbEventStore
+from storage.log_records import LAST_HOLE_KEY
+from storage.salvage.damaged_log import DamagedLog
+from storage.salvage.fresh_start import restore_marker, start_afresh
+from storage.salvage.index import drop_events, open_index
+from storage.salvage.log import salvage_log
+from storage.snapshot_layout import decode_manifest
+from storage.snapshots import LmdbSnapshotStore
+from storage.tail_doubt import TailDoubt, add_doubt
+
+log = logging.getLogger("lockstep.node")
+
+
+class DirectoryRepair:
+    """Salvages a locked directory when it is made; then `try_peers` until it can start; `close`.
+
+    Attributes:
+        log: None if nothing can be salvaged.
+        repaired: how many entries came from peers.
+    """
+
+    def __init__(self, path: Path, cluster_id: str, generation: int, key: str = "") -> None:
+        self._path, self._generation, self._key = path, generation, key
+        self.log: DamagedLog | None = None
+        self.repaired = 0
+        self._snapshots: dict[int, bytes] = {}
+        self._index: LmdbEnv | None = None
+        self._store: LmdbSnapshotStore | None = None
+        self._indexed = 0
+        self._unreadable = ""
+        restore_marker(path, cluster_id)
+        try:
+            read_keyring(path)
+            self._index = open_index(path)
+            self._store = LmdbSnapshotStore(self._index)
+            self._snapshots = {one.log_index: one.chain_digest for one in self._store.all_sound()}
+            self._indexed = LmdbEventStore(self._index).last_entry()
+            self.log = salvage_log(path, self._snapshots)
+        except CorruptionError as error:
+            self._unreadable = f"{error.file}: {error.what}"
+
+    @property
+    def problem(self) -> str:
+        """Why the node cannot start yet; "" if it can."""
+        if self.log is None:
+            return self._unreadable
+        start = self._start_of_replay(self.log)
+        if start is None:
+            return f"the log begins after entry {self.log.base[0]}, and no snapshot is sound"
+        needed = [index for index in self.log.damaged if index > start]
+        if len(needed) > 1:
+            return f"{len(needed)} entries from {min(needed)} to {max(needed)} are damaged"
+        return f"entry {needed[0]} is damaged" if needed else ""
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether nothing is left to ask for."""
+        return not self.problem and not (self.log and self.log.damaged)
+
+    @property
+    def has_start(self) -> bool:
+        """Whether `give_up` would leave any state."""
+        return self.log is not None and self._start_of_replay(self.log) is not None
+
+    def serve(self, want: Want) -> Have:
+        """Answer a peer."""
+        return answer(self.log, self._store, want)
+
+    def try_peers(self, peers: Mapping[str, Ask]) -> None:
+        """Take what the peers have; give up the rest if a primary can replace it."""
+        before, leader, offers = self.repaired, "", []
+        for name, ask in peers.items():
+            status = ask(Want([]))
+            if status is None:
+                continue
+            offers += [(ask, manifest) for manifest in status.snapshots]
+            count, has_answered = repair_from(self.log, ask) if self.log else (0, True)
+            self.repaired += count
+            if has_answered and status.leads == self._generation:
+                leader = name
+        if self.repaired > before:
+            return  # another peer's copies may fit now
+        for ask, manifest in offers:
+            if self.problem:
+                self._take_snapshot(ask, manifest)
+        if leader and self.problem:
+            log.warning("%s; catching up from the primary, %s", self.problem, leader)
+            self.give_up()
+
+    def give_up(self) -> None:
+        """Keep only what the node can start with."""
+        if self.log is None:
+            self.close()
+            start_afresh(self._path, self._key)
+            self._unreadable = ""
+        elif (start := self._start_of_replay(self.log)) is None:
+            self.log.clear()
+        elif needed := [index for index in self.log.damaged if index > start]:
+            self.log.cut(min(needed) - 1)
+
+    def close(self) -> None:
+        """Make the index fit the log, and close both."""
+        if self._index is not None:
+            self._index.close()
+            self._index = self._store = None
+        if self.log is None:
+            return
+        try:
+            self.log.meta.put_many({LAST_HOLE_KEY: b"%d" % max(self.log.damaged, default=0)})
+            if self._indexed > self.log.last_index:
+                add_doubt(self.log.meta, TailDoubt(self.log.last_index, self._indexed))
+                drop_events(self._path)
+        finally:
+            self.log.env.close()
+
+    def _take_snapshot(self, ask: Ask, manifest: bytes) -> None:
+        if self.log is None or self._store is None:
+            return
+        info = decode_manifest(manifest)
+        is_newer = info.log_index > (self._start_of_replay(self.log) or 0)
+        is_of_this_log = self.log.digest(info.log_index) == info.chain_digest
+        if is_newer and is_of_this_log and copy_snapshot(self._store, ask, manifest):
+            self._snapshots[info.log_index] = info.chain_digest
+
+    def _start_of_replay(self, damaged: DamagedLog) -> int | None:
+        usable = [at for at, digest in self._snapshots.items() if damaged.digest(at) == digest]
+        return max(usable, default=None if damaged.base[0] else 0)

@@ -1,0 +1,79 @@
+"""Replace damaged log records by copies that the digest chain vouches for.
+
+The chain digest of entry n + 1 covers that of entry n. So a run of damaged entries is repaired from
+its end backwards, each entry may come from another copy, and a copy of another log is never taken.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final, NamedTuple, Protocol
+
+from storage.env import LmdbEnv
+from storage.errors import CorruptionError
+from storage.format import next_chain_digest, u64_key
+from storage.meta import LmdbMeta
+
+HOLE: Final = b"LSHOLE1\0"
+"""Begins a record that is known to be damaged. Whatever was left of it follows."""
+
+LAST_HOLE_KEY: Final = "last_hole"
+
+
+class LogRecord(NamedTuple):
+    """An entry in plain text, and the chain digest up to it."""
+
+    digest: bytes
+    entry: bytes
+
+    def follows(self, digest: bytes) -> bool:
+        """Whether the entry before this one has that chain digest."""
+        return next_chain_digest(digest, self.entry) == self.digest
+
+
+class PatchableLog(Protocol):
+    """A log whose damaged records can be replaced."""
+
+    damaged: set[int]
+
+    def sound_record(self, index: int) -> LogRecord | None:
+        """The record at `index`; None if it is damaged or not in the log."""
+
+    def patch(self, records: Mapping[int, LogRecord]) -> None:
+        """Replace damaged records, and take them out of `damaged`; durable on return."""
+
+
+def last_hole(meta: LmdbMeta) -> int:
+    """The newest entry that the last repair before a start left damaged; 0 if it left none."""
+    return int(meta.get(LAST_HOLE_KEY) or 0)
+
+
+def patch_verified(log: PatchableLog, copies: list[tuple[int, LogRecord]]) -> int:
+    """Patch the log with those copies, by index, that belong to its chain; return how many."""
+    verified: dict[int, LogRecord] = {}
+    for index, copy in sorted(copies, reverse=True):
+        after = verified.get(index + 1) or log.sound_record(index + 1)
+        before = log.sound_record(index - 1)
+        if after and after.follows(copy.digest) and (not before or copy.follows(before.digest)):
+            verified[index] = copy
+    if verified:
+        log.patch(verified)
+    return len(verified)
+
+
+def decoded(env: LmdbEnv, index: int, stored: bytes | None) -> LogRecord | None:
+    """Decode a stored record; None if it is damaged or absent."""
+    try:
+        return LogRecord(*env.records.decode_log(stored or b"", index, env.file))
+    except CorruptionError:
+        return None
+
+
+def patch_records(env: LmdbEnv, records: Mapping[int, LogRecord]) -> None:
+    """Overwrite damaged records, except those that were pruned or rewritten meanwhile."""
+    database = env.database("log")
+    with env.write() as txn:
+        for index, record in records.items():
+            stored = txn.get(u64_key(index), db=database)
+            if stored is not None and not decoded(env, index, stored):
+                txn.put(u64_key(index), env.records.encode_log(index, *record), db=database)

@@ -1,0 +1,126 @@
+"""Read what is left of an LMDB file, with plain reads: no damaged byte can crash the process.
+
+Nothing read here is verified. The caller checks each record's own checksum.
+
+    page   u64 page number, u16 unused, u16 flags, u16 end of the node offsets, u16 unused, offsets
+    node   u32 size of the value (leaf) or child page (branch), u16 flags, u16 size of the key, key,
+           value or the number of its first overflow page
+    tree   32 bytes of statistics, u64 number of records, u64 root page
+"""
+
+from __future__ import annotations
+
+import errno
+import mmap
+import os
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from storage.format import ENTRY_BYTES_MAX
+from storage.pages import DATA_FILE, META_BYTES, TXN_ID_OFFSET
+
+_PAGE = struct.Struct("=Q2xHH2x")
+_NODE = struct.Struct("=IHH")
+_TREE = struct.Struct("=32xQQ")
+_U64 = struct.Struct("=Q")
+_MAIN_TREE_AT: Final = 88
+_BRANCH, _LEAF, _META = 1, 2, 8
+_OVERFLOWS: Final = 1
+_PAGE_BYTES: Final = min(mmap.PAGESIZE, 32768)
+
+
+class Tree(NamedTuple):
+    """A database as its directory entry describes it."""
+
+    records: int
+    root: int
+
+
+class Node(NamedTuple):
+    """One key of a page; `rest` is the page from the value on."""
+
+    key: bytes
+    size: int
+    flags: int
+    rest: memoryview
+
+
+class RawLmdb:
+    """The data file of the environment at `path`; a missing one reads as empty."""
+
+    def __init__(self, path: Path) -> None:
+        file = path / DATA_FILE
+        self._fd = os.open(file if file.exists() else os.devnull, os.O_RDONLY | os.O_CLOEXEC)
+        self._pages = os.fstat(self._fd).st_size // _PAGE_BYTES
+
+    def close(self) -> None:
+        """Close the file."""
+        os.close(self._fd)
+
+    def tree(self, name: str) -> Tree | None:
+        """A database in the newest commit whose meta page can be read."""
+        commits = []
+        for number in (0, 1):
+            page = self._read(number, 0, META_BYTES)
+            if _PAGE.unpack_from(page)[:2] == (number, _META):
+                main = Tree(*_TREE.unpack_from(page, _MAIN_TREE_AT))
+                commits.append((_U64.unpack_from(page, TXN_ID_OFFSET), main))
+        for key, value in self.records(max(commits)[1] if commits else None):
+            if key == name.encode() and len(value) == _TREE.size:
+                return Tree(*_TREE.unpack(value))
+        return None
+
+    def records(self, tree: Tree | None) -> Iterator[tuple[bytes, bytes]]:
+        """The keys and values of a database in order, without those below an unreadable page."""
+        waiting, seen = [tree.root] if tree else [], set()
+        while waiting:
+            number = waiting.pop()
+            if number in seen:
+                continue
+            seen.add(number)
+            waiting += [node.size for node in reversed(self._nodes(number, _BRANCH))]
+            for node in self.leaf(number):
+                yield node.key, self.value(node)
+
+    def all_leaves(self) -> Iterator[tuple[int, Node]]:
+        """Page number and node of every record of any database, deleted ones too."""
+        for number in range(self._pages):
+            for node in self.leaf(number):
+                yield number, node
+
+    def leaf(self, number: int) -> list[Node]:
+        """The records in a page; none unless it is a leaf."""
+        return self._nodes(number, _LEAF)
+
+    def value(self, node: Node) -> bytes:
+        """The value of a record."""
+        if not node.flags & _OVERFLOWS or len(node.rest) < _U64.size:
+            return bytes(node.rest[: node.size])
+        (first_page,) = _U64.unpack_from(node.rest)
+        is_plausible = node.size <= min(2 * ENTRY_BYTES_MAX, self._pages * _PAGE_BYTES)
+        return self._read(first_page, _PAGE.size, node.size) if is_plausible else b""
+
+    def _nodes(self, number: int, kind: int) -> list[Node]:
+        page = memoryview(self._read(number, 0, _PAGE_BYTES))
+        stated, flags, offsets_end = _PAGE.unpack_from(page)
+        if (stated, flags) != (number, kind):
+            return []
+        nodes = []
+        for at in page[_PAGE.size : offsets_end & ~1].cast("H"):
+            if _PAGE.size <= at <= _PAGE_BYTES - _NODE.size:
+                size, node_flags, key_size = _NODE.unpack_from(page, at)
+                rest = page[at + _NODE.size :]
+                nodes.append(Node(bytes(rest[:key_size]), size, node_flags, rest[key_size:]))
+        return nodes
+
+    # Bytes beyond the file's end or in a bad sector read as zeros.
+    def _read(self, page: int, offset: int, size: int) -> bytes:
+        try:
+            data = os.pread(self._fd, size, min(page, self._pages) * _PAGE_BYTES + offset)
+        except OSError as error:
+            if error.errno != errno.EIO:
+                raise
+            data = b""
+        return data.ljust(size, b"\0")

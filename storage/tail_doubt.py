@@ -1,0 +1,51 @@
+"""The durable record that a log may have lost entries at its end.
+
+It is stored before the evidence is overwritten, and stays until replication has settled the
+question (`replication/protocol/recovery.py`).
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from storage.meta import LmdbMeta
+
+DOUBT_KEY: Final = "tail_doubt"
+
+
+class TailDoubt(msgspec.Struct, frozen=True):
+    """What a log may lack.
+
+    Attributes:
+        after: its last readable entry at that time.
+        durable_to: it is known to have reached this entry.
+        is_unbounded: damage, not a torn write, hides how much further it went.
+    """
+
+    after: int
+    durable_to: int = 0
+    is_unbounded: bool = False
+
+
+def read_doubt(meta: LmdbMeta) -> TailDoubt | None:
+    """The stored doubt, if any. Raises CorruptionError."""
+    stored = meta.get(DOUBT_KEY)
+    return msgspec.json.decode(stored, type=TailDoubt) if stored else None
+
+
+def add_doubt(meta: LmdbMeta, doubt: TailDoubt) -> None:
+    """Merge a doubt into the stored one; durable on return."""
+    old = read_doubt(meta) or doubt
+    merged = TailDoubt(
+        min(old.after, doubt.after),
+        max(old.durable_to, doubt.durable_to),
+        old.is_unbounded or doubt.is_unbounded,
+    )
+    meta.put_many({DOUBT_KEY: msgspec.json.encode(merged)})
+
+
+def clear_doubt(meta: LmdbMeta) -> None:
+    """Record that the log is whole; durable on return."""
+    meta.put_many({DOUBT_KEY: b""})
