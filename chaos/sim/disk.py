@@ -9,10 +9,11 @@ chain hold, by the code of production.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from chaos.sim.world import US, World
+from storage.errors import CorruptionError
 from storage.format import (
     GENESIS_DIGEST,
     corruption,
@@ -20,6 +21,8 @@ from storage.format import (
     encode_log_record,
     next_chain_digest,
 )
+from storage.log_records import HOLE, LogRecord
+from storage.tail_doubt import TailDoubt
 
 
 class StoredSnapshot(NamedTuple):
@@ -62,6 +65,9 @@ class SimDisk:
         self.digests: list[bytes] = []
         self.facts = Facts()
         self.snapshot: StoredSnapshot | None = None
+        self.doubt: TailDoubt | None = None
+        self.damaged: set[int] = set()
+        self.lost: dict[int, bytes] = {}  # what the damaged entries were; no node sees this
         self.syncs = True
         self.slow_ns = 0
         self.stalled_until = 0
@@ -90,6 +96,25 @@ class SimDisk:
     def read(self, index: int) -> bytes:
         """One entry, its record checked. Raises CorruptionError."""
         return decode_log_record(self.records[index - self.base_index - 1], index, self.name)[1]
+
+    def written(self, index: int) -> bytes:
+        """One entry as it was before any damage, for the observer."""
+        return self.lost[index] if index in self.damaged else self.read(index)
+
+    def sound_record(self, index: int) -> LogRecord | None:
+        """A record; None if it is damaged or not in the log."""
+        if not self.first_index <= index <= self.last_index:
+            return None
+        try:
+            return LogRecord(self.chain_digest(index), self.read(index))
+        except CorruptionError:
+            return None
+
+    def patch(self, records: Mapping[int, LogRecord]) -> None:
+        """Replace damaged records."""
+        for index, record in records.items():
+            self.records[index - self.first_index] = encode_log_record(index, *record)
+            self.damaged.discard(index)
 
     def append(
         self, entries: list[tuple[int, bytes]], committed: int, done: Callable[[], None]
@@ -122,6 +147,7 @@ class SimDisk:
         removed = self.digests[kept:]
         del self.records[kept:], self.digests[kept:]
         self._unsynced = min(self._unsynced, len(self.records))
+        self.damaged = {index for index in self.damaged if index < first_removed}
         return removed
 
     def drop_prefix(self, before: int) -> None:
@@ -131,11 +157,13 @@ class SimDisk:
             self.base_digest = self.chain_digest(before - 1)
             self.base_index = before - 1
             del self.records[:kept], self.digests[:kept]
+            self.damaged = {index for index in self.damaged if index >= before}
 
     def restart_after(self, snapshot: StoredSnapshot) -> None:
         """The log begins anew after a snapshot; inside of an operation."""
         self.records.clear()
         self.digests.clear()
+        self.damaged.clear()
         self._unsynced = 0
         self.base_index, self.base_digest = snapshot.log_index, snapshot.chain_digest
         self.snapshot = snapshot
@@ -183,6 +211,9 @@ class SimDisk:
         chain = self.base_digest
         for offset, record in enumerate(self.records):
             index = self.first_index + offset
+            if record == HOLE:  # older than the snapshot, and known
+                chain = self.chain_digest(index)
+                continue
             digest, entry = decode_log_record(record, index, self.name)
             chain = next_chain_digest(chain, entry)
             if chain != digest:

@@ -15,7 +15,7 @@ from unittest.mock import patch
 from msgspec import structs
 
 from chaos.sim.edited_machine import Edit, edited_machine
-from chaos.sim.shape import PROMOTION_SEEDS
+from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS
 from chaos.sim.world import World
 from exchange.engine.build import AUTO, build_engine
 from exchange.engine.port import Engine
@@ -34,7 +34,12 @@ from replication.protocol.messages import Envelope, Hello
 from replication.protocol.node_state import NodeState, never
 from replication.protocol.primary import Primary
 from replication.protocol.progress import Progress
+from replication.protocol.recovery import Recovery
+from replication.protocol.replica import Replica
 from replication.protocol.takeover import Takeover
+from replication.repair import copies
+from replication.repair.directory import DirectoryRepair
+from storage import journal, wal
 
 if TYPE_CHECKING:
     from chaos.sim.node import SimNode
@@ -297,6 +302,30 @@ MUTANTS: dict[str, Mutant] = {
             "a promoted node that starts again leads although the others may be without it",
             ((Takeover, "_is_agreed", property(lambda _: True)),),
             first_seed=PROMOTION_SEEDS,
+        ),
+        Mutant(
+            "damage-is-the-end",
+            "the first unreadable frame of the write-ahead log is taken for its end",
+            ((wal, "_durable", lambda *_: {}), (journal, "add_doubt", lambda *_: None)),
+            first_seed=DAMAGE_SEEDS.start,
+        ),
+        Mutant(
+            "leads-in-doubt",
+            "a node that cannot prove its tail whole leads without hearing another copy",
+            ((Recovery, "obstacle", lambda _: ""),),
+            first_seed=DAMAGE_SEEDS.start,
+        ),
+        Mutant(
+            "old-damage-stays",
+            "an entry before the snapshot is neither repaired nor skipped for a follower",
+            ((copies, "patch_verified", lambda *_: 0), (Replica, "skip_damaged", lambda *_: None)),
+            first_seed=DAMAGE_SEEDS.start,
+        ),
+        Mutant(
+            "no-mutual-repair",
+            "a node that cannot start serves no copies",
+            ((DirectoryRepair, "serve", lambda *_: None),),
+            first_seed=DAMAGE_SEEDS.start,
         ),
         Mutant(
             "grant-outlasts-promise",

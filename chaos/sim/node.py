@@ -136,6 +136,7 @@ class SimNode:
             chance=self._chance,
             digest_every=DIGEST_EVERY,
             snapshot_gap=30,
+            doubt=disk.doubt,
         )
         engine = self._make_engine(self.name)
         self.venue = Venue(engine, self.name)
@@ -326,6 +327,8 @@ class SimNode:
             case e.NewGeneration():
                 self.generation, self.is_promoted = effect.value.generation, True
                 self.on_promoted(effect.value)
+            case e.ClearDoubt():
+                self.disk.doubt = None
             case e.Hold():
                 self.venue.may_draft = not effect.on
             case e.Halt():
@@ -480,6 +483,7 @@ class SimNode:
             self._input(self.replica.on_chunk_read(now, effect, data))
             return
         last = min(effect.last, effect.first + READ_ENTRIES_MAX - 1)
+        last = min([last, *(index - 1 for index in self.disk.damaged if index >= effect.first)])
         try:
             entries = [self.disk.read(index) for index in range(effect.first, last + 1)]
         except CorruptionError:

@@ -7,6 +7,7 @@ and what it asked may still happen later; every node learns of the value late, i
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import Protocol
 
 from chaos.sim.network import Network
@@ -48,6 +49,7 @@ class RegisterModel:
         self.in_flight: list[RegisterValue] = []
         self.voters: dict[str, Voter] = {}
         self.arbiter_is_up = True
+        self.votes_while_down: Container[str] = ()  # nodes that are repairing their data
         self._seen: dict[str, int] = {}
         self._usable_at: dict[str, int | None] = {}  # None = it does not reach the leader
         self._leads = ""  # in Raft
@@ -67,7 +69,11 @@ class RegisterModel:
     # hands over to the arbiter. So one link that is cut takes the register from one node.
     def _leader(self) -> str:
         names = [ARBITER] if self.arbiter_is_up else []
-        names += [voter for voter, node in self.voters.items() if node.is_up]
+        names += [
+            name
+            for name, node in self.voters.items()
+            if node.is_up or name in self.votes_while_down
+        ]
         able = [
             name
             for name in names

@@ -5,12 +5,14 @@ from __future__ import annotations
 import traceback
 from collections import Counter
 from collections.abc import Callable
+from contextlib import closing
 from functools import partial
 from typing import NamedTuple
 
 from chaos.sim import shape as shapes
 from chaos.sim.checks import Checks, Violation
 from chaos.sim.clients import Client
+from chaos.sim.damage import Damage
 from chaos.sim.mutants import MUTANTS, NO_MUTANT, Mutant
 from chaos.sim.native_node import NATIVE_COMMITS, NativeNode
 from chaos.sim.nemesis import Nemesis
@@ -154,6 +156,21 @@ class Simulation:
 
     def play(self) -> None:
         """The phases of a run. Raises Violation."""
+        if self.world.seed not in shapes.DAMAGE_SEEDS:
+            self._play(None)
+            return
+        damage = Damage(
+            self.world,
+            self.nodes,
+            network=self.network,
+            register=self.register,
+            checks=self.checks,
+            injected=self.nemesis.injected,
+        )
+        with closing(damage):
+            self._play(damage)
+
+    def _play(self, damage: Damage | None) -> None:
         world = self.world
         changes = None
         if world.seed in shapes.RECONFIGURATION_SEEDS:
@@ -171,16 +188,23 @@ class Simulation:
             self._tell(self.story)
         if changes is not None:
             changes.stop()
+        if damage is not None:
+            damage.stop()
         self.nemesis.stop()
         stopped = world.now
         self._unfence_all()
         world.run(stopped + HEAL_NS, self._is_whole)
         if not self._is_whole():
+            if damage is not None and damage.is_undecidable():
+                self.nemesis.injected["damage that no copy can rule out"] += 1
+                return
             raise Violation("I12", f"not whole {HEAL_NS // SECOND} s after the faults stopped")
         self.healed_ns = world.now - stopped
         self._takes_orders()
         self._misses_no_link()
         self._same_everywhere()
+        if damage is not None and world.odds(20):
+            damage.destroy_an_entry()
 
     def _tell(self, story: Promotion) -> None:
         story.start()
@@ -277,4 +301,4 @@ class Simulation:
         kept = self.checks.kept
         entries = [kept[digest] for digest in self.checks.log[1 : leader.disk.base_index + 1]]
         span = range(leader.disk.first_index, leader.disk.last_index + 1)
-        return entries + [leader.disk.read(index) for index in span]
+        return entries + [leader.disk.written(index) for index in span]

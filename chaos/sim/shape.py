@@ -14,6 +14,10 @@ RECONFIGURATION_SEEDS = range(90_000_000, PROMOTION_SEEDS)
 """These seeds add, remove and replace nodes (`reconfiguration.py`)."""
 
 
+DAMAGE_SEEDS = range(70_000_000, 80_000_000)
+"""These seeds damage the stored files (`damage.py`)."""
+
+
 class Shape(NamedTuple):
     """What a run is made of.
 

@@ -1,0 +1,213 @@
+"""Power cuts that damage the stored files of any nodes, which then boot in any order.
+
+Damage is dealt only while each committed entry keeps a good copy, so every invariant must hold.
+Some runs end by damaging one entry in all copies; then nobody may serve.
+"""
+
+from __future__ import annotations
+
+import random
+import shutil
+import tempfile
+from collections import Counter
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import Final
+from unittest.mock import patch
+
+from chaos.sim.checks import Checks, Violation
+from chaos.sim.files import CLUSTER_ID, FILES, Files, store_snapshot
+from chaos.sim.network import Network
+from chaos.sim.node import SimNode
+from chaos.sim.register_model import RegisterModel
+from chaos.sim.world import MS, SECOND, World
+from replication.log_view import PRIMARY
+from replication.repair import directory
+from replication.repair.copies import Ask, Have, Want, answer, repair_from
+from replication.repair.directory import DirectoryRepair
+from storage import wal
+from storage.encryption.master_key import master_key
+from storage.memory_index import MemorySnapshotStore
+
+REPAIR_PERIOD_NS: Final = 250 * MS
+WAL_HALF_BYTES: Final = 32 * 1024
+"""Small, so that laps fill and a run is quick."""
+
+_IN_MEMORY: Final = Path("/dev/shm")  # noqa: S108 - only the parent of a private directory
+
+
+class Damage:
+    """Deals damage until `stop`, and runs the nodes' repairs until `close`."""
+
+    def __init__(
+        self,
+        world: World,
+        nodes: dict[str, SimNode],
+        *,
+        network: Network,
+        register: RegisterModel,
+        checks: Checks,
+        injected: Counter[str],
+    ) -> None:
+        self._world, self._nodes, self._network = world, nodes, network
+        self._register, self._checks, self._injected = register, checks, injected
+        self._top = Path(tempfile.mkdtemp(dir=_IN_MEMORY if _IN_MEMORY.is_dir() else None))
+        self._key = ""
+        if world.odds(25):
+            self._key = str(self._top / "master.key")
+            master_key(self._key).generate()
+        self._patches = ExitStack()
+        self._patches.enter_context(patch.object(wal, "HALF_BYTES", WAL_HALF_BYTES))
+        self._patches.enter_context(patch.object(directory.log, "disabled", new=True))
+        self._files: dict[str, Files] = {}
+        self._repairs: dict[str, DirectoryRepair] = {}
+        self._is_active = True
+        register.votes_while_down = self._repairs
+        world.after(world.between(2_000, 6_000) * MS, self._cut_power)
+        world.after(REPAIR_PERIOD_NS, self._repair)
+
+    def stop(self) -> None:
+        """Deal no more damage."""
+        self._is_active = False
+
+    def close(self) -> None:
+        """Remove the files."""
+        for repair in self._repairs.values():
+            repair.close()
+        shutil.rmtree(self._top)
+        self._patches.close()
+
+    def is_undecidable(self) -> bool:
+        """Whether no node can know that nothing acknowledged is lost, so that none may lead.
+
+        That takes damage to the identity or the log's end on every in-sync member.
+        """
+        members = self._register.value.in_sync
+        for name in members:
+            node = self._nodes[name]
+            if node.is_up and not node.disk.doubt and node.disk.incarnation == members[name]:
+                return False
+        return any(map(self._hides_entries, self._nodes))
+
+    def destroy_an_entry(self) -> None:
+        """Damage all copies of an entry that no snapshot covers; raise Violation if one leads."""
+        for node in self._nodes.values():
+            node.end(power=True, why="power cut")
+        disks = [node.disk for node in self._nodes.values()]
+        first = 1 + max(disk.snapshot.log_index if disk.snapshot else 0 for disk in disks)
+        last = min(disk.facts.committed for disk in disks) - 4  # the last write could be torn
+        if first > last:
+            return
+        index = self._world.between(first, last)
+        self._injected["entry without a good copy"] += 1
+        for node in self._nodes.values():
+            self._power_off(node).flip_entry(index)
+        leaderships = self._checks.leaderships
+        self._world.run(self._world.now + 7 * SECOND)
+        if self._checks.leaderships > leaderships:
+            raise Violation("I1", f"a node leads although entry {index} has no good copy")
+        if not any("damaged" in repair.problem for repair in self._repairs.values()):
+            raise Violation("I11", f"no node says that entry {index} is damaged")
+
+    def _hides_entries(self, name: str) -> bool:
+        committed, doubt = self._checks.committed_index, self._nodes[name].disk.doubt
+        if repair := self._repairs.get(name):
+            return repair.log is None or max(repair.log.damaged, default=0) > committed
+        return doubt is not None and (doubt.is_unbounded or doubt.durable_to > committed)
+
+    def _cut_power(self) -> None:
+        if not self._is_active:
+            return
+        world = self._world
+        percent = world.rng.choice((50, 100))
+        victims = [node for node in self._nodes.values() if node.is_up and world.odds(percent)]
+        for node in victims:
+            files = self._power_off(node)
+            if not files.hit and world.odds(15):
+                files.tear_next_write()
+                self._injected["torn write"] += 1
+        for node in world.rng.sample(victims, len(victims)):
+            names = world.rng.choices(list(FILES), list(FILES.values()), k=world.between(0, 2))
+            for name in dict.fromkeys(names):
+                self._damage(node, name)
+        world.after(world.between(3_000, 9_000) * MS, self._cut_power)
+
+    def _power_off(self, node: SimNode) -> Files:
+        node.end(power=True, why="power cut")
+        node.is_held = True
+        # Its own generator, so that a seed's run does not depend on the bytes that LMDB wrote.
+        chance = random.Random(self._world.rng.random())
+        files = self._files[node.name] = Files(node.disk, self._top / node.name, self._key, chance)
+        delay_ms = self._world.rng.choice((100, 100, 2_000, 4_000))
+        self._world.after(self._world.between(1, delay_ms) * MS, partial(self._boot, node))
+        return files
+
+    def _damage(self, node: SimNode, name: str) -> None:
+        files = self._files[node.name]
+        if not (files.path / name).exists():
+            return
+        kind, content, touched = files.draw_damage(name)
+        others = [other for other in self._nodes.values() if other is not node]
+        for index in sorted(touched - {0}):
+            if not any(self._has_good_copy(other, node, index) for other in others):
+                return
+        (files.path / name).write_bytes(content)
+        files.hit |= touched
+        self._checks.lost_disks.add((node.name, node.disk.incarnation))
+        self._injected[f"{kind} in {name}"] += 1
+        self._world.note(f"{kind} in {node.name}/{name}")
+
+    def _has_good_copy(self, holder: SimNode, victim: SimNode, index: int) -> bool:
+        disk, files = holder.disk, self._files.get(holder.name)
+        if index > disk.last_index or index in (files.hit if files else disk.damaged):
+            # A primary may still commit what the victim has acknowledged, but then it has a copy.
+            return index > max(self._checks.committed_index, disk.last_index)
+        at = max(index, disk.base_index, victim.disk.base_index)
+        if at > min(disk.last_index, victim.disk.last_index):
+            return at == disk.base_index
+        return disk.chain_digest(at) == victim.disk.chain_digest(at)
+
+    def _boot(self, node: SimNode) -> None:
+        files = self._files[node.name]
+        if files.load():
+            self._start(node)
+        else:
+            self._repairs[node.name] = DirectoryRepair(files.path, CLUSTER_ID, 1, self._key)
+
+    def _start(self, node: SimNode) -> None:
+        shutil.rmtree(self._files.pop(node.name).path)
+        node.is_held = False
+        node.start()
+
+    def _repair(self) -> None:
+        for name, node in self._nodes.items():
+            peers: dict[str, Ask] = {
+                peer: partial(self._ask, name, peer) for peer in self._nodes if peer != name
+            }
+            if repair := self._repairs.get(name):
+                repair.try_peers(peers)
+                if not repair.problem:
+                    self._repairs.pop(name).close()
+                    if not self._files[name].load():
+                        raise Violation("I12", f"{name} does not start after its repair")
+                    self._start(node)
+            elif node.is_up and node.disk.damaged:
+                for ask in peers.values():
+                    repair_from(node.disk, ask)
+                if node.disk.damaged and self._world.odds(10):
+                    node.replica.skip_damaged(max(node.disk.damaged))
+        self._world.after(REPAIR_PERIOD_NS, self._repair)
+
+    def _ask(self, asker: str, name: str, want: Want) -> Have | None:
+        node, reaches = self._nodes[name], self._network.reaches
+        if not (reaches(asker, name) and reaches(name, asker)):
+            return None
+        if repair := self._repairs.get(name):
+            return repair.serve(want)
+        if not node.is_up or node.paused_until > self._world.now:
+            return None
+        snapshots = MemorySnapshotStore()
+        store_snapshot(node.disk, snapshots)
+        leads = node.replica.role.role == PRIMARY and self._register.reachable(name)
+        return answer(node.disk, snapshots, want, int(leads))
