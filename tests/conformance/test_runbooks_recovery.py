@@ -83,7 +83,7 @@ def test_a_lost_site_costs_only_the_listed_orders_and_fails_back(site):
     fail_back(site, promoted["generation"])
     assert site.primary() == "n1"
     site.trades()
-    site.wait_healthy()
+    site.wait_healthy(but="has lost commits")  # if a store reported commits after the backup
     assert site.kill_primary() == "n1"
     assert site.primary() in {"n2", "dr"}
 
