@@ -29,6 +29,6 @@ def damaged(content: bytes, kind: str, at: int, chance: random.Random) -> bytes:
 
 
 def used_blocks(content: bytes, size: int) -> list[int]:
-    """The offsets of the blocks that are not all zeros."""
-    zeros = bytes(size)
-    return [at for at in range(0, len(content), size) if not content.startswith(zeros, at)]
+    """The offsets of the blocks that hold more than one repeated byte."""
+    starts = range(0, len(content), size)
+    return [at for at in starts if not content.startswith(content[at : at + 1] * size, at)]

@@ -28,7 +28,7 @@ from typing import Final, Self
 
 from storage import events, log_table, meta, snapshots
 from storage.disk_room import free_bytes, take_in_ballast, throw_off_ballast
-from storage.durable import fsync_directory, write_durably
+from storage.durable import fsync_directory, make_directory, write_durably
 from storage.encryption.cipher import Cipher
 from storage.encryption.keyring import (
     KEYRING_FILE,
@@ -71,9 +71,9 @@ INDEX_DATABASES: Final = (
     events.INDEX_DATABASE,
 )
 
-_CREATING_FILE: Final = f"{MARKER_FILE}.creating"
+CREATING_FILE: Final = f"{MARKER_FILE}.creating"
 _LOG, _INDEX, _QUARANTINE, _ARCHIVE = "log", DERIVED, "quarantine", "archive"
-_NOT_DATA: Final = frozenset({LOCK_FILE, f"{_CREATING_FILE}.partial", "lost+found"})
+_NOT_DATA: Final = frozenset({LOCK_FILE, f"{CREATING_FILE}.partial", "lost+found"})
 
 
 class DataDirectory:
@@ -273,7 +273,7 @@ def _identify(path: Path, cluster_id: str, *, create: bool) -> Marker | None:
         return marker
     names = {entry.name for entry in path.iterdir()} if path.exists() else set()
     names.discard("services.toml")  # users write it before the first `exchange up`
-    if names - _NOT_DATA and _CREATING_FILE not in names:
+    if names - _NOT_DATA and CREATING_FILE not in names:
         raise ForeignDataError(
             path,
             f"it is not empty and has no {MARKER_FILE} file, so it is not a data directory",
@@ -285,7 +285,7 @@ def _identify(path: Path, cluster_id: str, *, create: bool) -> Marker | None:
             "there is no data directory here",
             "Check the path, or create one with `exchange up`.",
         )
-    path.mkdir(mode=0o750, parents=True, exist_ok=True)
+    make_directory(path, 0o750)
     return None
 
 
@@ -304,7 +304,7 @@ def _unlock(path: Path, marker: Marker | None, key: str) -> Cipher | None:
 
 def _make(path: Path, cluster_id: str, key: str) -> Marker:
     marker = Marker(ENCRYPTED_VERSION if key else FORMAT_VERSION, cluster_id)
-    write_durably(path / _CREATING_FILE, marker.encode())
+    write_durably(path / CREATING_FILE, marker.encode())
     cipher = new_cipher(path, key) if key else None
     (path / KEYRING_FILE).unlink(missing_ok=True)
     if cipher:
@@ -318,7 +318,7 @@ def _make(path: Path, cluster_id: str, key: str) -> Marker:
         env.close()
         fsync_directory(path / name)
     (path / _QUARANTINE).mkdir(mode=0o750, exist_ok=True)
-    (path / _CREATING_FILE).rename(path / MARKER_FILE)
+    (path / CREATING_FILE).rename(path / MARKER_FILE)
     fsync_directory(path)
     fsync_directory(path.parent)
     return marker

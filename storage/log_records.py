@@ -31,13 +31,17 @@ class LogRecord(NamedTuple):
         return next_chain_digest(digest, self.entry) == self.digest
 
 
-class PatchableLog(Protocol):
-    """A log whose damaged records can be replaced."""
-
-    damaged: set[int]
+class RecordSource(Protocol):
+    """A log that may have damaged records."""
 
     def sound_record(self, index: int) -> LogRecord | None:
         """The record at `index`; None if it is damaged or not in the log."""
+
+
+class PatchableLog(RecordSource, Protocol):
+    """A log whose damaged records can be replaced."""
+
+    damaged: set[int]
 
     def patch(self, records: Mapping[int, LogRecord]) -> None:
         """Replace damaged records, and take them out of `damaged`; durable on return."""

@@ -277,6 +277,13 @@ class LmdbSnapshotStore:
                 found.append(self.check(index))
         return found
 
+    def delete_after(self, log_index: int) -> None:
+        """Delete the snapshots of later entries."""
+        with self._writing:
+            for index in self._indexes():
+                if index > log_index:
+                    self._delete(index)
+
     def delete_damaged(self) -> _Indexes:
         """Delete the snapshots that do not verify; return their log indexes."""
         with self._writing:

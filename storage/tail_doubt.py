@@ -22,11 +22,17 @@ class TailDoubt(msgspec.Struct, frozen=True):
         after: its last readable entry at that time.
         durable_to: it is known to have reached this entry.
         is_unbounded: damage, not a torn write, hides how much further it went.
+        is_accepted: an operator lets the node lead without it, in a new history.
     """
 
     after: int
     durable_to: int = 0
     is_unbounded: bool = False
+    is_accepted: bool = False
+
+    def reaches_beyond(self, index: int) -> bool:
+        """Whether there is evidence of a loss after that entry. A torn write leaves none."""
+        return self.is_unbounded or self.durable_to > index
 
 
 def read_doubt(meta: LmdbMeta) -> TailDoubt | None:
@@ -42,6 +48,7 @@ def add_doubt(meta: LmdbMeta, doubt: TailDoubt) -> None:
         min(old.after, doubt.after),
         max(old.durable_to, doubt.durable_to),
         old.is_unbounded or doubt.is_unbounded,
+        doubt.is_accepted,
     )
     meta.put_many({DOUBT_KEY: msgspec.json.encode(merged)})
 

@@ -26,9 +26,9 @@ well as the current one. A "note" is a marker that records how many frames were 
     24      n     bytes  body
     24 + n  24           seal: u64 0, u32 12, the salt, u32 n; none up to release 0.4.0
 
-The file is zero-filled at creation, so a flush writes no file system metadata. Each frame is
-flushed before the next is written, so only the last can be torn, and that one was never
-acknowledged.
+The file is filled at creation, so a flush writes no file system metadata. The filler is not zero,
+so a sector of zeros is damage. Each frame is flushed before the next is written, so only the last
+can be torn, and that one was never acknowledged.
 
 An unreadable frame is damaged, not torn, if a later frame is valid or a note counts it. The secret
 salt stops a client from crafting an order that parses as either. Releases without seals read a seal
@@ -69,6 +69,8 @@ _FRAME = struct.Struct("<IIQQ")
 _SEAL = struct.Struct("<QI8sI")
 _SALTED_NOTE_AT: Final = 32
 _BEGIN: Final = 64
+_FILLER: Final = b"\xa5"
+_SECTOR: Final = 512
 _CRC_BYTES: Final = 4
 _SALT_BYTES: Final = 8
 
@@ -176,6 +178,8 @@ def _read(path: Path, content: bytes, half_bytes: int) -> Lap:
         if lap.number > LAPS_MADE or lap.bodies:
             raise _corrupt(path, "", f"of two laps only lap {lap.number} can be read")
         return Lap(0, [], _BEGIN)  # creation of the file was interrupted
+    if _ends_in_zeros(content[lap.number % 2 * half_bytes :][:half_bytes], lap):
+        raise _corrupt(path, f"lap {lap.number}, offset {lap.end}", "its last blocks are zeroed")
     if before.number != lap.number - 1:
         return lap
     if not lap.bodies:  # otherwise the journal's chain check detects gaps in the previous lap
@@ -207,6 +211,17 @@ def _check(path: Path, lap: Lap, durable: int) -> None:
         what = f"append {len(lap.bodies) + 1} of {durable} that were durable is damaged"
         where = f"lap {lap.number}, offset {lap.end}"
         raise _corrupt(path, where, what)
+
+
+def _ends_in_zeros(half: bytes, lap: Lap) -> bool:
+    """Whether the write after the last valid frame has a sector of zeros, which no tear leaves."""
+    if not _read_note(half, _SALTED_NOTE_AT, lap.salt) or _read_note(half, lap.end, lap.salt):
+        return False
+    _, size, of_lap, number = _FRAME.unpack(half[lap.end :][: _FRAME.size].ljust(_FRAME.size))
+    is_frame = (of_lap, number) == (lap.number, len(lap.bodies) + 1)
+    end = min(lap.end + _FRAME.size + (size if is_frame else 0), len(half))
+    sectors = range(lap.end // _SECTOR * _SECTOR, end, _SECTOR)
+    return any(half.startswith(bytes(_SECTOR), at) for at in sectors)
 
 
 def _corrupt(path: Path, where: str, what: str) -> CorruptionError:
@@ -328,14 +343,15 @@ class WriteAheadLog:
 
     def _prepare(self, path: Path, found: Lap) -> None:
         if not found.number:
-            self._write(0, bytes(2 * self._half_bytes))
+            self._write(0, _FILLER * (2 * self._half_bytes))
             flush_all(self._fd)
             fsync_directory(path.parent)
-            self.wipe()
+            self._begin_empty_laps()
         else:
             # Rewrite and flush the recovered frames. They may be only in the page cache, if the
             # last process died before its flush, or the flush failed and the kernel marked them
             # clean.
+            self._replace_zeros()
             kept = os.pread(self._fd, self._end, self._half())[_BEGIN:]
             self._write(self._half(), self._head(), kept, self._end_note(max(self._frames - 1, 0)))
             flush_data(self._fd)
@@ -397,6 +413,21 @@ class WriteAheadLog:
 
     def wipe(self) -> None:
         """Durably invalidate both halves. All frames must already be checkpointed."""
+        self._begin_empty_laps()
+        start = _BEGIN + _NOTE.size
+        for half in (0, self._half_bytes):  # or a repair could bring the frames back
+            self._write(half + start, _FILLER * (self._half_bytes - start))
+        flush_data(self._fd)
+
+    # Releases up to 0.4.0 filled the file with zeros. Their last frame may end in some, too.
+    def _replace_zeros(self) -> None:
+        for start in (0, self._half_bytes):
+            half = os.pread(self._fd, self._half_bytes, start)
+            if half.endswith(bytes(_SECTOR)):
+                used = max(len(half.rstrip(b"\0")), _read_half(half, self._salt).end) + _NOTE.size
+                self._write(start + used, _FILLER * (len(half) - used))
+
+    def _begin_empty_laps(self) -> None:
         for _ in range(LAPS_MADE):
             self._begin_lap()
             self._write(self._half(), self._head(), self._end_note(0))

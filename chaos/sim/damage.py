@@ -114,7 +114,12 @@ class Damage:
         committed, doubt = self._checks.committed_index, self._nodes[name].disk.doubt
         if repair := self._repairs.get(name):
             return repair.log is None or max(repair.log.damaged, default=0) > committed
-        return doubt is not None and (doubt.is_unbounded or doubt.durable_to > committed)
+        if doubt is None or name not in self._register.value.in_sync:
+            return False
+        # Entries that no copy knows to be committed could be those of a deposed primary.
+        known = [node.replica.committed_index for node in self._nodes.values() if node.is_up]
+        sure_to = max([doubt.after, *known])
+        return doubt.reaches_beyond(sure_to) or self._register.value.committed > sure_to
 
     def _cut_power(self) -> None:
         if not self._is_active:

@@ -97,7 +97,7 @@ class Files:
                 return
             log.append(b"\xff" * 3 * _SECTOR_BYTES)
         after = bytearray(file.read_bytes())
-        sectors = (slice(at, at + _SECTOR_BYTES) for at in used_blocks(bytes(after), _SECTOR_BYTES))
+        sectors = (slice(at, at + _SECTOR_BYTES) for at in range(0, len(after), _SECTOR_BYTES))
         changed = [sector for sector in sectors if after[sector] != before[sector]]
         for sector in (changed[-2], self._chance.choice(changed)):
             after[sector] = before[sector]

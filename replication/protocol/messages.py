@@ -287,7 +287,7 @@ class Fetched(Message, frozen=True, tag=21):
         entries: those after `asked.last_index`, or some of them.
         digest: the chain digest after them.
         digest_at_doubt: the one at `asked.doubt_after`.
-        last_index, last_digest, doubt, promised, boot_id: of the sender.
+        last_index, last_digest, committed, doubt, promised, boot_id: of the sender.
     """
 
     asked: Fetch
@@ -296,6 +296,7 @@ class Fetched(Message, frozen=True, tag=21):
     digest_at_doubt: bytes | None
     last_index: int
     last_digest: bytes
+    committed: int
     doubt: TailDoubt | None
     promised: int
     boot_id: int

@@ -4,6 +4,8 @@ It may lead once its log holds that of a *witness*: an in-sync member whose own 
 
 - An in-sync node whose tail is in doubt can do without a witness if it has heard every other copy,
   holds all that they have after its last readable entry, and no copy is known to have had more.
+  A copy outside the set may end in entries of a deposed primary, so only what it knows to be
+  committed makes up for a known loss.
 - A node outside the in-sync set needs a spare as its witness. Commits did not wait for this node,
   so the spare's promise must fence the old primary.
 
@@ -19,11 +21,16 @@ from replication.identity import DATA, DR
 from replication.protocol.effects import Append, ReadEntries
 from replication.protocol.follower import Follower
 from replication.protocol.log_stream import APPEND_BYTES
-from replication.protocol.messages import Fetch, Fetched
+from replication.protocol.messages import Fetch, Fetched, Hello
 from replication.protocol.node_state import NodeState
 from storage.format import next_chain_digest
 
 ACCEPT_LOSS = "stop this node and run `exctl journal accept-loss`"
+
+
+def why_unproven(index: int) -> str:
+    """The obstacle when there is evidence of a loss after an entry."""
+    return f"no copy proves what was acknowledged after entry {index}. To go on, {ACCEPT_LOSS}"
 
 
 class Donor:
@@ -67,6 +74,7 @@ class Donor:
             digest_at_doubt=tail.digest(fetch.doubt_after),
             last_index=tail.last_index,
             last_digest=tail.last_digest,
+            committed=self._follower.committed_known,
             doubt=state.doubt,
             promised=state.promised,
             boot_id=state.me.boot_id,
@@ -81,6 +89,7 @@ class Recovery:
         self._state, self._follower = state, follower
         self._reports: dict[str, Fetched] = {}
         self._asked_ns: int | None = None  # None while a primary is heard
+        self._rounds = 0
 
     @property
     def applies(self) -> bool:
@@ -92,14 +101,14 @@ class Recovery:
 
     def stop(self) -> None:
         """A primary is heard, or this node tries to become one."""
-        self._asked_ns = None
+        self._asked_ns, self._rounds = None, 0
         self._reports.clear()
 
     def on_tick(self) -> None:
         """Ask the peers, once a takeover would be due."""
         state = self._state
         if self._asked_ns is None or state.now_ns - self._asked_ns >= state.timing.retry:
-            self._asked_ns = state.now_ns
+            self._asked_ns, self._rounds = state.now_ns, self._rounds + 1
             for peer in state.links:
                 if state.understands(peer, Fetch):
                     state.send(peer, self._fetch(peer))
@@ -121,11 +130,20 @@ class Recovery:
         """The highest epoch that a peer has promised."""
         return max((report.promised for report in self._current().values()), default=0)
 
+    @property
+    def accepts_loss(self) -> bool:
+        """Whether an operator has accepted the loss, and no witness can make up for it."""
+        state = self._state
+        may_lead = state.is_in_sync or not state.register.version
+        return bool(may_lead and state.doubt and state.doubt.is_accepted and not self._witnesses())
+
     def obstacle(self) -> str:
         """Why this node may not take over yet; "" if it may."""
         state = self._state
         witnesses = self._witnesses()
-        if not witnesses:
+        if self.accepts_loss:
+            why = "" if self._rounds > 1 else "it gives its peers time to answer"
+        elif not witnesses:
             why = self._why_not_alone() if state.is_in_sync else "no spare with a whole log answers"
         elif any(map(self._vouches, witnesses.values())):
             why = ""
@@ -137,21 +155,19 @@ class Recovery:
 
     def _why_not_alone(self) -> str:
         state, reports = self._state, self._current()
-        if silent := self._silent():
+        silent = self._silent()
+        for name in silent:
+            if state.understands(name, Hello) and not state.understands(name, Fetch):
+                return f"{name} has other entries: upgrade it, so that it can send them"
+        if silent:
             return f"it waits to hear {', '.join(silent)}. If that is lost for good, {ACCEPT_LOSS}"
-        common = state.tail.digest(self._doubt_after)
-        for name, report in reports.items():
-            may_continue = report.digest_at_doubt in {common, None}
-            if report.last_index > self._doubt_after and may_continue and not self._holds(report):
-                return f"{name} has later entries, which it has not been able to take"
+        if longer := self._longer():
+            return f"it has not been able to take the later entries of {', '.join(longer)}"
+        held = [self._sure_to(name) for name, report in reports.items() if self._holds(report)]
+        sure_to = max(self._doubt_after, self._follower.committed_known, *held)
         doubts = [state.doubt, *(one.doubt for n, one in reports.items() if self._is_member(n))]
-        for doubt in filter(None, doubts):
-            if doubt.is_unbounded or doubt.durable_to > state.tail.last_index:
-                return (
-                    f"no copy proves that nothing was acknowledged after entry "
-                    f"{state.tail.last_index}. To go on from there, {ACCEPT_LOSS}"
-                )
-        return ""
+        is_short = any(doubt.reaches_beyond(sure_to) for doubt in filter(None, doubts))
+        return why_unproven(sure_to) if is_short or state.committed_told > sure_to else ""
 
     # The copies that must still be heard. A promoted node's former peers may never return.
     def _silent(self) -> list[str]:
@@ -199,7 +215,37 @@ class Recovery:
     # Other copies may hold entries of a deposed primary, so they are the last resort.
     def _sources(self) -> dict[str, Fetched]:
         has_heard_all = self._state.is_in_sync and not self._silent()
-        return self._witnesses() or (self._current() if has_heard_all else {})
+        if (witnesses := self._witnesses()) or not has_heard_all:
+            return witnesses
+        longer = self._longer()
+        best = max(longer, key=self._sure_to, default="")
+        return {best: longer[best]} if best else {}
+
+    # The copies that may continue this log where it was cut, with entries that it lacks.
+    def _longer(self) -> dict[str, Fetched]:
+        common = self._state.tail.digest(self._doubt_after)
+        return {
+            name: report
+            for name, report in self._current().items()
+            if report.last_index > self._doubt_after
+            and report.digest_at_doubt in {common, None}
+            and not self._holds(report)
+            and not self._is_refuted(report)
+        }
+
+    # Whether a copy differs from this log within the entries that another knows to be committed.
+    def _is_refuted(self, report: Fetched) -> bool:
+        index, digest = report.last_index, report.last_digest
+        if report.digest is not None:
+            index, digest = report.asked.last_index + len(report.entries), report.digest
+        held = [one.committed for one in self._current().values() if self._holds(one)]
+        return index <= max(held, default=0) and self._state.tail.digest(index) != digest
+
+    # Up to which entry a copy cannot be that of a deposed primary.
+    def _sure_to(self, name: str) -> int:
+        report = self._reports[name]
+        own_end = report.doubt.after if report.doubt and self._is_member(name) else 0
+        return max(report.committed, min(own_end, report.last_index))
 
     def _holds(self, report: Fetched) -> bool:
         return self._state.tail.digest(report.last_index) == report.last_digest
@@ -212,7 +258,7 @@ class Recovery:
     @property
     def _doubt_after(self) -> int:
         doubt = self._state.doubt
-        return doubt.after if doubt else 0
+        return max(doubt.after if doubt else 0, self._state.tail.base_index)
 
     def _fetch(self, peer: str) -> Fetch:
         state, tail = self._state, self._state.tail

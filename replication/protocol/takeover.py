@@ -22,7 +22,8 @@ from replication.protocol.follower import Follower
 from replication.protocol.leaderless import PATIENCE, why_nobody_leads
 from replication.protocol.messages import TransferOffer, TransferRefused
 from replication.protocol.node_state import NodeState
-from replication.protocol.recovery import Recovery
+from replication.protocol.recovery import Recovery, why_unproven
+from replication.protocol.remote_copy import PROMOTION_EPOCHS
 
 
 class Takeover:
@@ -158,11 +159,18 @@ class Takeover:
 
     def _why_leaderless(self) -> str:
         state = self._state
+        if self._knows_of_a_loss and not state.register.version:
+            return f"no leader: the register is new, and {why_unproven(state.tail.last_index)}"
         may_recover = state.register_healthy and state.is_in_sync and not state.is_clock_wrong
         if state.doubt and may_recover and (obstacle := self.recovery.obstacle()):
             doubt = f"the log here may have lost entries after {state.doubt.after}"
             return f"no leader: {doubt}, and {obstacle}"
         return why_nobody_leads(state)
+
+    @property
+    def _knows_of_a_loss(self) -> bool:
+        doubt, last_index = self._state.doubt, self._state.tail.last_index
+        return doubt is not None and doubt.reaches_beyond(last_index) and not doubt.is_accepted
 
     # A restored directory keeps its incarnation, so being listed in sync is not enough.
     @property
@@ -187,6 +195,8 @@ class Takeover:
     def _try(self, in_sync: dict[str, int], fence: dict[str, str], above: int = 0) -> None:
         state = self._state
         epoch = max(state.register.epoch, state.promised, above) + 1
+        if self.recovery.accepts_loss:
+            epoch += PROMOTION_EPOCHS  # which starts a new history
         in_sync = {name: inc for name, inc in in_sync.items() if name not in fence}
         state.promise(epoch)
         self._follower.leave()
@@ -240,7 +250,7 @@ class Takeover:
 
     def _begin_register(self) -> None:
         state = self._state
-        if not state.may_begin:
+        if not state.may_begin or self._knows_of_a_loss:
             return
         mine = (state.tail.last_index, -state.plan.rank(state.me.name))
         promised = 0  # highest of any peer: a primary under the lost register may have used it

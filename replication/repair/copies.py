@@ -8,7 +8,7 @@ from typing import Annotated, Final
 import msgspec
 
 from storage.errors import CorruptionError, EntryNotFoundError
-from storage.log_records import LogRecord, PatchableLog, patch_verified
+from storage.log_records import LogRecord, PatchableLog, RecordSource, patch_verified
 from storage.memory_index import MemorySnapshotStore
 from storage.snapshot_layout import decode_manifest, encode_manifest
 from storage.snapshots import LmdbSnapshotStore
@@ -50,7 +50,7 @@ Ask = Callable[[Want], Have | None]
 
 
 def answer(
-    log: PatchableLog | None, snapshots: SnapshotSource | None, want: Want, leads: int = 0
+    log: RecordSource | None, snapshots: SnapshotSource | None, want: Want, leads: int = 0
 ) -> Have:
     """The good copies that a node has."""
     if snapshots and not want.indexes:

@@ -87,6 +87,7 @@ class DirectoryRepair:
     def try_peers(self, peers: Mapping[str, Ask]) -> None:
         """Take what the peers have; give up the rest if a primary can replace it."""
         before, leader, offers = self.repaired, "", []
+        answered = 0
         for name, ask in peers.items():
             status = ask(Want([]))
             if status is None:
@@ -94,6 +95,7 @@ class DirectoryRepair:
             offers += [(ask, manifest) for manifest in status.snapshots]
             count, has_answered = repair_from(self.log, ask) if self.log else (0, True)
             self.repaired += count
+            answered += has_answered
             if has_answered and status.leads == self._generation:
                 leader = name
         if self.repaired > before:
@@ -101,9 +103,23 @@ class DirectoryRepair:
         for ask, manifest in offers:
             if self.problem:
                 self._take_snapshot(ask, manifest)
+        if self.problem and not leader and answered == len(peers):
+            self.skip_to_snapshot()
         if leader and self.problem:
             log.warning("%s; catching up from the primary, %s", self.problem, leader)
             self.give_up()
+            if self.log and self._store:  # the primary may have begun another history
+                self._store.delete_after(self.log.last_index)
+
+    def skip_to_snapshot(self) -> None:
+        """Begin the log after the newest snapshot, if the entry of that snapshot is lost."""
+        if self.log is None or not self._snapshots:
+            return
+        index, digest = max(self._snapshots.items())
+        fits = index > self.log.last_index or self.log.continues(index, digest)
+        if fits and self.log.digest(index) is None:
+            log.warning("entry %d has no good copy; the log now begins after its snapshot", index)
+            self.log.begin_after(index, digest)
 
     def give_up(self) -> None:
         """Keep only what the node can start with."""
@@ -135,8 +151,10 @@ class DirectoryRepair:
         if self.log is None or self._store is None:
             return
         info = decode_manifest(manifest)
+        if info.log_index in self._snapshots:
+            return
         is_newer = info.log_index > (self._start_of_replay(self.log) or 0)
-        is_of_this_log = self.log.digest(info.log_index) == info.chain_digest
+        is_of_this_log = self.log.continues(info.log_index, info.chain_digest)
         if is_newer and is_of_this_log and copy_snapshot(self._store, ask, manifest):
             self._snapshots[info.log_index] = info.chain_digest
 

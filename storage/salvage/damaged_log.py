@@ -8,9 +8,9 @@ from typing import Final
 
 from storage.durable import write_durably
 from storage.env import LmdbEnv
-from storage.format import key_u64, u64_key
+from storage.format import key_u64, seal, u64_key
 from storage.log_records import HOLE, LogRecord, decoded, patch_records
-from storage.log_table import COMMITTED_KEY, DATABASE, read_base
+from storage.log_table import BASE, BASE_KEY, COMMITTED_KEY, DATABASE, read_base
 from storage.meta import LmdbMeta
 from storage.salvage.replacement import DAMAGED
 from storage.tail_doubt import TailDoubt, add_doubt
@@ -90,7 +90,7 @@ class DamagedLog:
 
     def cut(self, last_kept: int) -> None:
         """Remove the later entries, and record that the log lacks them."""
-        self._set_aside(last_kept + 1)
+        self._set_aside(last_kept + 1, self.last_index)
         add_doubt(self.meta, TailDoubt(last_kept, max(self.last_index, self.committed_index)))
         self.store_committed(min(self.committed_index, last_kept))
         self.delete_after(last_kept)
@@ -107,7 +107,7 @@ class DamagedLog:
 
     def clear(self) -> None:
         """Remove all entries and the base, and record that the log lacks them."""
-        self._set_aside(self.base[0] + 1)
+        self._set_aside(self.base[0] + 1, self.last_index)
         add_doubt(self.meta, TailDoubt(0, self.last_index))
         self.store_committed(0)
         with self.env.write() as txn:
@@ -116,10 +116,26 @@ class DamagedLog:
         self.last_index = 0
         self.damaged.clear()
 
-    def _set_aside(self, first: int) -> None:
-        if first <= self.last_index:
-            records = filter(None, map(self.stored, range(first, self.last_index + 1)))
-            write_durably(self.env.path / f"entries-{first}-{self.last_index}{DAMAGED}", records)
+    def continues(self, index: int, digest: bytes) -> bool:
+        """Whether the log is known to have that chain digest at an entry, readable or not."""
+        after = self.sound_record(index + 1)
+        return self.digest(index) == digest or (after is not None and after.follows(digest))
+
+    def begin_after(self, index: int, digest: bytes) -> None:
+        """Remove the entries up to `index`, for which a snapshot stands."""
+        removed = range(self.base[0] + 1, min(index, self.last_index) + 1)
+        self._set_aside(removed.start, removed.stop - 1)
+        with self.env.write() as txn:
+            txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, BASE.pack(index, digest)), db=self._db)
+            for at in removed:
+                txn.delete(u64_key(at), db=self._db)
+        self.base, self.last_index = (index, digest), max(index, self.last_index)
+        self.damaged.difference_update(removed)
+
+    def _set_aside(self, first: int, last: int) -> None:
+        if first <= last:
+            records = filter(None, map(self.stored, range(first, last + 1)))
+            write_durably(self.env.path / f"entries-{first}-{last}{DAMAGED}", records)
 
     def _without_gaps(self, records: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, bytes]]:
         for index, record in records:

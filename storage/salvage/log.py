@@ -13,6 +13,7 @@ from storage.data_directory import LOG_DATABASES, environment_paths
 from storage.durable import PARTIAL, fsync_directory
 from storage.env import open_environment
 from storage.errors import CorruptionError
+from storage.format import corruption
 from storage.journal import decode_append
 from storage.log_records import decoded
 from storage.log_table import DATABASE
@@ -31,7 +32,7 @@ def salvage_log(directory: Path, snapshots: Mapping[int, bytes]) -> DamagedLog:
         snapshots: the chain digest of each sound snapshot, by log index.
 
     Raises:
-        CorruptionError: the node's metadata is lost; the log is unchanged.
+        CorruptionError: the node's metadata is lost, or the log's two files do not fit.
     """
     path = environment_paths(directory)[0]
     if not _is_table_sound(path):
@@ -89,8 +90,10 @@ def _take_wal(log: DamagedLog, path: Path) -> None:
     records = [record for some, _ in appends for record in some if record[0]]
     for index, stored in records:
         own = log.sound_record(index)
-        if own and own != decoded(log.env, index, stored):  # LMDB has lost a truncation
-            log.delete_after(index - 1)
+        if own and own != decoded(log.env, index, stored):
+            if index <= log.committed_index:
+                raise corruption(str(path), "", f"index {index}", "it belongs to another log")
+            log.delete_after(index - 1)  # LMDB has lost a truncation
     log.put(records)
     log.store_committed(max([log.committed_index, *(committed for _, committed in appends)]))
     if not found.is_end_proven:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from storage.commit_mark import MARK_FILE, read_mark
-from storage.durable import fsync_directory
+from storage.durable import fsync_directory, move_durably
 from storage.encryption.keyring import load_cipher
 from storage.env import LmdbEnv, check_soundness, open_environment
 from storage.errors import CorruptionError
@@ -48,9 +48,10 @@ def replacing(environment: Path, databases: Sequence[str]) -> Iterator[LmdbEnv]:
     try:
         with closing(open_environment(staging, databases, create=True, cipher=cipher)) as env:
             yield env
-        for name in (MARK_FILE, LMDB_LOCK_FILE):
-            (environment / name).unlink(missing_ok=True)
+        (environment / LMDB_LOCK_FILE).unlink(missing_ok=True)
         replace_file(environment / DATA_FILE, staging / DATA_FILE)
+        # Last, because it may be the only proof that the old file is damaged.
+        move_durably(staging / MARK_FILE, environment / MARK_FILE)
     finally:
         shutil.rmtree(staging, ignore_errors=True)
 

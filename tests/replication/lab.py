@@ -35,6 +35,7 @@ class Node:
         self.journal = MemoryJournal()
         self.promised = 0
         self.stored_committed = 0
+        self.doubt = None
         self.told: list[e.Effect] = []
         self.held: deque[e.Effect] = deque()
         self.disk_stuck = False
@@ -63,6 +64,7 @@ class Node:
             self.lab.now,
             timing=self.lab.timing,
             digest_every=10,
+            doubt=self.doubt,
         )
         self.is_up = True
 
@@ -152,6 +154,8 @@ class Node:
                 case e.ReadChunk():
                     chunk = None if self.lost_chunks else b"chunk"
                     self.perform(self.replica.on_chunk_read(self.lab.now, effect, chunk))
+                case e.ClearDoubt():
+                    self.doubt = None
                 case e.Hold():
                     self.drafting = not effect.on
                 case e.Halt():

@@ -61,9 +61,10 @@ def test_the_alarm_advises_promotion_when_dr_has_every_entry() -> None:
     assert lab.register.in_sync.keys() == {"a", "d"}
     lab.write(5)
     lab.kill("a")
+    lab["d"].offer_snapshot(8)  # it has pruned what b needs
     lab.restart("b")
     lab.run(4_000)
-    assert "the dr node has everything" in alarm_of(lab["b"])
+    assert "exctl dr promote" in alarm_of(lab["b"])
 
 
 def test_an_old_copy_that_is_listed_in_sync_does_not_take_over() -> None:

@@ -11,6 +11,7 @@ from replication.protocol import messages as m
 from replication.protocol.register_change import RegisterChange
 from replication.protocol.timing import Timing
 from replication.register import RegisterValue
+from storage.tail_doubt import TailDoubt
 
 DIGEST = bytes(range(16))
 BODIES: list[m.Body] = [
@@ -28,6 +29,8 @@ BODIES: list[m.Body] = [
     m.SnapshotPull(1, 5, 0),
     m.SnapshotChunk(1, 5, 0, b"data"),
     m.TransferOffer(5, DIGEST, True),
+    FETCH := m.Fetch(1, 2, 3, bytes(16), 3, wants_entries=True, promise=4),
+    m.Fetched(FETCH, [b"entry"], bytes(16), None, 4, bytes(16), 3, TailDoubt(4), 2, 5),
     m.TransferRefused("no"),
     m.Health(1, 2, True, False, True, 0),
 ]

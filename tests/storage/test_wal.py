@@ -294,8 +294,7 @@ def test_a_part_of_the_file_that_is_lost_is_detected(tmp_path: Path, lost: str) 
     assert not verify(copy).ok
 
 
-def test_lost_sector_hides_no_append_unless_it_holds_the_last_note(tmp_path: Path) -> None:
-    """Loss of the last sector can be detected only from the events in the index."""
+def test_a_zeroed_sector_hides_no_append(tmp_path: Path) -> None:
     file = tmp_path / WAL_FILE
     bodies = [b"%d;" % number * 100 for number in range(120)]
     refused = 0
@@ -309,10 +308,7 @@ def test_lost_sector_hides_no_append_unless_it_holds_the_last_note(tmp_path: Pat
         log.close()
         content = file.read_bytes()
         lap = read_wal(file)
-        note = lap.number % 2 * HALF + lap.end
         for at in range(0, len(content), SECTOR):
-            if at <= note + 24 and note < at + SECTOR:
-                continue
             file.write_bytes(content[:at] + bytes(SECTOR) + content[at + SECTOR :])
             try:
                 assert read_wal(file).bodies == lap.bodies
@@ -435,7 +431,7 @@ def test_a_later_frame_proves_damage_although_the_last_write_is_torn(tmp_path):
         log.append(body)
     log.close()
     content = file.read_bytes().replace(b"second", b"secone")
-    file.write_bytes(content[: content.index(b"fourth")].ljust(len(content), b"\0"))
+    file.write_bytes(content[: content.index(b"fourth")].ljust(len(content), content[-1:]))
     with pytest.raises(CorruptionError, match="append 2 of 2 that were durable"):
         read_wal(file)
     assert inspect_wal(file)[1:] == ([b"first", b"third"], False, False)

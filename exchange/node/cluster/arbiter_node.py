@@ -34,9 +34,7 @@ from replication.links.tls import TlsEndpoint
 from replication.raft.register import RaftRegister
 from replication.register import RegisterError
 from storage.disk_room import free_bytes
-from storage.durable import (
-    make_directory,
-)
+from storage.durable import make_directory
 from storage.errors import DiskFaultError
 from storage.lock import DirectoryLock
 from storage.platform import resident_bytes

@@ -15,7 +15,7 @@ from exchange.config.cluster_config import REGISTER_FILE
 from exchange.config.node_config import NodeConfig
 from exchange.model.versions.engine_version import ENGINE_VERSION
 from exchange.model.versions.rules_version import NEWEST_RULES
-from storage.data_directory import DataDirectory
+from storage.data_directory import CREATING_FILE, DataDirectory
 from storage.durable import write_durably
 from storage.errors import DataDirectoryAccessError, ForeignDataError
 from storage.lock import DirectoryLock
@@ -69,7 +69,7 @@ def _adopt_arbiter_directory(path: Path) -> None:
         lock = DirectoryLock.acquire(path)
         try:
             if all(one.is_file() or one.name == "lost+found" for one in path.iterdir()):
-                write_durably(path / f"{MARKER_FILE}.creating", b"")
+                write_durably(path / CREATING_FILE, b"")
                 log.warning("%s holds only a vote; adding an empty log", path)
         finally:
             lock.release()

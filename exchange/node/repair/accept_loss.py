@@ -14,12 +14,11 @@ from exchange.node.data.node_identity import PROMISED_KEY, is_of_cluster
 from replication.protocol.remote_copy import PROMOTION_EPOCHS
 from replication.register import REGISTER_KEY, SingleRegister
 from replication.repair.directory import DirectoryRepair
-from storage.archive import archive_log
 from storage.data_directory import DataDirectory
 from storage.errors import ForeignDataError, StorageError
 from storage.lock import DirectoryLock
 from storage.marker import read_marker
-from storage.tail_doubt import DOUBT_KEY, clear_doubt, read_doubt
+from storage.tail_doubt import TailDoubt, add_doubt, clear_doubt, read_doubt
 
 log = logging.getLogger("lockstep.node")
 
@@ -27,12 +26,12 @@ log = logging.getLogger("lockstep.node")
 def settle_doubt_alone(data: DataDirectory) -> None:
     """A node without peers takes an unreadable last write for torn. Raises StorageError."""
     if doubt := read_doubt(data.meta):
-        if doubt.is_unbounded or doubt.durable_to > data.journal.last_index:
+        if doubt.reaches_beyond(data.journal.last_index) and not doubt.is_accepted:
             raise StorageError(
                 f"{data.path}: entries after {doubt.after} are lost. Restore a backup, or run "
                 "`exctl journal accept-loss`"
             )
-        log.warning("the write after entry %d was torn, and is left out", doubt.after)
+        log.warning("what follows entry %d is torn or damaged, and is left out", doubt.after)
         clear_doubt(data.meta)
 
 
@@ -48,6 +47,7 @@ def accept_loss(path: Path) -> tuple[int, bool]:
     lock = DirectoryLock.acquire(path)
     try:
         with closing(DirectoryRepair(path, marker.cluster_id, 0)) as repair:
+            repair.skip_to_snapshot()
             if not repair.has_start:
                 raise StorageError(f"{repair.problem}. Use another node, or restore a backup")
             repair.give_up()
@@ -62,15 +62,12 @@ def accept_loss(path: Path) -> tuple[int, bool]:
 def _fork(data: DataDirectory) -> None:
     journal = data.journal
     last = journal.sound_record(journal.last_index)
-    snapshot, _ = data.snapshots.newest_sound()
-    if snapshot and snapshot.log_index > journal.last_index:  # it has more than the log
-        list(archive_log(data, journal.last_index + 1))
-        journal.begin_after(snapshot.log_index, snapshot.chain_digest)
     register = SingleRegister(data.meta, "", data.marker.cluster_id).read()
     promised = int.from_bytes(data.meta.get(PROMISED_KEY) or b"", "little")
     logged = decode_entry_head(last.entry).epoch if last else 0
     epoch = max(promised, logged, register.epoch) + PROMOTION_EPOCHS
-    facts = {PROMISED_KEY: epoch.to_bytes(8, "little"), DOUBT_KEY: b""}
-    if not is_of_cluster(data.meta):
+    facts = halt_fact(epoch, halted=True)
+    if not is_of_cluster(data.meta):  # in a cluster, the node skips the epochs when it takes over
         facts[REGISTER_KEY] = msgspec.json.encode(msgspec.structs.replace(register, epoch=epoch))
-    data.meta.put_many(facts | halt_fact(epoch, halted=True))
+    data.meta.put_many(facts)
+    add_doubt(data.meta, TailDoubt(journal.last_index, is_accepted=True))

@@ -40,8 +40,9 @@ class Scrub:
 
     Attributes:
         finished_s: when the last whole pass ended, in Unix time; 0 before the first.
-        repaired: entries and snapshots that were replaced since the start.
+        repaired: entries, snapshots and segments that were replaced since the start.
         needs_restart: damage that only the next start can repair; "" if there is none.
+        segments: the damaged archive and quarantine files, the newest first.
     """
 
     def __init__(
@@ -56,7 +57,7 @@ class Scrub:
         self.finished_s = 0.0
         self.repaired = 0
         self.needs_restart = ""
-        self._segments: list[str] = []
+        self.segments: list[str] = []
 
     async def run(self, on_fault: Callable[[BaseException], None]) -> None:
         """Look for damage until cancelled."""
@@ -100,13 +101,13 @@ class Scrub:
 
     def metrics(self) -> Iterator[Metric]:
         """The scrub's Prometheus metrics."""
-        damaged = len(self._data.journal.damaged) + len(self._segments)
+        damaged = len(self._data.journal.damaged) + len(self.segments)
         damaged += bool(self.needs_restart) + self._data.snapshots.has_damage
         text = "End of the last whole scrub; 0 = none since the start"
         yield GaugeMetricFamily("exchange_scrub_timestamp_seconds", text, value=self.finished_s)
         text = "Entries and files that are known to be damaged"
         yield GaugeMetricFamily("exchange_storage_damaged", text, value=damaged)
-        text = "Entries and snapshots that were repaired while running"
+        text = "Entries, snapshots and segments that were repaired while running"
         yield CounterMetricFamily("exchange_storage_repaired", text, value=self.repaired)
 
     def _describe(self, entries: set[int]) -> str:
@@ -119,20 +120,20 @@ class Scrub:
             found.append("a snapshot is to be replaced")
         if self.needs_restart:
             found.append(f"{self.needs_restart}; see `exctl journal verify`")
-        if self._segments:
-            found.append(f"{self._segments[0]} is unreadable: restore it or move it away")
+        if self.segments:
+            found.append(f"{self.segments[0]} is unreadable: restore it or move it away")
         return f"stored data is damaged, so check the disk: {'; '.join(found)}" if found else ""
 
     async def _scrub(self) -> None:
         faults = await self._one_pass()
         if faults:  # a truncation or a snapshot install during a pass can look like damage
-            faults = await self._one_pass()
+            places = {(one.file, one.database) for one in faults}
+            faults = [one for one in await self._one_pass() if (one.file, one.database) in places]
         segments = {ARCHIVE, QUARANTINE}
-        self._segments = [one.file for one in faults if Path(one.file).suffix in segments]
-        others = [f"{one.file}: {one.what}" for one in faults if one.file not in self._segments]
+        self.segments = [one.file for one in faults if Path(one.file).suffix in segments]
+        others = [f"{one.file}: {one.what}" for one in faults if one.file not in self.segments]
         self.needs_restart = others[0] if others else ""
-        if others:
-            request_repair(self._data.path, self.needs_restart)
+        request_repair(self._data.path, self.needs_restart)
         self.finished_s = time.time()
 
     # Returns one fault for each file whose damage the running node cannot repair.

@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
@@ -19,8 +20,10 @@ from replication.log_view import PRIMARY, STANDBY
 from replication.register import OutcomeUnknown
 from replication.repair.copies import Have, Want, answer, repair_from
 from replication.repair.link import RepairLink
+from replication.repair.segments import WholeLog, repair_segment
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
+from storage.errors import DiskFaultError
 
 log = logging.getLogger("lockstep.node")
 
@@ -29,6 +32,7 @@ PATIENCE_S: Final = 3.0
 """After this, a follower that needs a damaged entry gets a snapshot instead."""
 
 TRANSFER_PAUSE_S: Final = 30.0
+SEGMENT_PAUSE_S: Final = 60.0
 
 
 class PeerRepair:
@@ -48,7 +52,8 @@ class PeerRepair:
     ) -> None:
         self._data, self._replicator, self._scrub, self._restart = data, replicator, scrub, restart
         self.link = RepairLink(links, self._serve)
-        self._transfer_s = 0.0
+        self._whole_log = WholeLog(data)
+        self._transfer_s = self._segments_s = 0.0
         self._worker = ThreadPoolExecutor(1, "repair")
 
     async def run(self, on_fault: Callable[[BaseException], None]) -> None:
@@ -75,8 +80,24 @@ class PeerRepair:
                 whole_s = time.monotonic()
             elif time.monotonic() - whole_s > PATIENCE_S:
                 await asyncio.to_thread(self._replicator.skip_damaged, last_damaged)
+            if time.monotonic() > self._segments_s:
+                await self._repair_segments()
+                self._segments_s = time.monotonic() + SEGMENT_PAUSE_S
             if self._scrub.needs_restart and self._restart and may_restart():
                 await self._restart_if_spared(self._restart)
+
+    async def _repair_segments(self) -> None:
+        self._whole_log.forget()
+        peers, scrub = self.link.peers().values(), self._scrub
+        for file in scrub.segments:
+            job = self._worker.submit(repair_segment, self._data, Path(file), peers)
+            try:
+                if await asyncio.wrap_future(job):
+                    log.warning("%s was repaired from peers", file)
+                    scrub.segments = [other for other in scrub.segments if other != file]
+                    scrub.repaired += 1
+            except (DiskFaultError, OSError) as error:  # the node does not need its archive
+                log.warning("%s cannot be repaired: %s", file, error)
 
     def _fetch(self) -> int:
         journal = self._data.journal
@@ -92,7 +113,7 @@ class PeerRepair:
         data, status = self._data, self._replicator.status()
         if peer in status.register.fenced:
             return Have([])
-        have = answer(data.journal, data.snapshots, want)
+        have = answer(self._whole_log, data.snapshots, want)
         is_whole = max(data.journal.damaged.copy(), default=-1) < data.snapshots.newest_index
         leads = status.role.role == PRIMARY and status.register_healthy and is_whole
         return replace(have, leads=status.register.generation if leads else 0)

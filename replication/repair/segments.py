@@ -1,0 +1,94 @@
+"""Serve copies of archived entries, and write a damaged archive segment again from such copies."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from replication.repair.copies import Ask, repair_from
+from storage.archive import REASON, SEGMENT_NAME, archived
+from storage.data_directory import DataDirectory
+from storage.durable import move_durably
+from storage.errors import CorruptionError
+from storage.format import GENESIS_DIGEST, encode_log_record, next_chain_digest
+from storage.log_records import LogRecord
+from storage.salvage.replacement import STAGING
+from storage.segment import ARCHIVE, SegmentHeader, read_segment, write_segment
+
+
+class WholeLog:
+    """A node's log together with its local archive. It keeps the segment that it last read."""
+
+    def __init__(self, data: DataDirectory) -> None:
+        self._data = data
+        self._cached: tuple[range, dict[int, LogRecord]] = range(0), {}
+
+    def forget(self) -> None:
+        """Free that segment's memory."""
+        self._cached = range(0), {}
+
+    def sound_record(self, index: int) -> LogRecord | None:
+        """The record at `index`; None if it is damaged or not here."""
+        if index >= self._data.journal.first_index:
+            return self._data.journal.sound_record(index)
+        span, records = self._cached
+        if index not in span:
+            self._cached = span, records = self._read(index)
+        return records.get(index)
+
+    def _read(self, index: int) -> tuple[range, dict[int, LogRecord]]:
+        span, records = range(index, index + 1), {}
+        for first, last, path in archived(self._data.archive_path):
+            if first <= index <= last and not records:
+                span = range(first, last + 1)
+                with suppress(CorruptionError, FileNotFoundError):  # or moved to S3 meanwhile
+                    segment = read_segment(path, self._data.journal.cipher)
+                    digest = segment.previous_chain_digest
+                    for at, entry in segment.entries:
+                        digest = next_chain_digest(digest, entry)
+                        records[at] = LogRecord(digest, entry)
+        return span, records
+
+
+class _Fetched:
+    """A `PatchableLog` in memory, of which at first only the record after the last is known."""
+
+    def __init__(self, wanted: range, after: LogRecord) -> None:
+        self.damaged = set(wanted)
+        self.records = {wanted.stop: after}
+
+    def sound_record(self, index: int) -> LogRecord | None:
+        return self.records.get(index)
+
+    def patch(self, records: Mapping[int, LogRecord]) -> None:
+        self.records.update(records)
+        self.damaged.difference_update(records)
+
+
+def repair_segment(data: DataDirectory, path: Path, peers: Collection[Ask]) -> bool:
+    """Replace a damaged segment; False if the entry after it, or a copy of one in it, is missing.
+
+    Raises DiskFaultError, OSError.
+    """
+    name = SEGMENT_NAME.fullmatch(path.name)
+    if name is None or not path.exists():
+        return False
+    first, last, own = int(name[1]), int(name[2]), WholeLog(data)
+    after = own.sound_record(last + 1)
+    if after is None:
+        return False
+    fetched = _Fetched(range(first - 1, last + 1), after)  # the header has the digest before it
+    if before := own.sound_record(first - 1) if first > 1 else LogRecord(GENESIS_DIGEST, b""):
+        fetched.patch({first - 1: before})
+    while sum(repair_from(fetched, ask)[0] for ask in peers):
+        pass  # another peer's copies may fit now
+    if fetched.damaged:
+        return False
+    header = SegmentHeader(first, last, fetched.records[first - 1].digest, REASON)
+    records = (encode_log_record(at, *fetched.records[at]) for at in range(first, last + 1))
+    staging = path.parent / STAGING  # the pruner removes partial files from the archive itself
+    move_durably(write_segment(staging, ARCHIVE, header, records, data.journal.cipher), path)
+    shutil.rmtree(staging)
+    return True
