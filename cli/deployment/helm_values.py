@@ -16,12 +16,10 @@ from cli.local.cluster_files import PKI_DIR
 from cli.security import pki
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
-from storage.durable import (
-    copy_durably,
-    make_directory,
-)
+from storage.durable import copy_durably, make_directory
 
 VALUES_FILE, S3_SECRET = "values.yaml", "s3"
+NODES = tuple(name for name, _ in WITH_ARBITER.kinds)
 GROUPS = (
     *("web", "marketdata", "fix", "orders", "backoffice", "clearing", "audit", "compliance"),
     *("algos", "consolidator", "kafka", "mirror"),

@@ -12,9 +12,7 @@ from cli.deployment.service_files import FOLDER, KEEP_DAYS, data_endpoints
 from exchange.config.address import parse_address
 from exchange.config.cluster_config import ClusterNode
 from exchange.files.text import replace_text
-from storage.durable import (
-    make_directory,
-)
+from storage.durable import make_directory
 
 INSTALL_DIR = "install"
 UNITS = Path(__file__).with_name("units")

@@ -13,11 +13,7 @@ from cli.local.host_files import listen_address
 from cli.security import pki
 from exchange.config.address import join_address
 from exchange.config.cluster_config import ClusterNode
-from storage.durable import (
-    copy_durably,
-    make_directory,
-    write_durably,
-)
+from storage.durable import copy_durably, make_directory, write_durably
 from storage.encryption.master_key import master_key
 
 FOLDER, GATEWAY, PERSONAL_KEY = "services", "gateway", "personal.key"

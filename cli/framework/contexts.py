@@ -15,9 +15,7 @@ from exchange.errors import OperatorFault
 from exchange.files.documents import convert, load, parse
 from exchange.files.text import read_text, replace_text
 from exchange.model.notation.spelling import suggestion
-from storage.durable import (
-    make_directory,
-)
+from storage.durable import make_directory
 
 PATH_KEYS = ("token_file", "cacert", "cert", "key")
 

@@ -37,11 +37,7 @@ from exchange.services.backup.stores import SQLITE_FILE, Stores
 from exchange.services.runtime.access.listeners import PORTS_FILE
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import Settings
-from storage.durable import (
-    fsync_directory,
-    move_durably,
-    write_durably,
-)
+from storage.durable import fsync_directory, move_durably, write_durably
 from storage.encryption.keyring import master_for
 from storage.lock import LOCK_FILE
 from storage.marker import MARKER_FILE, read_marker

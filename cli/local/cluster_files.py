@@ -25,11 +25,7 @@ from cli.local.ports import (
 )
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
-from storage.durable import (
-    make_directory,
-    move_durably,
-    write_durably,
-)
+from storage.durable import make_directory, move_durably, write_durably
 from storage.errors import DataDirectoryAccessError, ForeignDataError
 
 NODES_DIR, PKI_DIR = "nodes", "pki"

@@ -13,9 +13,7 @@ import click
 
 from cli.framework import exit_codes
 from cli.local.local_exchange import LOG_FILE, POLL_S, read_endpoint
-from storage.durable import (
-    make_directory,
-)
+from storage.durable import make_directory
 from storage.errors import DataDirectoryAccessError
 
 PATIENCE_S = 10.0

@@ -21,12 +21,7 @@ from exchange.config.cluster_config import ClusterNode
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
-from storage.durable import (
-    copy_durably,
-    make_directory,
-    move_durably,
-    write_durably,
-)
+from storage.durable import copy_durably, make_directory, move_durably, write_durably
 
 
 def place_nodes(

@@ -10,11 +10,7 @@ from typing import Any
 
 import click
 
-from storage.durable import (
-    PRIVATE,
-    make_directory,
-    write_durably,
-)
+from storage.durable import PRIVATE, make_directory, write_durably
 
 TOKENS_FILE = Path("auth/tokens.toml")
 """Authentication is on while this exists in the data directory."""

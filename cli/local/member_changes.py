@@ -20,10 +20,7 @@ from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
 from exchange.files.documents import load
 from exchange.node.cluster.links import cluster_of
-from storage.durable import (
-    make_directory,
-    move_durably,
-)
+from storage.durable import make_directory, move_durably
 from storage.marker import MARKER_FILE
 
 RETIRED_DIR = "retired"

@@ -15,9 +15,7 @@ from cli.framework.strategies import Refusal, refusing_bad_input
 from cli.local.own_clients import own_client
 from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import SETTINGS
-from storage.durable import (
-    write_durably,
-)
+from storage.durable import write_durably
 
 if TYPE_CHECKING:
     from exchange.backtest import Contract, Recording

@@ -16,12 +16,7 @@ from cli.local.ports import FREE_PORTS_FILE, PORT_LAST, free_node_ports
 from exchange.config.node_config import SECRETS_KEY_FILE
 from exchange.errors import OperatorFault
 from exchange.model.versions.stored_format import decode_stored
-from storage.durable import (
-    PRIVATE,
-    copy_durably,
-    make_directory,
-    write_durably,
-)
+from storage.durable import PRIVATE, copy_durably, make_directory, write_durably
 from storage.marker import MARKER_FILE
 
 SHARDS_FILE, SHARDS_DIR = "shards.json", "shards"

@@ -35,10 +35,7 @@ from cli.local.up_cluster import SERVING_S, WATCH_S, tell_now
 from cli.local.up_single import give_demo, run_demo, set_up_logging, tell_failure, try_this
 from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.errors import OperatorFault
-from storage.durable import (
-    make_directory,
-    write_durably,
-)
+from storage.durable import make_directory, write_durably
 from storage.errors import StorageError
 from storage.lock import DirectoryLock
 

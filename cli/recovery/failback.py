@@ -13,9 +13,7 @@ from exchange.config.cluster_config import ClusterConfig
 from exchange.config.node_config import load_config
 from exchange.node.backup.generations import generation_of
 from exchange.node.backup.layout import BackupError
-from storage.durable import (
-    move_durably,
-)
+from storage.durable import move_durably
 
 _LAYOUTS = ("node.toml", "*/node.toml", "nodes/*/node.toml", "shards/*/nodes/*/node.toml")
 

@@ -27,10 +27,7 @@ from exchange.services.backup.named_files import named_files
 from exchange.services.backup.stores import Item
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.ipc.directory_lock import directory_id
-from storage.durable import (
-    make_directory,
-    write_durably,
-)
+from storage.durable import make_directory, write_durably
 
 AGENT: Final = "backup"
 STATELESS: Final = frozenset({AGENT, "web", "marketdata", "mirror", "shards"})

@@ -29,10 +29,7 @@ from cli.security.revocation_list import (
     write_list,
 )
 from exchange.config.node_config import SECRETS_KEY_FILE
-from storage.durable import (
-    fsync_directory,
-    make_directory,
-)
+from storage.durable import fsync_directory, make_directory
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"

@@ -38,11 +38,9 @@ def test_a_node_whose_log_filled_its_disk_is_pruned_and_leads_again(tmp_path):
             site.exctl("cluster transfer n1 --reason start")
         site.start_trading("a:7001,b:7001,c:7001")
 
-        fill_until(site, lambda done: done.returncode)
-        poll(lambda: site.refused)
+        fill_until(site, lambda done: done.returncode or site.primary() != "n1")
+        poll(lambda: site.primary() != "n1")
         assert any("below the reserve" in one["problem"] for one in site.findings())
-        site.shell("exctl halt ABC --reason full --yes; exctl cluster transfer n2 --reason full")
-        site.shell("exctl resume ABC --direct --reason transferred --yes")
         site.trades()
         fill_until(site, lambda _: not site.runs("n1"))
         assert "No space left" in site.log("a", "node@n1")

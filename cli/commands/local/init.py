@@ -163,11 +163,15 @@ def init_command(
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))
     if s3:
         _show_s3_steps(directory, release, has_credentials=bool(s3.variables))
+    _show_context(context, nodes, root.name if venue else "", is_first=is_first)
+
+
+def _show_context(context: str, nodes: list[ClusterNode], shard: str, *, is_first: bool) -> None:
     state = "it is now current" if is_first else f"select it with `exctl context use {context}`"
     click.echo(f"added the context {context}; {state}")
-    if venue:
+    if shard:
         endpoints = ",".join(node.api for node in nodes if node.kind != "arbiter")
-        command = f"exctl shard add {root.name} {endpoints}"
+        command = f"exctl shard add {shard} {endpoints}"
         click.echo(f"when they run, in the venue's context: {command}")
 
 

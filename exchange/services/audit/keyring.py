@@ -16,7 +16,7 @@ from exchange.schedule.moments import show_moment
 from exchange.services.audit.heads import Head, PublicKey, Signatures
 from exchange.services.audit.merkle import Frontier
 from exchange.services.audit.token import Token
-from storage.durable import PRIVATE, new_file
+from storage.durable import PRIVATE, make_directory, new_file
 
 
 class _KeyFile(msgspec.Struct):
@@ -64,7 +64,7 @@ class Keyring:
         if self.public:
             key = replace(key, endorsement=self.sign_message(key.message))
         new.public = [*self.public, key]
-        self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        make_directory(self.path.parent, 0o700)
         with new_file(self.path, PRIVATE) as file:
             file.write(msgspec.json.encode(new))
         self._keys = new

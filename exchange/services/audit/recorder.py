@@ -33,7 +33,7 @@ from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import BEHIND
 from exchange.services.runtime.state.store_rewind import Rewound
-from storage.durable import new_file
+from storage.durable import make_directory, new_file
 
 BLOCK_RECORDS = 32_768
 LINGER_MS = LONG_PAGE_MS
@@ -161,7 +161,7 @@ class Recorder:
                 if proofs.verify(file, keys).head != head:
                     raise NotAuthentic(f"{path} exists with other records; move it away")
             return
-        self._folder.mkdir(parents=True, exist_ok=True)
+        make_directory(self._folder)
         with new_file(path, 0o400) as new:
             new.writelines(self.segment_lines(head))
             new.seek(0)

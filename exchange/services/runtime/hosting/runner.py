@@ -27,6 +27,7 @@ from exchange.services.runtime.hosting.record_alarms import record_alarms
 from exchange.services.runtime.shard import Diverged
 from exchange.services.runtime.state.rewinding import request_key
 from exchange.services.runtime.state.store_errors import CannotOpenStore, StoreUnavailable
+from storage.durable import make_directory
 
 BACKOFF_S_FIRST = 0.5
 BACKOFF_S_MAX = 30.0
@@ -151,7 +152,7 @@ class Runner:
         return seq
 
     async def _serve(self, ctx: Context[Any]) -> None:
-        ctx.data_dir.mkdir(mode=0o700, exist_ok=True)
+        make_directory(ctx.data_dir, 0o700)
         service = self._service
         for shard in ctx.shards:
             await shard.if_up(shard.settled())

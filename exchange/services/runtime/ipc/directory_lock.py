@@ -12,6 +12,7 @@ from pathlib import Path
 
 from exchange.errors import OperatorFault
 from exchange.rpc.access.identities import hash_secret
+from storage.durable import make_directory
 
 LOCK_S = 5.0
 POLL_S = 0.01
@@ -30,7 +31,7 @@ class DirectoryLock:
     def __init__(self, data_dir: Path) -> None:
         with ExitStack() as stack:
             try:
-                data_dir.mkdir(0o700, parents=True, exist_ok=True)
+                make_directory(data_dir, 0o700)
                 path = (data_dir / _FILE).resolve()
                 file = stack.enter_context(path.open("a+"))
             except OSError as error:
