@@ -14,6 +14,8 @@ __all__ = ["EXTENSION", "LOOP", "Wires", "give_way", "new_loop", "why_unavailabl
 
 EXTENSION = "exchange.native._loop"
 PYTHON_SLICE_NS = 6_000_000
+RECORDS_PER_KEY = 1 << 22
+"""TLS records of any size, so at most 64 GiB. RFC 8446, 5.5 allows 2^24.5 under one key."""
 
 if TYPE_CHECKING:
     from exchange.native import _loop as LOOP  # noqa: N812
@@ -65,5 +67,5 @@ class Wires:
         """Take a connected socket over."""
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         wire = LOOP.Wire()
-        wire.open(sock.detach(), self._context, server_side, queue_bytes)
+        wire.open(sock.detach(), self._context, server_side, queue_bytes, RECORDS_PER_KEY)
         return wire

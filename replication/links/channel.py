@@ -29,6 +29,10 @@ RECORD_BYTES: Final = 16 * 1024
 SLICE_BYTES: Final = 256 * 1024
 """Longest piece that is encrypted in one go, and longest frame sent on the caller's thread."""
 
+RECORDS_MAX: Final = 1 << 24
+"""In either direction. RFC 8446, 5.5 allows 2^24.5 full records under one key. Python's `ssl`
+cannot update keys, so the connection then ends, and the link is dialed again."""
+
 _DONT_WAIT: Final = int(socket.MSG_DONTWAIT)
 
 
@@ -64,6 +68,7 @@ class Channel:
         self._received = memoryview(b"")
         self._unsent = b""
         self._queued = 0
+        self._records_sent = self._records_received = 0
         self._closed = ""
         self._writer: threading.Thread | None = None
         self.sent_ns = self.received_ns = time.monotonic_ns()
@@ -188,6 +193,7 @@ class Channel:
                 if not piece:
                     break
                 pieces.append(piece)
+            self._records_received += len(pieces)
             if self._outgoing.pending and not self._closed:  # TLS answers, e.g. a key update
                 self._push(self._outgoing.read())
         return pieces[0] if len(pieces) == 1 else b"".join(pieces)
@@ -197,6 +203,9 @@ class Channel:
     def _transmit(self, data: bytes | memoryview) -> bool:
         if self._tls is None:
             return self._push(bytes(data))
+        self._records_sent += -(-len(data) // RECORD_BYTES)
+        if max(self._records_sent, self._records_received) > RECORDS_MAX:
+            return self._lost("reconnecting to renew the TLS keys")
         try:
             self._tls.write(data)
         except ssl.SSLError as error:

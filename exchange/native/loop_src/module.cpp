@@ -26,9 +26,9 @@ PyMethodDef methods[] = {py::def<open>("open"), {}};
 namespace socket {
 using Self = Handle<Wire>;
 
-Ref open(Self& self, int fd, PyObject* context, bool is_server, size_t queue_bytes_max) {
+Ref open(Self& self, int fd, PyObject* context, bool is_server, size_t queue_bytes_max, size_t records_per_key) {
   TlsContext tls = context == Py_None ? nullptr : Handle<SSL_CTX>::of(context);
-  self.held = perform(false, [&] { return std::make_shared<Wire>(fd, tls, is_server, queue_bytes_max); });
+  self.held = perform(false, [&] { return std::make_shared<Wire>(fd, tls, is_server, queue_bytes_max, records_per_key); });
   return py::none();
 }
 Ref fileno(Self& self) { return py::make(self->fd()); }

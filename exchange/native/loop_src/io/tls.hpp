@@ -45,9 +45,11 @@ inline TlsContext tls_context(const std::string& certificate, const std::string&
 }
 
 // Methods throw TlsError, after which `take_output` has the alert for the peer.
+// The key of each direction is renewed after `records_per_key` records, which OpenSSL never does by itself.
 class TlsSession {
  public:
-  TlsSession(const TlsContext& context, bool is_server) : ssl_(SSL_new(context.get()), SSL_free) {
+  TlsSession(const TlsContext& context, bool is_server, size_t records_per_key)
+      : ssl_(SSL_new(context.get()), SSL_free), records_per_key_(records_per_key) {
     if (!ssl_) throw TlsError();
     SSL_set_bio(ssl(), BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
     if (!SSL_get_rbio(ssl()) || !SSL_get_wbio(ssl())) throw TlsError();
@@ -64,7 +66,7 @@ class TlsSession {
     char record[SSL3_RT_MAX_PLAIN_LENGTH];
     int problem = SSL_ERROR_NONE;
     do {
-      if (SSL_read_ex(ssl(), record, sizeof record, &size)) plain.append(record, size);
+      if (SSL_read_ex(ssl(), record, sizeof record, &size)) plain.append(record, size), ++received_;
       else problem = SSL_get_error(ssl(), 0);
     } while (!problem && (BIO_ctrl_pending(SSL_get_rbio(ssl())) || SSL_pending(ssl())));
     if (problem && problem != SSL_ERROR_WANT_READ && problem != SSL_ERROR_ZERO_RETURN)
@@ -75,7 +77,10 @@ class TlsSession {
 
   void encrypt(View plain) {
     ERR_clear_error();
-    if (size_t size; !plain.empty() && !SSL_write_ex(ssl(), plain.data(), plain.size(), &size)) throw TlsError();
+    for (size_t size; !plain.empty(); plain.remove_prefix(size), ++sent_) {
+      renew_keys_if_due();
+      if (!SSL_write_ex(ssl(), plain.data(), std::min<size_t>(plain.size(), SSL3_RT_MAX_PLAIN_LENGTH), &size)) throw TlsError();
+    }
   }
 
   void say_goodbye() {
@@ -112,7 +117,18 @@ class TlsSession {
  private:
   SSL* ssl() const { return ssl_.get(); }
 
+  // The KeyUpdate leaves with the next record. Every protocol here has heartbeats, so there is one.
+  void renew_keys_if_due() {
+    bool asks_peer = received_ >= records_per_key_;
+    if (!asks_peer && sent_ < records_per_key_) return;
+    if (!SSL_is_init_finished(ssl())) return;  // a handshake message of the peer has arrived in part
+    if (!SSL_key_update(ssl(), asks_peer ? SSL_KEY_UPDATE_REQUESTED : SSL_KEY_UPDATE_NOT_REQUESTED)) throw TlsError();
+    sent_ = 0;
+    if (asks_peer) received_ = 0;
+  }
+
   std::unique_ptr<SSL, decltype(&SSL_free)> ssl_;
+  size_t records_per_key_, sent_ = 0, received_ = 0;
   bool is_established_ = false;
 };
 

@@ -22,9 +22,9 @@ class Wire {
   std::atomic<uint64_t> sent_ns = monotonic_ns(), received_ns = monotonic_ns();
   std::atomic<uint64_t> loop_sent_bytes = 0, loop_received_bytes = 0;
 
-  Wire(int owned, const TlsContext& context, bool is_server, size_t queue_bytes_max)
+  Wire(int owned, const TlsContext& context, bool is_server, size_t queue_bytes_max, size_t records_per_key)
       : fd_(owned), queue_bytes_max_(queue_bytes_max) {
-    if (context) tls_.emplace(context, is_server);
+    if (context) tls_.emplace(context, is_server, records_per_key);
   }
 
   int fd() { return Lock{lock_}, fd_; }
