@@ -142,7 +142,8 @@ class Recovery:
         state = self._state
         witnesses = self._witnesses()
         if self.accepts_loss:
-            why = "" if self._rounds > 1 else "it gives its peers time to answer"
+            is_taking = self._rounds <= 1 or any(map(_continues, self._sources().values()))
+            why = "it first takes what the peers that answer have" if is_taking else ""
         elif not witnesses:
             why = self._why_not_alone() if state.is_in_sync else "no spare with a whole log answers"
         elif any(map(self._vouches, witnesses.values())):
@@ -214,7 +215,7 @@ class Recovery:
 
     # Other copies may hold entries of a deposed primary, so they are the last resort.
     def _sources(self) -> dict[str, Fetched]:
-        has_heard_all = self._state.is_in_sync and not self._silent()
+        has_heard_all = self._state.is_in_sync and (self.accepts_loss or not self._silent())
         if (witnesses := self._witnesses()) or not has_heard_all:
             return witnesses
         longer = self._longer()
@@ -299,3 +300,7 @@ class Recovery:
             return False
         self._follower.leave()
         return self._follower.cut(index - 1)
+
+
+def _continues(report: Fetched) -> bool:
+    return bool(report.entries) or report.digest == report.asked.last_digest

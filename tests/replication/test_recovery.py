@@ -94,3 +94,14 @@ def test_an_accepted_loss_starts_a_history_only_if_no_whole_copy_returns(returns
     lab.run(3_000)
     assert lab.primary().entries() == (entries if returns else entries[:7])
     assert (lab.register.epoch < PROMOTION_EPOCHS) == returns
+
+
+def test_an_accepted_loss_spares_what_a_reachable_copy_has():
+    lab = Lab("a", "b", dr=("d",)).settle()
+    entries = lab.write(10)
+    lab.run(200)
+    lab.kill("a"), lab.kill("b")
+    lose_tail(lab["a"], TailDoubt(2, is_unbounded=True, is_accepted=True))
+    lab.restart("a")
+    lab.run(3_000)
+    assert lab.primary().entries() == entries
