@@ -77,7 +77,7 @@ wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules into d
 
 ##@ Check
 .PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
-.PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim chaos chaos-netns fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
+.PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim chaos chaos-netns chaos-power fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests; AREA=clearing runs all tests of an area instead
 	$(PYTEST) $(if $(AREA),--area="$(AREA)",--tier=quick) $(ARGS)
 
@@ -147,6 +147,9 @@ chaos: $(STAMP) ## break things on purpose and check what must hold
 
 chaos-netns: $(STAMP) ## the same with each node in a network namespace; needs root, ip and nft
 	$(BIN)/python -m chaos netns $(ARGS)
+
+chaos-power: $(STAMP) ## real power cuts that damage stored files; needs root
+	$(BIN)/python -m chaos power $(ARGS)
 
 fuzz: $(STAMP) ## both engines on random commands: COMMANDS=n (1000000), WORKERS=n, SEED=k, REPLAY=file
 	$(BIN)/python -m tests.fuzz $(if $(COMMANDS),--commands $(COMMANDS)) \

@@ -6,6 +6,8 @@ Exits with 1 on a violation and keeps that run's directory. Results go to `var/c
     python -m chaos cluster --faults 200         any fault, drawn by weight
     python -m chaos cluster --only kill_primary --faults 50
     python -m chaos netns --faults 30            each node in a network namespace; needs root
+    python -m chaos power --faults 100           real power cuts that damage files; needs root
+    python -m chaos calm --minutes 30            no faults; primary and in-sync set must not change
     python -m chaos single --kills 200 --seed 7  one node, kill -9
     python -m chaos behind --commands 10000000   a standby that lacks them gets in sync again
     python -m chaos day --shards 2 --seed 1      a trading day; all records of its trades must agree
@@ -38,8 +40,9 @@ from chaos.faults.catalog import (
     STAMPS,
 )
 from chaos.faults.fault import NAMESPACES, SHIM, Fault
-from chaos.rig import namespaces, shim
-from chaos.runs import behind, cluster_run, dr_move, kill9, report, soak
+from chaos.rig import disk_image, namespaces, shim
+from chaos.rig.site import LAYOUTS
+from chaos.runs import behind, calm, cluster_run, dr_move, kill9, power_run, report, soak
 from chaos.runs.scenarios import SCENARIOS
 
 S = TypeVar(
@@ -76,6 +79,10 @@ def main(arguments: list[str] | None = None) -> int:
         return _drawn(options, options.only or [name for name in FAULTS if name not in NAMESPACED])
     if options.kind == "netns":
         return _netns(options)
+    if options.kind == "power":
+        return _power(options)
+    if options.kind == "calm":
+        return _calm(options)
     if options.kind == "soak":
         return _cluster("soak", soak.rounds(options.minutes, _tell), options.seed, options.output)
     if options.kind == "behind":
@@ -125,6 +132,26 @@ def _netns(options: argparse.Namespace) -> int:
         _tell(f"skipped: {why}; `python -m chaos cluster` bends links over a relay instead")
         return 0
     return _drawn(options, options.only or (*PARTITIONS, *NAMESPACED))
+
+
+def _power(options: argparse.Namespace) -> int:
+    if why := disk_image.missing(options.fs):
+        _tell(f"{why}; `python -m chaos.sim` simulates power cuts instead")
+        return 1
+    disk_image.keep_mounts_private()
+    seed, cuts, layout = options.seed, options.faults, options.layout
+    work = functools.partial(
+        power_run.run, seed=seed, cuts=cuts, layout=layout, tell=_tell, file_system=options.fs
+    )
+    head = f"{cuts} power cuts on {options.fs}, layout {layout}, seed {seed}"
+    return _run("power", head, work, report.cluster_table, options.output)
+
+
+def _calm(options: argparse.Namespace) -> int:
+    seed, layout, steps = options.seed, options.layout, calm.rounds(options.minutes)
+    work = functools.partial(calm.run, seed=seed, steps=steps, layout=layout, tell=_tell)
+    head = f"{options.minutes} min of load without faults, layout {layout}, seed {seed}"
+    return _run("calm", head, work, report.cluster_table, options.output)
 
 
 def _possible(names: Iterable[str], kind: str = "cluster") -> list[str]:
@@ -256,6 +283,13 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     single.add_argument("--kills", type=_count, default=SINGLE_KILLS, help="how often (50)")
     kinds.add_parser("cluster", parents=[common, drawn], help="a cluster, faults drawn")
     kinds.add_parser("netns", parents=[common, drawn], help="a cluster in namespaces, root")
+    layout = argparse.ArgumentParser(add_help=False)
+    layout.add_argument("--layout", choices=LAYOUTS, default="three-copies", help="(%(default)s)")
+    power = kinds.add_parser("power", parents=[common, layout], help="power cuts and damage, root")
+    power.add_argument("--faults", type=_count, default=DRAWN, help="how many (40)")
+    power.add_argument("--fs", choices=disk_image.FILE_SYSTEMS, default="ext4", help="(ext4)")
+    quiet = kinds.add_parser("calm", parents=[common, layout], help="load without faults")
+    quiet.add_argument("--minutes", type=_count, default=30, help="how long (30)")
     long = kinds.add_parser("soak", parents=[common], help="day ends and failovers, for long")
     long.add_argument("--minutes", type=_count, default=30, help="how long (30)")
     far = kinds.add_parser("behind", parents=[common], help="a standby far behind")

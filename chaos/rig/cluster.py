@@ -99,7 +99,7 @@ class View(NamedTuple):
 
 
 class Cluster:
-    """Two data nodes, an arbiter and a dr node; a context manager that kills what it started.
+    """The nodes of a site; a context manager that kills what it started.
 
     Args:
         directory: absent or empty.
@@ -199,7 +199,7 @@ class Cluster:
     def __exit__(self, *_: object) -> None:
         self.end_twins()
         for process in self.processes.values():
-            process.kill()
+            process.kill_group()
         self._site.leave()
 
     def operator(self, timeout_s: float) -> AsyncClient:
@@ -258,7 +258,7 @@ class Cluster:
         return await self._wait(lambda view: name in view.nodes, timeout_s)
 
     async def wait_whole(self, timeout_s: float = HEALTHY_S) -> View:
-        """Return once one leads, both data nodes are in sync and dr has caught up.
+        """Return once one leads, all data nodes are in sync and dr has caught up.
 
         Raises NodeDied.
         """

@@ -123,6 +123,12 @@ class NodeProcess:
             os.kill(self._process.pid, signal.SIGKILL)
             self._process.wait(STOP_TIMEOUT_S)
 
+    def kill_group(self) -> None:
+        """As `kill`, together with the child processes of the node."""
+        if self.is_running:
+            os.killpg(self.pid, signal.SIGKILL)
+            self.wait()
+
     def pause(self) -> None:
         """SIGSTOP: it stands still with everything it holds, and does not know it."""
         os.kill(self.pid, signal.SIGSTOP)

@@ -8,10 +8,15 @@ from typing import NamedTuple
 
 from chaos.rig.access import OPEN, Access
 from chaos.rig.network import Network, RelayNetwork
-from cli.local.cluster_files import PKI_DIR, LocalNode, Tables, lay_out
+from cli.local.cluster_files import DEMO_KINDS, PKI_DIR, LocalNode, Tables, lay_out
 from exchange.config.node_config import load_config
 
 CLOCK_FILE = "clock"
+LAYOUTS: Mapping[str, tuple[Sequence[tuple[str, str]], str]] = {
+    "three-copies": ((("n1", "data"), ("n2", "data"), ("n3", "data")), "pause"),
+    "arbiter": (DEMO_KINDS, "continue"),
+}
+"""The name and kind of each node, and `on_single_copy`."""
 
 
 class Site(NamedTuple):
@@ -42,9 +47,11 @@ class Site(NamedTuple):
     fronts: Mapping[str, str] = {}
 
 
-def loopback(directory: Path, *, relayed: bool) -> Site:
+def loopback(
+    directory: Path, *, relayed: bool, kinds: Sequence[tuple[str, str]] = DEMO_KINDS
+) -> Site:
     """Lay a cluster out in `directory`, absent or empty, on free ports of the loopback."""
-    nodes = lay_out(directory, 0)
+    nodes = lay_out(directory, 0, kinds=kinds)
     network = RelayNetwork({node.name: node.peer for node in nodes}) if relayed else None
 
     def tables_of(node: LocalNode) -> Tables:

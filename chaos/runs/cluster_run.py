@@ -27,7 +27,7 @@ from chaos.clients.load import SYMBOLS, Trader, open_market
 from chaos.clients.ouch_load import OuchLoad
 from chaos.clients.probe import Probe
 from chaos.faults.catalog import FAULTS
-from chaos.faults.fault import LOOK_S, NETWORK, RETENTION, SHIM, Bent, Broken, Fault
+from chaos.faults.fault import LOOK_S, NETWORK, RETENTION, SHIM, Bent, Broken, Fault, Step, nothing
 from chaos.rig.cluster import Cluster, View
 from chaos.rig.namespace_site import in_namespaces
 from chaos.rig.order_paths import commands_by_path, wait_native
@@ -114,6 +114,8 @@ class ClusterRun:
         serve: as NodeProcess takes it.
         site: where the cluster lives, instead of the loopback.
         grpc_only: no OUCH and no metrics, for nodes of release 0.1.0.
+        on_single_copy: as ClusterConfig has it.
+        settle: runs in each round once the cluster is whole, before its files are read.
 
     Attributes:
         summary: what was done so far.
@@ -130,10 +132,12 @@ class ClusterRun:
         serve: Sequence[str] = SERVE,
         site: Site | None = None,
         grpc_only: bool = False,
+        on_single_copy: str = "continue",
+        settle: Step = nothing,
     ) -> None:
         self.summary = ClusterSummary(seed)
         self._chance = random.Random(seed)
-        self._tell = tell
+        self._tell, self._settle = tell, settle
         self._history = History()
         self._checker = Checker()
         self._checked = 0
@@ -144,6 +148,7 @@ class ClusterRun:
             relayed=NETWORK in needs,
             site=site,
             shimmed=SHIM in needs,
+            on_single_copy=on_single_copy,
             serve=serve if self._read is None else PRUNED_NODE,
         )
         endpoints, access = self._cluster.endpoints, self._cluster.access
@@ -265,6 +270,7 @@ class ClusterRun:
         self.summary.faults[fault.name] += 1
         after = await self._cluster.wait_whole()
         self.summary.whole_s.append(time.monotonic() - undone)
+        await self._settle(bent)
         if switched is not None:
             self.summary.switches_s[fault.name].append(switched)
         self.summary.epoch = after.epoch

@@ -11,6 +11,7 @@
 | patient      | a primary whose disk hangs keeps its place                                |
 | careless     | a flush that failed is taken for one that did not                         |
 | reckless     | with one copy of the log left it acknowledges, whatever was agreed        |
+| unflushed    | the write-ahead log is never flushed, which only a power cut shows        |
 """
 
 from __future__ import annotations
@@ -31,6 +32,7 @@ from exchange.sequencer.committer import Committer
 from exchange.sequencer.sequencer import Draft, Sequencer
 from replication.protocol.membership import Membership
 from replication.protocol.primary import Primary
+from storage import wal
 from storage.data_directory import DataDirectory
 from storage.env import WriteTransaction
 from storage.errors import DiskFaultError
@@ -142,6 +144,11 @@ def reckless() -> None:
     Primary.may_commit = property(lambda _: True)  # type: ignore[method-assign, assignment]
 
 
+def unflushed() -> None:
+    """Leave each append in the page cache."""
+    wal.WriteAheadLog.flush = lambda _: None  # type: ignore[method-assign, assignment]
+
+
 FAULTS = {
     "none": lambda: None,
     "early-answer": early_answer,
@@ -152,8 +159,9 @@ FAULTS = {
     "patient": patient,
     "careless": careless,
     "reckless": reckless,
+    "unflushed": unflushed,
 }
-OF_THE_PYTHON_PATH = {"early-answer", "forgetful", "believing", "careless"}
+OF_THE_PYTHON_PATH = {"early-answer", "forgetful", "believing", "careless", "unflushed"}
 """The native path would go around these."""
 
 if __name__ == "__main__":
