@@ -90,16 +90,19 @@ class Damage:
                 return False
         return any(map(self._hides_entries, self._nodes))
 
+    def flip_one_entry_each(self) -> None:
+        """Damage another entry in each copy, so that no node can start by itself."""
+        needed, nodes = self._needed_by_all(), self._nodes.values()
+        if len(needed) >= len(nodes):
+            self._injected["another entry in each copy"] += 1
+            for node, index in zip(nodes, self._world.rng.sample(needed, len(nodes)), strict=True):
+                self._power_off(node).flip_entry(index)
+
     def destroy_an_entry(self) -> None:
         """Damage all copies of an entry that no snapshot covers; raise Violation if one leads."""
-        for node in self._nodes.values():
-            node.end(power=True, why="power cut")
-        disks = [node.disk for node in self._nodes.values()]
-        first = 1 + max(disk.snapshot.log_index if disk.snapshot else 0 for disk in disks)
-        last = min(disk.facts.committed for disk in disks) - 4  # the last write could be torn
-        if first > last:
+        if not (needed := self._needed_by_all()):
             return
-        index = self._world.between(first, last)
+        index = self._world.rng.choice(needed)
         self._injected["entry without a good copy"] += 1
         for node in self._nodes.values():
             self._power_off(node).flip_entry(index)
@@ -109,6 +112,11 @@ class Damage:
             raise Violation("I1", f"a node leads although entry {index} has no good copy")
         if not any("damaged" in repair.problem for repair in self._repairs.values()):
             raise Violation("I11", f"no node says that entry {index} is damaged")
+
+    def _needed_by_all(self) -> range:
+        disks = [node.disk for node in self._nodes.values()]
+        first = 1 + max(disk.snapshot.log_index if disk.snapshot else 0 for disk in disks)
+        return range(first, min(disk.facts.committed for disk in disks) - 3)  # not the last write
 
     def _hides_entries(self, name: str) -> bool:
         committed, doubt = self._checks.committed_index, self._nodes[name].disk.doubt

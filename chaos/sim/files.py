@@ -13,6 +13,7 @@ from typing import Final
 from unittest.mock import patch
 
 from chaos.block_damage import KINDS, damaged, used_blocks
+from chaos.sim.checks import Violation
 from chaos.sim.disk import Facts, SimDisk, StoredSnapshot
 from storage import journal, wal
 from storage.data_directory import DataDirectory, environment_paths
@@ -141,6 +142,10 @@ class Files:
             return False
         log.chain_digest(start)
         list(log.scan(start + 1))
+        is_same_copy = data.meta.get("incarnation") is not None
+        if log.last_index < disk.last_index and is_same_copy and not read_doubt(data.meta):
+            lost = f"entries {log.last_index + 1} to {disk.last_index}"
+            raise Violation("I11", f"{disk.name} has lost {lost}, and takes its log for whole")
         found = {at: log.sound_record(at) for at in range(log.first_index, log.last_index + 1)}
         disk.lost = {at: disk.written(at) for at, record in found.items() if not record}
         disk.damaged = set(disk.lost)

@@ -306,7 +306,11 @@ MUTANTS: dict[str, Mutant] = {
         Mutant(
             "damage-is-the-end",
             "the first unreadable frame of the write-ahead log is taken for its end",
-            ((wal, "_durable", lambda *_: {}), (journal, "add_doubt", lambda *_: None)),
+            (
+                (wal, "_durable", lambda *_: {}),
+                (wal, "_ends_in_zeros", lambda *_: False),
+                (journal, "add_doubt", lambda *_: None),
+            ),
             first_seed=DAMAGE_SEEDS.start,
         ),
         Mutant(

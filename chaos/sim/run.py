@@ -200,6 +200,9 @@ class Simulation:
                 return
             raise Violation("I12", f"not whole {HEAL_NS // SECOND} s after the faults stopped")
         self.healed_ns = world.now - stopped
+        if damage is not None and world.odds(30):
+            damage.flip_one_entry_each()
+            world.run(world.now + HEAL_NS, self._is_whole)
         self._takes_orders()
         self._misses_no_link()
         self._same_everywhere()

@@ -55,5 +55,5 @@ def draw(world: World, *, needs_dr: bool = False) -> Shape:
         snapshot_every=world.rng.choice((25, 40, 1_000)),
         serves_by_lease=world.odds(50),
         buggify=world.odds(50),
-        fault_ms=world.rng.choice((200, 350, 600)),
+        fault_ms=world.rng.choice((350, 1_500) if world.seed in DAMAGE_SEEDS else (200, 350, 600)),
     )

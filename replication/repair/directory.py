@@ -11,13 +11,15 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Final
 
 from replication.repair.copies import Ask, Have, Want, answer, copy_snapshot, repair_from
 from storage.encryption.keyring import read_keyring
 from storage.env import LmdbEnv
 from storage.errors import CorruptionError
 from storage.events import LmdbEventStore
-from storage.log_records import LAST_HOLE_KEY
+from storage.format import GENESIS_DIGEST
+from storage.log_records import LAST_HOLE_KEY, LogRecord
 from storage.salvage.damaged_log import DamagedLog
 from storage.salvage.fresh_start import restore_marker, start_afresh
 from storage.salvage.index import drop_events, open_index
@@ -27,6 +29,9 @@ from storage.snapshots import LmdbSnapshotStore
 from storage.tail_doubt import TailDoubt, add_doubt
 
 log = logging.getLogger("lockstep.node")
+
+REACH_BACK_MAX: Final = 5_000_000
+"""Most pruned entries that a node fetches again; it waits for a newer snapshot otherwise."""
 
 
 class DirectoryRepair:
@@ -105,6 +110,8 @@ class DirectoryRepair:
                 self._take_snapshot(ask, manifest)
         if self.problem and not leader and answered == len(peers):
             self.skip_to_snapshot()
+            for ask in peers.values():
+                self._reach_back(ask)
         if leader and self.problem:
             log.warning("%s; catching up from the primary, %s", self.problem, leader)
             self.give_up()
@@ -158,6 +165,26 @@ class DirectoryRepair:
         if is_newer and is_of_this_log and copy_snapshot(self._store, ask, manifest):
             self._snapshots[info.log_index] = info.chain_digest
 
+    # Without a snapshot of its own, a pruned log needs a peer's older one, or its first entries.
+    def _reach_back(self, ask: Ask) -> None:
+        if self.log is None or self.has_start:
+            return
+        base, digest = self.log.base
+        status, at_base = ask(Want([])), _copy_of(ask, base)
+        if status is None or at_base is None or at_base.digest != digest:
+            return
+        infos = map(decode_manifest, status.snapshots)
+        older = [(info.log_index, info.chain_digest) for info in infos if info.log_index < base]
+        start, start_digest = max(older, default=(0, GENESIS_DIGEST))
+        first = _copy_of(ask, start + 1)
+        if first and first.follows(start_digest) and base - start <= REACH_BACK_MAX:
+            self.log.extend_back(start, start_digest, at_base)
+
     def _start_of_replay(self, damaged: DamagedLog) -> int | None:
         usable = [at for at, digest in self._snapshots.items() if damaged.digest(at) == digest]
         return max(usable, default=None if damaged.base[0] else 0)
+
+
+def _copy_of(ask: Ask, index: int) -> LogRecord | None:
+    have = ask(Want([index]))
+    return have.records[0] if have and have.records else None

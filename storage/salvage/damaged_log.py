@@ -132,6 +132,19 @@ class DamagedLog:
         self.base, self.last_index = (index, digest), max(index, self.last_index)
         self.damaged.difference_update(removed)
 
+    def extend_back(self, index: int, digest: bytes, at_base: LogRecord) -> None:
+        """Begin after an earlier entry, with holes up to the record of the present base."""
+        base, holes = self.base[0], range(index + 1, self.base[0])
+        with self.env.write() as txn:
+            txn.delete(BASE_KEY, db=self._db)
+            if index:
+                txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, BASE.pack(index, digest)), db=self._db)
+            for at in holes:
+                txn.put(u64_key(at), HOLE, db=self._db)
+            txn.put(u64_key(base), self.env.records.encode_log(base, *at_base), db=self._db)
+        self.base = index, digest
+        self.damaged.update(holes)
+
     def _set_aside(self, first: int, last: int) -> None:
         if first <= last:
             records = filter(None, map(self.stored, range(first, last + 1)))
