@@ -29,8 +29,8 @@ ENCRYPTED_VERSION: Final = 100 + FORMAT_VERSION
 _READ: Final = (1, FORMAT_VERSION, ENCRYPTED_VERSION)
 
 _ACTION: Final = (
-    "Refused. If the directory is known to be this cluster's, restore the file from a copy of it; "
-    "otherwise choose another directory."
+    "Refused. A node of a cluster writes the file again at its start. For one that runs alone, "
+    "restore the file from a copy of it."
 )
 
 

@@ -97,7 +97,7 @@ def verify(path: Path, *, progress: Progress | None = None) -> VerifyReport:
             del waiting[: _run_child(path, waiting, gathered, progress)]
     return VerifyReport(
         path=path,
-        faults=tuple(gathered.faults),
+        faults=tuple(dict.fromkeys(gathered.faults)),
         notes=tuple(gathered.notes),
         skipped=tuple(skipped),
         facts=gathered.facts,

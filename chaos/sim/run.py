@@ -203,6 +203,8 @@ class Simulation:
         if damage is not None and world.odds(30):
             damage.flip_one_entry_each()
             world.run(world.now + HEAL_NS, self._is_whole)
+            if not self._is_whole():
+                raise Violation("I12", "copies with different damage do not repair each other")
         self._takes_orders()
         self._misses_no_link()
         self._same_everywhere()

@@ -42,6 +42,7 @@ from exchange.node.process.allocator import keep_memory
 from exchange.node.process.fail_stop import EXIT_FAULT, fail_stop
 from exchange.node.repair.accept_loss import settle_doubt_alone
 from exchange.node.repair.at_start import repair_directory
+from exchange.node.repair.history import record_repair
 from exchange.node.repair.restart import (
     allow_restarts,
     crash_requests_repair,
@@ -250,6 +251,8 @@ async def _start_repaired(
                 raise
             why = describe_damage(error)
         else:
+            if why:
+                record_repair(path, f"repaired at the start: {why}")
             if why and not isinstance(node, ArbiterNode) and node.core.first_seq <= 1:
                 discard_damaged_index(path)  # all its events were rebuilt
             return node

@@ -186,7 +186,7 @@ class NodeState:
     def propose(self, what: str, **fields: object) -> None:
         """Propose a change to the last known register value, including the commit index."""
         self.recall("the cluster is changing")
-        fields["committed"] = max(self.committed, self.register.committed)
+        fields.setdefault("committed", max(self.committed, self.register.committed))
         self.out.append(self.change.propose(self.register, self.now_ns, what, **fields))
 
     def alarm(self, name: str, text: str) -> None:

@@ -150,8 +150,14 @@ class Recovery:
             why = ""
         else:
             why = f"it has not caught up with {', '.join(witnesses)}"
-        if not why and state.lacks_committed:
-            return f"no copy has the committed entries up to {state.committed_told}"
+        committed = state.committed_told
+        if self.accepts_loss:  # which covers what only the register remembers
+            hellos = (link.hello for link in state.links.values())
+            committed = max((hello.committed for hello in hellos if hello), default=0)
+        if not why and committed > state.tail.last_index:
+            return (
+                f"it lacks the committed entries up to {committed}: let a node that has them lead"
+            )
         return why or ("" if state.tail.is_settled else "it is flushing the entries it fetched")
 
     def _why_not_alone(self) -> str:

@@ -324,6 +324,8 @@ class Roles:
         """Handle a newer register value: take over, keep leading, step down or follow."""
         state = self.state
         old, state.register = state.register, value
+        if value.committed < old.committed:  # an operator has accepted the loss of the rest
+            state.committed_told = 0
         state.committed_told = max(state.committed_told, value.committed)
         settled = state.change.settle(value)
         what, won = ("", False) if settled is None else (settled[0].what, settled[1])

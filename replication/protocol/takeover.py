@@ -195,7 +195,7 @@ class Takeover:
     def _try(self, in_sync: dict[str, int], fence: dict[str, str], above: int = 0) -> None:
         state = self._state
         epoch = max(state.register.epoch, state.promised, above) + 1
-        if self.recovery.accepts_loss:
+        if accepts_loss := self.recovery.accepts_loss:
             epoch += PROMOTION_EPOCHS  # which starts a new history
         in_sync = {name: inc for name, inc in in_sync.items() if name not in fence}
         state.promise(epoch)
@@ -205,6 +205,8 @@ class Takeover:
         fields: dict[str, object] = {"epoch": epoch, "primary": state.me.name, "in_sync": in_sync}
         if state.register.version == 0:
             fields["on_single_copy"] = state.plan.on_single_copy
+        if accepts_loss:
+            fields["committed"] = state.committed
         if fence:
             fields["fenced"] = {**state.register.fenced, **fence}
         state.boots_at_takeover = {n: k.hello.boot_id for n, k in state.links.items() if k.hello}

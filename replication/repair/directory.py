@@ -26,7 +26,7 @@ from storage.salvage.index import drop_events, open_index
 from storage.salvage.log import salvage_log
 from storage.snapshot_layout import decode_manifest
 from storage.snapshots import LmdbSnapshotStore
-from storage.tail_doubt import TailDoubt, add_doubt
+from storage.tail_doubt import TailDoubt, add_doubt, read_doubt
 
 log = logging.getLogger("lockstep.node")
 
@@ -127,6 +127,17 @@ class DirectoryRepair:
         if fits and self.log.digest(index) is None:
             log.warning("entry %d has no good copy; the log now begins after its snapshot", index)
             self.log.begin_after(index, digest)
+
+    def describe_loss(self) -> str:
+        """The entries that a log which `has_start` lacks after `give_up`; "" if it lacks none."""
+        if self.log is None:
+            return ""
+        start, last = self._start_of_replay(self.log) or 0, self.log.last_index
+        first = min((index for index in self.log.damaged if index > start), default=last + 1)
+        doubt = read_doubt(self.log.meta)
+        if first <= (end := max(last, self._indexed)):
+            return f"entries {first} to {end}" + " and any later ones" * bool(doubt)
+        return f"any entries after {last}" if doubt else ""
 
     def give_up(self) -> None:
         """Keep only what the node can start with."""

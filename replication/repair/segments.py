@@ -39,7 +39,8 @@ class WholeLog:
         return records.get(index)
 
     def _read(self, index: int) -> tuple[range, dict[int, LogRecord]]:
-        span, records = range(index, index + 1), {}
+        span = range(index, index + 1)
+        records: dict[int, LogRecord] = {}
         for first, last, path in archived(self._data.archive_path):
             if first <= index <= last and not records:
                 span = range(first, last + 1)

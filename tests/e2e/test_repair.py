@@ -10,6 +10,7 @@ import pytest
 from chaos.rig.cluster import Cluster
 from chaos.rig.process import NodeProcess
 from exchange.client import AsyncClient, instrument
+from exchange.node.repair.history import count_repairs
 from storage.data_directory import DataDirectory
 from storage.encryption.master_key import master_key
 from storage.format import u64_key
@@ -211,6 +212,7 @@ async def test_a_read_of_damaged_events_has_them_rebuilt(single):
     assert await reported(single.endpoint) == list(map(name, range(ORDERS)))
     assert "its events are rebuilt" in single.last_output(10**6)
     assert verify(single.data_dir).ok
+    await eventually(lambda: count_repairs(single.data_dir) == 1)
 
 
 async def assert_forked(endpoints, orders):

@@ -105,3 +105,19 @@ def test_an_accepted_loss_spares_what_a_reachable_copy_has():
     lab.restart("a")
     lab.run(3_000)
     assert lab.primary().entries() == entries
+
+
+def test_an_accepted_loss_covers_commits_that_only_the_register_remembers():
+    lab = Lab("a", "b").settle()
+    entries = lab.write(10)
+    lab.ask("a", "set_mode", "continue")
+    assert lab.register.committed == 10
+    lab.kill("a"), lab.kill("b")
+    for name in "ab":
+        lose_tail(lab[name], TailDoubt(4, is_unbounded=True, is_accepted=name == "a"))
+        lab.restart(name)
+    lab.run(3_000)
+    entries[4:] = lab.write(1)
+    lab.kill("a")
+    lab.run(3_000)
+    assert lab.primary().entries() == entries

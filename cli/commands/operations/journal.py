@@ -228,8 +228,9 @@ def accept_loss(app: App, data: Path, yes: bool) -> None:
     """Let a stopped node go on without damaged entries that no other node can supply.
 
     A last resort: acknowledged orders may be lost. The log is cut before the first damaged entry
-    that recovery needs, and what follows is kept in a file. The node then starts a new history
-    with the market halted, as after a restore. Run it on one in-sync node only.
+    that recovery needs, and what follows is kept in log/entries-*.damaged. The node then starts a
+    new history with the market halted, as after a restore. Run it on one in-sync node only, such
+    as the last primary.
 
     \b
     Examples:
@@ -237,11 +238,13 @@ def accept_loss(app: App, data: Path, yes: bool) -> None:
     """
     from exchange.node.repair import accept_loss as repair
 
-    impact = f"gives up the entries that {data} cannot read; acknowledged orders may be lost"
-    with told(data), keeping_owner(data):
+    def ask(loss: str) -> None:
+        impact = f"gives up {loss} in {data}, which may hold acknowledged orders"
         confirm(impact, data.resolve().name, yes=yes)
-        last, forks = repair.accept_loss(data)
-    outcome = "a new history, halted until `exctl resume`" if forks else "nothing was lost"
+
+    with told(data), keeping_owner(data):
+        last, forks = repair.accept_loss(data, ask)
+    outcome = "a new history, with the market halted" if forks else "nothing was lost"
     facts = {"data": str(data), "last_index": last, "new_history": forks}
     app.output.record(facts, {"goes on after": last, "outcome": outcome})
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
@@ -35,11 +36,12 @@ def settle_doubt_alone(data: DataDirectory) -> None:
         clear_doubt(data.meta)
 
 
-def accept_loss(path: Path) -> tuple[int, bool]:
+def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:
     """Let a stopped node lead with what it can replay; return its last entry, and if it forks.
 
     If entries may be lost, its next leadership starts a new history under a halt, as after a
-    restore. Raises StorageError, OSError.
+    restore. Before that, `confirm` is told what is given up, and may raise. Raises StorageError,
+    OSError.
     """
     marker = read_marker(path)
     if marker is None:
@@ -50,6 +52,8 @@ def accept_loss(path: Path) -> tuple[int, bool]:
             repair.skip_to_snapshot()
             if not repair.has_start:
                 raise StorageError(f"{repair.problem}. Use another node, or restore a backup")
+            if loss := repair.describe_loss():
+                confirm(loss)
             repair.give_up()
     finally:
         lock.release()

@@ -16,6 +16,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
 from exchange.cancellation import TaskGroup
 from exchange.config.node_config import ScrubConfig
+from exchange.node.repair.history import count_repairs, record_repair
 from exchange.node.repair.restart import request_repair
 from storage.child import child_environment
 from storage.data_directory import DataDirectory
@@ -40,7 +41,6 @@ class Scrub:
 
     Attributes:
         finished_s: when the last whole pass ended, in Unix time; 0 before the first.
-        repaired: entries, snapshots and segments that were replaced since the start.
         needs_restart: damage that only the next start can repair; "" if there is none.
         segments: the damaged archive and quarantine files, the newest first.
     """
@@ -55,7 +55,6 @@ class Scrub:
         self._config, self._data, self._alarm = config, data, alarm
         self._renew_snapshot = renew_snapshot
         self.finished_s = 0.0
-        self.repaired = 0
         self.needs_restart = ""
         self.segments: list[str] = []
 
@@ -96,7 +95,8 @@ class Scrub:
                 lasting and snapshots.newest_index <= max(lasting) < journal.committed_index
             )
             if (snapshots.has_damage or is_exposed) and await self._renew_snapshot():
-                self.repaired += snapshots.has_damage
+                if snapshots.has_damage:
+                    record_repair(self._data.path, "a damaged snapshot was replaced")
                 await asyncio.to_thread(snapshots.delete_damaged)
 
     def metrics(self) -> Iterator[Metric]:
@@ -107,8 +107,10 @@ class Scrub:
         yield GaugeMetricFamily("exchange_scrub_timestamp_seconds", text, value=self.finished_s)
         text = "Entries and files that are known to be damaged"
         yield GaugeMetricFamily("exchange_storage_damaged", text, value=damaged)
-        text = "Entries, snapshots and segments that were repaired while running"
-        yield CounterMetricFamily("exchange_storage_repaired", text, value=self.repaired)
+        text = "Repairs of this data directory, also before a restart"
+        yield CounterMetricFamily(
+            "exchange_storage_repaired", text, value=count_repairs(self._data.path)
+        )
 
     def _describe(self, entries: set[int]) -> str:
         found = []

@@ -13,6 +13,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from exchange.node.repair.history import record_repair
 from exchange.node.repair.restart import may_restart
 from exchange.node.repair.scrub import Scrub
 from replication.links.port import Links
@@ -74,8 +75,7 @@ class PeerRepair:
             if journal.damaged and (
                 count := await asyncio.wrap_future(self._worker.submit(self._fetch))
             ):
-                self._scrub.repaired += count
-                log.warning("entries repaired from peers: %d", count)
+                record_repair(self._data.path, f"entries repaired from peers: {count}")
             if not (last_damaged := max(journal.damaged.copy(), default=0)):
                 whole_s = time.monotonic()
             elif time.monotonic() - whole_s > PATIENCE_S:
@@ -93,9 +93,8 @@ class PeerRepair:
             job = self._worker.submit(repair_segment, self._data, Path(file), peers)
             try:
                 if await asyncio.wrap_future(job):
-                    log.warning("%s was repaired from peers", file)
+                    record_repair(self._data.path, f"{file} was repaired from peers")
                     scrub.segments = [other for other in scrub.segments if other != file]
-                    scrub.repaired += 1
             except (DiskFaultError, OSError) as error:  # the node does not need its archive
                 log.warning("%s cannot be repaired: %s", file, error)
 
