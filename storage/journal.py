@@ -28,7 +28,7 @@ lends the WAL to the native loop, any one thread at a time may `adopt` what that
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar, TypeVarTuple
@@ -338,3 +338,14 @@ def decode_append(body: bytes) -> tuple[Records, int]:
         records.append((index, body[at : at + size]))
         at += size
     return records, _COMMITTED.unpack_from(body)[0]
+
+
+def find_records(content: bytes, index: int) -> Iterator[bytes]:
+    """Yield whatever in the bytes of a damaged WAL may be the record of an entry."""
+    sign = index.to_bytes(8, "little")
+    at = content.find(sign)
+    while 0 <= at <= len(content) - _RECORD.size:
+        _, size = _RECORD.unpack_from(content, at)
+        if size <= LAP_BYTES:
+            yield content[at + _RECORD.size : at + _RECORD.size + size]
+        at = content.find(sign, at + 1)

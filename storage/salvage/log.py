@@ -5,7 +5,7 @@ Whatever may be missing at its end is recorded as a `TailDoubt`.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import closing
 from pathlib import Path
 
@@ -14,7 +14,7 @@ from storage.durable import PARTIAL, fsync_directory
 from storage.env import open_environment
 from storage.errors import CorruptionError
 from storage.format import corruption
-from storage.journal import decode_append
+from storage.journal import LAP_ENTRIES, decode_append, find_records
 from storage.log_records import decoded
 from storage.log_table import DATABASE
 from storage.salvage.damaged_log import DamagedLog
@@ -95,10 +95,21 @@ def _take_wal(log: DamagedLog, path: Path) -> None:
                 raise corruption(str(path), "", f"index {index}", "it belongs to another log")
             log.delete_after(index - 1)  # LMDB has lost a truncation
     log.put(records)
+    log.put(list(_from_damaged_frames(log, path)))
     log.store_committed(max([log.committed_index, *(committed for _, committed in appends)]))
     if not found.is_end_proven:
         is_torn = not found.damage and bool(read_wal(path).number)
         add_doubt(log.meta, TailDoubt(log.last_index, is_unbounded=not is_torn))
+
+
+# Each record has its own checksum. Two versions of one entry mean that one of them was truncated.
+def _from_damaged_frames(log: DamagedLog, path: Path) -> Iterator[tuple[int, bytes]]:
+    content = path.read_bytes() if path.exists() else b""
+    for index in range(max(log.base[0], log.last_index - 2 * LAP_ENTRIES) + 1, log.last_index):
+        if not log.sound_record(index):
+            found = {one for one in find_records(content, index) if decoded(log.env, index, one)}
+            if len(found) == 1:
+                yield index, found.pop()
 
 
 def _renew_wal(path: Path) -> None:
