@@ -30,6 +30,7 @@ from storage.format import (
     payload_digest,
     u64_key,
 )
+from storage.log_records import RecordSource
 from storage.snapshot_layout import (
     CHUNK_BYTES,
     RefusedSnapshot,
@@ -277,12 +278,18 @@ class LmdbSnapshotStore:
                 found.append(self.check(index))
         return found
 
-    def delete_after(self, log_index: int) -> None:
-        """Delete the snapshots of later entries."""
-        with self._writing:
-            for index in self._indexes():
-                if index > log_index:
-                    self._delete(index)
+    def delete_foreign(self, log: RecordSource, last_index: int) -> bool:
+        """Delete the snapshots beyond a log's end or off its chain; False if there are none."""
+        foreign = []
+        for index in self._indexes():
+            with suppress(CorruptionError, EntryNotFoundError):  # not this method's to judge
+                own = log.sound_record(index)
+                if index > last_index or (own and own.digest != self._info(index).chain_digest):
+                    foreign.append(index)
+        for index in foreign:
+            with self._writing:
+                self._delete(index)
+        return bool(foreign)
 
     def delete_damaged(self) -> _Indexes:
         """Delete the snapshots that do not verify; return their log indexes."""

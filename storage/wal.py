@@ -214,14 +214,13 @@ def _check(path: Path, lap: Lap, durable: int) -> None:
 
 
 def _ends_in_zeros(half: bytes, lap: Lap) -> bool:
-    """Whether the write after the last valid frame has a sector of zeros, which no tear leaves."""
+    """Whether the write after the last valid frame begins or ends in a sector of zeros."""
     if not _read_note(half, _SALTED_NOTE_AT, lap.salt) or _read_note(half, lap.end, lap.salt):
         return False
     _, size, of_lap, number = _FRAME.unpack(half[lap.end :][: _FRAME.size].ljust(_FRAME.size))
     is_frame = (of_lap, number) == (lap.number, len(lap.bodies) + 1)
-    end = min(lap.end + _FRAME.size + (size if is_frame else 0), len(half))
-    sectors = range(lap.end // _SECTOR * _SECTOR, end, _SECTOR)
-    return any(half.startswith(bytes(_SECTOR), at) for at in sectors)
+    edges = lap.end, lap.end + _FRAME.size + (size if is_frame else 0)  # a body may hold zeros
+    return any(half.startswith(bytes(_SECTOR), at // _SECTOR * _SECTOR) for at in edges)
 
 
 def _corrupt(path: Path, where: str, what: str) -> CorruptionError:
@@ -426,6 +425,7 @@ class WriteAheadLog:
             if half.endswith(bytes(_SECTOR)):
                 used = max(len(half.rstrip(b"\0")), _read_half(half, self._salt).end) + _NOTE.size
                 self._write(start + used, _FILLER * (len(half) - used))
+                flush_data(self._fd)
 
     def _begin_empty_laps(self) -> None:
         for _ in range(LAPS_MADE):

@@ -24,8 +24,9 @@ from replication.protocol.log_stream import APPEND_BYTES
 from replication.protocol.messages import Fetch, Fetched, Hello
 from replication.protocol.node_state import NodeState
 from storage.format import next_chain_digest
+from storage.tail_doubt import TailDoubt
 
-ACCEPT_LOSS = "stop this node and run `exctl journal accept-loss`"
+ACCEPT_LOSS = "stop the damaged node and run `exctl journal accept-loss`"
 
 
 def why_unproven(index: int) -> str:
@@ -116,11 +117,15 @@ class Recovery:
     def on_fetched(self, peer: str, report: Fetched) -> None:
         """Take a peer's report, and its entries."""
         state, tail = self._state, self._state.tail
-        if self._asked_ns is None or state.change.pending is not None or not self.applies:
+        if self._asked_ns is None or state.change.pending is not None:
             return
         self._reports[peer] = report
         asked_at = report.asked.last_index, report.asked.last_digest
-        if peer not in self._sources() or asked_at != (tail.last_index, tail.last_digest):
+        if (
+            not self.applies
+            or peer not in self._sources()
+            or asked_at != (tail.last_index, tail.last_digest)
+        ):
             return
         if self._append(report) or self._cut(report) or self._fetch(peer) != report.asked:
             self._asked_ns = state.now_ns - state.timing.retry  # go on at the next tick
@@ -134,8 +139,24 @@ class Recovery:
     def accepts_loss(self) -> bool:
         """Whether an operator has accepted the loss, and no witness can make up for it."""
         state = self._state
-        may_lead = state.is_in_sync or not state.register.version
-        return bool(may_lead and state.doubt and state.doubt.is_accepted and not self._witnesses())
+        if not state.register.version:
+            return any(doubt.is_accepted for doubt in self._doubts())
+        is_accepted = state.doubt is not None and state.doubt.is_accepted
+        return is_accepted and state.is_in_sync and not self._witnesses()
+
+    @property
+    def knows_of_a_loss(self) -> bool:
+        """For a new register: whether any copy had more than this one, and nobody gave that up."""
+        last_index = self._state.tail.last_index
+        is_short = any(doubt.reaches_beyond(last_index) for doubt in self._doubts())
+        return is_short and not self.accepts_loss
+
+    def has_heard(self, name: str) -> bool:
+        """Whether a linked peer has reported, or never will."""
+        state = self._state
+        hello = state.links[name].hello
+        leads = hello is not None and hello.is_primary
+        return leads or name in self._current() or not state.understands(name, Fetch)
 
     def obstacle(self) -> str:
         """Why this node may not take over yet; "" if it may."""
@@ -159,6 +180,10 @@ class Recovery:
                 f"it lacks the committed entries up to {committed}: let a node that has them lead"
             )
         return why or ("" if state.tail.is_settled else "it is flushing the entries it fetched")
+
+    def _doubts(self) -> list[TailDoubt]:
+        found = [self._state.doubt, *(report.doubt for report in self._current().values())]
+        return list(filter(None, found))
 
     def _why_not_alone(self) -> str:
         state, reports = self._state, self._current()

@@ -17,7 +17,7 @@ from replication.protocol.node_state import Link, NodeState
 from replication.protocol.operator_requests import OperatorRequests
 from replication.protocol.primary import Primary
 from replication.protocol.recovery import Donor
-from replication.protocol.remote_copy import LagMeter
+from replication.protocol.remote_copy import PROMOTION_EPOCHS, LagMeter
 from replication.protocol.snapshot_intake import SnapshotIntake
 from replication.protocol.takeover import Takeover
 from replication.register import RegisterValue
@@ -324,7 +324,7 @@ class Roles:
         """Handle a newer register value: take over, keep leading, step down or follow."""
         state = self.state
         old, state.register = state.register, value
-        if value.committed < old.committed:  # an operator has accepted the loss of the rest
+        if old.version and value.epoch - old.epoch >= PROMOTION_EPOCHS:  # a loss was accepted
             state.committed_told = 0
         state.committed_told = max(state.committed_told, value.committed)
         settled = state.change.settle(value)

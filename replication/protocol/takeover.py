@@ -159,18 +159,13 @@ class Takeover:
 
     def _why_leaderless(self) -> str:
         state = self._state
-        if self._knows_of_a_loss and not state.register.version:
+        if not state.register.version and self.recovery.knows_of_a_loss:
             return f"no leader: the register is new, and {why_unproven(state.tail.last_index)}"
         may_recover = state.register_healthy and state.is_in_sync and not state.is_clock_wrong
         if state.doubt and may_recover and (obstacle := self.recovery.obstacle()):
             doubt = f"the log here may have lost entries after {state.doubt.after}"
             return f"no leader: {doubt}, and {obstacle}"
         return why_nobody_leads(state)
-
-    @property
-    def _knows_of_a_loss(self) -> bool:
-        doubt, last_index = self._state.doubt, self._state.tail.last_index
-        return doubt is not None and doubt.reaches_beyond(last_index) and not doubt.is_accepted
 
     # A restored directory keeps its incarnation, so being listed in sync is not enough.
     @property
@@ -252,7 +247,7 @@ class Takeover:
 
     def _begin_register(self) -> None:
         state = self._state
-        if not state.may_begin or self._knows_of_a_loss:
+        if not state.may_begin:
             return
         mine = (state.tail.last_index, -state.plan.rank(state.me.name))
         promised = 0  # highest of any peer: a primary under the lost register may have used it
@@ -265,4 +260,7 @@ class Takeover:
             if state.parts_from(link.hello):
                 return  # the shorter log may be the committed one; an operator decides
             promised = max(promised, link.hello.promised)
-        self._try({state.me.name: state.me.incarnation}, {}, promised)
+        recovery = self.recovery
+        recovery.on_tick()
+        if all(map(recovery.has_heard, state.heard_first())) and not recovery.knows_of_a_loss:
+            self._try({state.me.name: state.me.incarnation}, {}, promised)

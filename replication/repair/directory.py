@@ -108,15 +108,17 @@ class DirectoryRepair:
         for ask, manifest in offers:
             if self.problem:
                 self._take_snapshot(ask, manifest)
-        if self.problem and not leader and answered == len(peers):
-            self.skip_to_snapshot()
+        if self.problem and not leader:
+            if answered == len(peers):
+                self.skip_to_snapshot()
             for ask in peers.values():
-                self._reach_back(ask)
+                if self._reach_back(ask):
+                    break
         if leader and self.problem:
             log.warning("%s; catching up from the primary, %s", self.problem, leader)
             self.give_up()
             if self.log and self._store:  # the primary may have begun another history
-                self._store.delete_after(self.log.last_index)
+                self._store.delete_foreign(self.log, self.log.last_index)
 
     def skip_to_snapshot(self) -> None:
         """Begin the log after the newest snapshot, if the entry of that snapshot is lost."""
@@ -177,19 +179,21 @@ class DirectoryRepair:
             self._snapshots[info.log_index] = info.chain_digest
 
     # Without a snapshot of its own, a pruned log needs a peer's older one, or its first entries.
-    def _reach_back(self, ask: Ask) -> None:
+    def _reach_back(self, ask: Ask) -> bool:
         if self.log is None or self.has_start:
-            return
+            return False
         base, digest = self.log.base
         status, at_base = ask(Want([])), _copy_of(ask, base)
         if status is None or at_base is None or at_base.digest != digest:
-            return
+            return False
         infos = map(decode_manifest, status.snapshots)
         older = [(info.log_index, info.chain_digest) for info in infos if info.log_index < base]
         start, start_digest = max(older, default=(0, GENESIS_DIGEST))
         first = _copy_of(ask, start + 1)
-        if first and first.follows(start_digest) and base - start <= REACH_BACK_MAX:
-            self.log.extend_back(start, start_digest, at_base)
+        if not first or not first.follows(start_digest) or base - start > REACH_BACK_MAX:
+            return False
+        self.log.extend_back(start, start_digest, at_base)
+        return True
 
     def _start_of_replay(self, damaged: DamagedLog) -> int | None:
         usable = [at for at, digest in self._snapshots.items() if damaged.digest(at) == digest]

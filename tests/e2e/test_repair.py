@@ -112,7 +112,8 @@ async def has_everything(cluster):
     assert await reported(primary.endpoint) == list(map(name, range(ORDERS + 1)))
 
 
-@pytest.mark.parametrize("damage", [pytest.param("bit", marks=pytest.mark.slow), "zeroed end"])
+@pytest.mark.slow
+@pytest.mark.parametrize("damage", ["bit", "zeroed end"])
 async def test_a_standby_with_a_damaged_tail_waits_for_another_copy(tmp_path, damage):
     async with traded(tmp_path) as cluster:
         _, standby = await roles(cluster)

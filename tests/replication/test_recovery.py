@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from replication.protocol.remote_copy import PROMOTION_EPOCHS
+from replication.register import RegisterValue
 from storage.memory import MemoryJournal
 from storage.tail_doubt import TailDoubt
 from tests.replication.lab import Lab
@@ -121,3 +122,22 @@ def test_an_accepted_loss_covers_commits_that_only_the_register_remembers():
     lab.kill("a")
     lab.run(3_000)
     assert lab.primary().entries() == entries
+
+
+def test_a_new_register_waits_while_a_shorter_copy_knows_of_a_loss():
+    lab = Lab("a", "b").settle()
+    entries = lab.write(6)
+    lab.kill("b")
+    lab.run(2_000)
+    lab.write(4)
+    lab.kill("a")
+    lab.register = RegisterValue("c1")
+    lose_tail(lab["a"], TailDoubt(4, durable_to=10))
+    lab.restart("a"), lab.restart("b")
+    assert "no copy proves what was acknowledged after entry 6" in why_not(lab, "b")
+    lab.kill("a")
+    lab["a"].doubt = TailDoubt(4, durable_to=10, is_accepted=True)
+    lab.restart("a")
+    lab.run(3_000)
+    assert lab.primary().entries() == entries
+    assert lab.register.epoch > PROMOTION_EPOCHS

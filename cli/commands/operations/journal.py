@@ -230,7 +230,7 @@ def accept_loss(app: App, data: Path, yes: bool) -> None:
     A last resort: acknowledged orders may be lost. The log is cut before the first damaged entry
     that recovery needs, and what follows is kept in log/entries-*.damaged. The node then starts a
     new history with the market halted, as after a restore. Run it on one in-sync node only, such
-    as the last primary.
+    as the last primary, after all nodes that are left have had time to repair each other.
 
     \b
     Examples:

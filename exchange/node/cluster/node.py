@@ -72,7 +72,7 @@ from replication.repair.link import REPAIR_PURPOSE
 from replication.replicator import Lendable, Replicator
 from storage.data_directory import DataDirectory
 from storage.salvage.meta_copy import keep_meta_copy
-from storage.tail_doubt import clear_doubt, read_doubt
+from storage.tail_doubt import read_doubt
 
 log = logging.getLogger("lockstep.node")
 
@@ -240,9 +240,9 @@ class ClusterNode:
         self._host = self._replicator = self._register = self._endpoint = self._data = None
 
     def _start_repair(self, data: DataDirectory, replicator: Replicator, host: MarketHost) -> None:
-        replicator.clear_doubt = partial(clear_doubt, data.meta)
         self._repair_links = links = self.links_endpoint.links(REPAIR_PURPOSE, self._log_peers())
         self._repair = PeerRepair(data, replicator, links, host.scrub, self.restart)
+        replicator.clear_doubt = self._repair.clear_doubt
         links.start(self._repair.link)
         self._repairing = self._loop.create_task(self._repair.run(self._on_fault), name="repair")
 

@@ -25,6 +25,7 @@ from replication.repair.segments import WholeLog, repair_segment
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
 from storage.errors import DiskFaultError
+from storage.tail_doubt import clear_doubt
 
 log = logging.getLogger("lockstep.node")
 
@@ -63,6 +64,13 @@ class PeerRepair:
             await self._repair_on()
         except Exception as error:  # outermost: a failed write stops the node
             on_fault(error)
+
+    def clear_doubt(self) -> None:
+        """The log is whole again, perhaps in a new history. Under the replica's lock."""
+        data = self._data
+        if data.snapshots.delete_foreign(data.journal, data.journal.last_index):
+            data.snapshots.has_damage = True  # so that followers are offered a new one
+        clear_doubt(data.meta)
 
     def close(self) -> None:
         """Wait for a repair that is under way; the links must have stopped."""

@@ -18,6 +18,7 @@ from exchange.config.node_config import (
     NodeConfig,
     OuchConfig,
     RetentionConfig,
+    ScrubConfig,
     SnapshotConfig,
     TlsConfig,
     check_config,
@@ -75,6 +76,9 @@ connections = 9
 busy_poll_us = 8
 [clock]
 source = "ptp"
+[scrub]
+pause_s = 60
+
 [snapshots]
 every_commands = 5
 keep = 2
@@ -102,6 +106,7 @@ def test_every_setting_arrives(tmp_path: Path) -> None:
         codec="python",
         order_path="python",
         link_listen="10.0.0.1:7301",
+        scrub=ScrubConfig(pause_s=60),
         durability="metasync_off",
         log_map_bytes=1_000_000,
         index_map_bytes=2_000_000,
