@@ -17,7 +17,7 @@ first, and the last primary wins a tie. The rest are staggered by node order, wi
 
 from __future__ import annotations
 
-from replication.identity import DATA, PROMOTED
+from replication.identity import DATA, DR, PROMOTED
 from replication.protocol.follower import Follower
 from replication.protocol.leaderless import PATIENCE, why_nobody_leads
 from replication.protocol.messages import TransferOffer, TransferRefused
@@ -161,11 +161,26 @@ class Takeover:
         state = self._state
         if not state.register.version and self.recovery.knows_of_a_loss:
             return f"no leader: the register is new, and {why_unproven(state.tail.last_index)}"
+        if not state.register.version and self._lacks_commits_of_dr:
+            return (
+                "no leader: the dr node has the longest log: `exctl dr promote` continues with it"
+            )
         may_recover = state.register_healthy and state.is_in_sync and not state.is_clock_wrong
         if state.doubt and may_recover and (obstacle := self.recovery.obstacle()):
             doubt = f"the log here may have lost entries after {state.doubt.after}"
             return f"no leader: {doubt}, and {obstacle}"
         return why_nobody_leads(state)
+
+    # A new register does not wait for DR before a promotion, but heeds one that has spoken.
+    @property
+    def _lacks_commits_of_dr(self) -> bool:
+        state = self._state
+        hellos = [link.hello for link in state.links.values() if link.hello]
+        longest = max(
+            [state.tail.last_index, *(one.last_index for one in hellos if one.kind == DATA)]
+        )
+        committed = (one.committed for one in hellos if one.kind == DR)
+        return state.me.generation == 1 and max(committed, default=0) > longest
 
     # A restored directory keeps its incarnation, so being listed in sync is not enough.
     @property
@@ -262,5 +277,7 @@ class Takeover:
             promised = max(promised, link.hello.promised)
         recovery = self.recovery
         recovery.on_tick()
+        if self._lacks_commits_of_dr:
+            return
         if all(map(recovery.has_heard, state.heard_first())) and not recovery.knows_of_a_loss:
             self._try({state.me.name: state.me.incarnation}, {}, promised)

@@ -102,14 +102,23 @@ def _take_wal(log: DamagedLog, path: Path) -> None:
         add_doubt(log.meta, TailDoubt(log.last_index, is_unbounded=not is_torn))
 
 
-# Each record has its own checksum. Two versions of one entry mean that one of them was truncated.
+# Each record has its own checksum. But releases up to 0.4.0 left truncated records in the file, so
+# none is taken that has a second version, or that lies before one which the chain refutes.
 def _from_damaged_frames(log: DamagedLog, path: Path) -> Iterator[tuple[int, bytes]]:
     content = path.read_bytes() if path.exists() else b""
-    for index in range(max(log.base[0], log.last_index - 2 * LAP_ENTRIES) + 1, log.last_index):
-        if not log.sound_record(index):
+    oldest = max(log.base[0], log.last_index - 2 * LAP_ENTRIES)
+    after, is_refuted = None, False
+    for index in range(log.last_index, oldest, -1):
+        if record := log.sound_record(index):
+            is_refuted = False
+        elif not is_refuted and index < log.last_index:
             found = {one for one in find_records(content, index) if decoded(log.env, index, one)}
-            if len(found) == 1:
-                yield index, found.pop()
+            stored = found.pop() if len(found) == 1 else b""
+            record = decoded(log.env, index, stored)
+            is_refuted = bool(record and after and not after.follows(record.digest))
+            if record and not is_refuted:
+                yield index, stored
+        after = record
 
 
 def _renew_wal(path: Path) -> None:

@@ -141,3 +141,15 @@ def test_a_new_register_waits_while_a_shorter_copy_knows_of_a_loss():
     lab.run(3_000)
     assert lab.primary().entries() == entries
     assert lab.register.epoch > PROMOTION_EPOCHS
+
+
+def test_a_new_register_does_not_pass_over_commits_that_the_dr_node_has():
+    lab = Lab("a", "b", dr=("d",)).settle()
+    lab.write(10)
+    lab.run(200)
+    lab.kill("a"), lab.kill("b")
+    lab.register = RegisterValue("c1")
+    for name in "ab":
+        lose_tail(lab[name], TailDoubt(9))
+        lab.restart(name)
+    assert "exctl dr promote" in why_not(lab, "a")
