@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from chaos.faults.fault import Bent, Broken, Fault, nothing
+from chaos.faults.fault import Bent, Broken, Fault
 from chaos.rig.site import LAYOUTS, loopback
 from chaos.runs.cluster_run import CLIENT_S, ClusterRun, ClusterSummary
+from exchange.engine.build import AUTO, build_engine
 
 ROUND_S, LOOK_S = 60.0, 0.5
 
@@ -37,9 +39,15 @@ class _RegisterWatch:
                 self._roles, self._version = roles, now.version
 
 
+async def _freeze_history(_: Bent) -> None:
+    """Keep earlier rounds from the collector, whose pauses would grow until clients time out."""
+    gc.collect()
+    gc.freeze()
+
+
 def rounds(count: int, round_s: float = ROUND_S) -> list[Fault]:
     """So many rounds of full load."""
-    return [Fault("calm", _RegisterWatch(round_s).watch, nothing)] * count
+    return [Fault("calm", _RegisterWatch(round_s).watch, _freeze_history)] * count
 
 
 def run(
@@ -48,4 +56,6 @@ def run(
     """Run to the end, or to the first violation."""
     kinds, mode = LAYOUTS[layout]
     site = loopback(directory, relayed=False, kinds=kinds)
-    return asyncio.run(ClusterRun(directory, seed, tell, site=site, on_single_copy=mode).run(steps))
+    engine = build_engine(AUTO)  # the reference engine would add half the run's length
+    made = ClusterRun(directory, seed, tell, site=site, on_single_copy=mode, engine=engine)
+    return asyncio.run(made.run(steps))

@@ -37,6 +37,7 @@ from chaos.rig.site import Site
 from exchange.client import AsyncClient, ClientError
 from exchange.client.messages import GetDigestResponse
 from exchange.config.address import is_loopback
+from exchange.engine.port import Engine
 
 TABLES = {"snapshots": {"every_commands": 2000, "keep": 2}}
 PRUNING = {"snapshots": {"every_commands": 300, "keep": 1}, "retention": {"bytes": 400_000}}
@@ -116,6 +117,7 @@ class ClusterRun:
         grpc_only: no OUCH and no metrics, for nodes of release 0.1.0.
         on_single_copy: as ClusterConfig has it.
         settle: runs in each round once the cluster is whole, before its files are read.
+        engine: replays the log, as Checker takes it.
 
     Attributes:
         summary: what was done so far.
@@ -134,22 +136,24 @@ class ClusterRun:
         grpc_only: bool = False,
         on_single_copy: str = "continue",
         settle: Step = nothing,
+        engine: Engine | None = None,
     ) -> None:
         self.summary = ClusterSummary(seed)
         self._chance = random.Random(seed)
         self._tell, self._settle = tell, settle
         self._history = History()
-        self._checker = Checker()
+        self._checker = Checker(engine)
         self._checked = 0
-        self._read: list[bytes] | None = [] if RETENTION in needs else None
+        self._replayed: list[bytes] = []
+        self._is_pruned = RETENTION in needs
         self._cluster = Cluster(
             directory,
-            TABLES if self._read is None else PRUNING,
+            PRUNING if self._is_pruned else TABLES,
             relayed=NETWORK in needs,
             site=site,
             shimmed=SHIM in needs,
             on_single_copy=on_single_copy,
-            serve=serve if self._read is None else PRUNED_NODE,
+            serve=PRUNED_NODE if self._is_pruned else serve,
         )
         endpoints, access = self._cluster.endpoints, self._cluster.access
         self.probe = Probe(endpoints, PROBE, SYMBOLS[0], self._history, access=access)
@@ -182,7 +186,7 @@ class ClusterRun:
             finally:
                 await self._cluster.close()
         self.summary.seconds = time.monotonic() - began
-        self._collect(self._checker)
+        self.summary.violations += self._checker.violations
         kinds = Counter(violation.invariant for violation in self.summary.violations)
         self.summary.lost, self.summary.duplicated = kinds["I1"], kinds["I2"]
         return self.summary
@@ -371,8 +375,7 @@ class ClusterRun:
 
     def _take_entries(self, data_dirs: Sequence[Path], last: int) -> None:
         found = entries_of(data_dirs, self._checker.log_index + 1, last)
-        if self._read is not None:
-            self._read += found
+        self._replayed += found
         self._checker.replay(found)
 
     # All clients are done: nothing moves any more but timers.
@@ -380,33 +383,29 @@ class ClusterRun:
         view = await self._cluster.wait_whole()
         await self._compare(view, self._history.acknowledged_count)
         await self._compare_logs()
-        fresh = Checker()
-        log = await asyncio.to_thread(
-            entries_of, self._data_dirs(view), 1, self._checker.log_index, self._read or ()
-        )
-        await asyncio.to_thread(fresh.replay, log)
+        checker, log = self._checker, self._replayed
+        await asyncio.to_thread(self._compare_with_replayed, self._data_dirs(view))
         for name in self._cluster.log_names:
             cut = await asyncio.to_thread(quarantined, self._cluster.processes[name].data_dir)
-            fresh.check_cut(name, cut, log)
+            checker.check_cut(name, cut, log)
             self.summary.cut_entries += len(cut)
-        fresh.check_acknowledged(self._history.since(0))
+        checker.check_acknowledged(self._history.since(0))
         open_states = (State.SENT, State.UNKNOWN, State.REFUSED)
-        fresh.check_unresolved(self._history.in_state(*open_states))
-        fresh.compare_positions()
+        checker.check_unresolved(self._history.in_state(*open_states))
+        checker.compare_positions()
         for follower in self._followers:
-            expected = fresh.executions(follower.member, follower.start_seq)
+            expected = checker.executions(follower.member, follower.start_seq)
             await follower.reached(len(expected), EXECUTIONS_S)
-            fresh.check_executions(follower.member, follower.facts)
-        self._check_ouch(fresh)
-        self._collect(fresh)
-        self.summary.entries = fresh.log_index
+            checker.check_executions(follower.member, follower.facts)
+        self._check_ouch(checker)
+        self.summary.entries = checker.log_index
         self.summary.acknowledged = self._history.acknowledged_count
         self.summary.resent = sum(command.attempts > 1 for command in self._history)
 
     def _check_ouch(self, checker: Checker) -> None:
         for name, trader in self._ouch.items():
             received, logged = trader.received, checker.executions(name, 1)
-            for invariant, text in check_stream(received, logged, is_pruned=self._read is not None):
+            for invariant, text in check_stream(received, logged, is_pruned=self._is_pruned):
                 checker.found(invariant, f"{name}: {text}")
             self.summary.ouch_messages += sum(map(len, received.runs))
             self.summary.ouch_resumed += trader.logins - len(received.runs)
@@ -426,9 +425,13 @@ class ClusterRun:
         if len(set(found.values())) > 1:
             self._checker.found("I7", f"the logs differ at or below entry {common}: {found}")
 
-    def _collect(self, checker: Checker) -> None:
-        known = set(self.summary.violations)
-        self.summary.violations += [one for one in checker.violations if one not in known]
+    # The rounds' replay stands for the final log only if no entry has changed since.
+    def _compare_with_replayed(self, data_dirs: Sequence[Path]) -> None:
+        replayed = self._replayed
+        log = entries_of(data_dirs, 1, len(replayed), replayed if self._is_pruned else ())
+        for index, (now, before) in enumerate(zip(log, replayed, strict=True), 1):
+            if now != before:
+                self._checker.found("I7", f"entry {index} has changed since it was committed")
 
 
 def draw(seed: int, count: int, names: Sequence[str]) -> list[Fault]:
