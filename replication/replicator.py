@@ -294,6 +294,12 @@ class Replicator(GuardedReplica):
         """Report this node's measurements (rules 16 and 17). Never blocks: a tick takes them."""
         self._vitals.append(vitals)
 
+    def ask_restart(self, *, is_needed: bool) -> bool:
+        """As `Replica.ask_restart`; returns whether to restart now."""
+        self._step(partial(self._replica.ask_restart, is_needed=is_needed))
+        with self._lock:
+            return self._replica.may_restart
+
     def set_plan(self, plan: ClusterPlan) -> None:
         """Work with a changed node list."""
         self._step(lambda now_ns: self._replica.on_plan(now_ns, plan))

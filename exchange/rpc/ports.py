@@ -65,6 +65,7 @@ class NodeStatus(NamedTuple):
     order_path_reason: str = ""
     disk_days_left: float = math.inf
     backup_s: int = 0
+    scrubbed_s: int = 0
 
 
 class EventRange(NamedTuple):

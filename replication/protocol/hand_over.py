@@ -26,15 +26,17 @@ class Trouble(IntEnum):
     """Why a node should not lead, from the least to the worst."""
 
     NONE = 0
-    SLOW = 1
-    CLOCK = 2
-    FULL = 3
-    UNREACHED = 4
-    REGISTER = 5
-    STALLED = 6
+    REPAIR = 1
+    SLOW = 2
+    CLOCK = 3
+    FULL = 4
+    UNREACHED = 5
+    REGISTER = 6
+    STALLED = 7
 
 
 PATIENCE_NS: Final = {
+    Trouble.REPAIR: 1_000 * MS,
     Trouble.SLOW: 250 * MS,  # its measurement already spans two seconds
     Trouble.CLOCK: 3_000 * MS,  # voters that follow the same step do so a moment apart
     Trouble.FULL: 1_500 * MS,
@@ -44,6 +46,7 @@ PATIENCE_NS: Final = {
 """How long a trouble, and a standby's advantage, must last; `Timing.shrink` for the register."""
 
 REASONS: Final = {
+    Trouble.REPAIR: "this node needs a restart to repair its data",
     Trouble.SLOW: "this node's disk is much slower than another's",
     Trouble.CLOCK: "the other voters contradict this node's clock",
     Trouble.FULL: "this node's disk is nearly full",
@@ -110,6 +113,7 @@ class HandOver:
     def _lasting_trouble(self) -> Trouble:
         state, own, reports = self._state, self._health.own, self._health.reports().values()
         found = {
+            Trouble.REPAIR: self._health.needs_restart and self._are_others_whole(),
             Trouble.SLOW: any(
                 is_much_slower(own.least_flush_ns, one.usual_flush_ns) for one in reports
             ),
@@ -127,6 +131,12 @@ class HandOver:
         )
         return max(lasting, default=Trouble.NONE)
 
+    # Followers restart first: the next primary would not know whom this one has let go.
+    def _are_others_whole(self) -> bool:
+        register = self._state.register
+        absent = set(self._state.plan.data_nodes()) - {*register.in_sync, *register.fenced}
+        return not (absent or self._health.restart_requests)
+
     # What a standby would suffer from as primary, compared with this node's own trouble.
     def _trouble_of(self, name: str, mine: Trouble) -> Trouble:
         own, reports = self._health.own, self._health.reports()
@@ -143,7 +153,8 @@ class HandOver:
             return Trouble.FULL
         is_quicker = is_much_slower(own.least_flush_ns, report.usual_flush_ns)
         is_slow = name in self._health.slow or (mine is Trouble.SLOW and not is_quicker)
-        return Trouble.SLOW if is_slow else Trouble.NONE
+        otherwise = Trouble.REPAIR if report.needs_restart else Trouble.NONE
+        return Trouble.SLOW if is_slow else otherwise
 
     def _switch(self, trouble: Trouble) -> str:
         health, now_ns = self._health, self._state.now_ns

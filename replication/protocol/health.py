@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from replication.identity import DATA
+from replication.identity import DATA, REPLICA
 from replication.protocol.messages import Health
 from replication.protocol.node_state import NodeState
 from replication.protocol.timing import MS
 
 REPORT_NS: Final = 250 * MS
 REPORT_LASTS_NS: Final = 2_000 * MS
+PERMIT_LASTS_NS: Final = 2 * REPORT_NS
 
 SLOW_NS: Final = 50 * MS
 SLOW_FACTOR: Final = 4
@@ -51,19 +52,6 @@ def is_much_slower(least_ns: int, others_usual_ns: int) -> bool:
     return others_usual_ns > 0 and least_ns > max(SLOW_NS, SLOW_FACTOR * others_usual_ns)
 
 
-def report_of(state: NodeState, vitals: Vitals, rest_until_ns: int) -> Health:
-    """This node's report to its primary."""
-    is_clock_good = not (state.is_clock_wrong or state.is_clock_unchecked)
-    return Health(
-        least_flush_ns=vitals.least_flush_ns,
-        usual_flush_ns=vitals.usual_flush_ns,
-        has_room=vitals.has_room,
-        hears_gateways=vitals.hears_gateways,
-        may_lead=state.register_healthy and is_clock_good,
-        rest_ns=max(rest_until_ns - state.now_ns, 0),
-    )
-
-
 class HealthWatch:
     """This node's vitals and, on a primary, its peers' reports. It outlives a leadership.
 
@@ -71,6 +59,8 @@ class HealthWatch:
         slow: the peers whose disks are much slower, and when each was last seen so.
         rest_until_ns: until when the cluster's rate limit forbids a planned hand-over.
         rest_ns: the length of the last rest that this node began.
+        needs_restart: whether this node asks for a restart, to repair its data.
+        restart_requests: the peers that do. A request lasts until it is withdrawn or the link ends.
     """
 
     def __init__(self, state: NodeState) -> None:
@@ -78,6 +68,9 @@ class HealthWatch:
         self.own = Vitals()
         self.slow: dict[str, int] = {}
         self.rest_until_ns = self.rest_ns = 0
+        self.needs_restart = False
+        self.restart_requests: set[str] = set()
+        self._permitted_until_ns = 0
         self._reports: dict[str, tuple[int, Health]] = {}
 
     def on_vitals(self, vitals: Vitals) -> None:
@@ -88,13 +81,52 @@ class HealthWatch:
             state.alarm("SLOW_DISK", text)
         elif vitals.usual_flush_ns <= ALARM_NS:
             state.alarm("SLOW_DISK", "")
-        if state.me.kind == DATA and state.understands(state.primary, Health):
-            state.send(state.primary, report_of(state, vitals, self.rest_until_ns))
+        if state.me.kind == DATA:
+            self._report()
+
+    def ask_restart(self, *, is_needed: bool) -> None:
+        """Make, repeat or withdraw this node's request."""
+        self.needs_restart = is_needed
+        if not is_needed:
+            self._permitted_until_ns = 0
+        if self._state.me.kind != REPLICA:
+            self._report()
+
+    def on_may_restart(self) -> None:
+        """The primary permits it, and repeats that for as long as it holds."""
+        if self.needs_restart:
+            self._permitted_until_ns = self._state.now_ns + PERMIT_LASTS_NS
+
+    @property
+    def may_restart(self) -> bool:
+        """Whether to restart now. No commit ever waits for a read replica."""
+        is_permitted = self._state.now_ns < self._permitted_until_ns
+        return self.needs_restart and (is_permitted or self._state.me.kind == REPLICA)
+
+    def _report(self) -> None:
+        state, own = self._state, self.own
+        if not state.understands(state.primary, Health):
+            return
+        is_clock_good = not (state.is_clock_wrong or state.is_clock_unchecked)
+        report = Health(
+            least_flush_ns=own.least_flush_ns,
+            usual_flush_ns=own.usual_flush_ns,
+            has_room=own.has_room,
+            hears_gateways=own.hears_gateways,
+            may_lead=state.register_healthy and is_clock_good,
+            rest_ns=max(self.rest_until_ns - state.now_ns, 0),
+            needs_restart=self.needs_restart,
+        )
+        state.send(state.primary, report)
 
     def on_report(self, name: str, report: Health) -> None:
         """As primary: take a peer's report, and judge its disk."""
         state = self._state
         self._reports[name] = state.now_ns, report
+        if report.needs_restart:
+            self.restart_requests.add(name)
+        else:
+            self.restart_requests.discard(name)
         if report.rest_ns:
             self.rest_until_ns = max(self.rest_until_ns, state.now_ns + report.rest_ns)
         if not report.usual_flush_ns:
@@ -124,3 +156,4 @@ class HealthWatch:
         """The leadership is over."""
         self._reports.clear()
         self.slow.clear()
+        self.restart_requests.clear()

@@ -3,6 +3,7 @@
 - Rule 2: a member counts until the register commits its removal. A joiner must hold every committed
   entry and counts from the proposal on.
 - Rule 17: a member with a much slower disk stays out while two quicker copies are in sync.
+- A member that is to restart for a repair leaves first (`restarts.py`).
 - If a follower has promised a higher epoch, the primary raises its own within the same leadership.
 - Rule 3: the commit index is recorded periodically, which exposes a log restored from an old copy
   even when no other node is left.
@@ -19,6 +20,7 @@ from replication.protocol.effects import Membership as MembershipChanged
 from replication.protocol.node_state import NodeState
 from replication.protocol.primary import Primary
 from replication.protocol.progress import Progress, Stage
+from replication.protocol.restarts import Restarts
 from replication.register import RegisterValue
 
 SINGLE_COPY_MODES = ("continue", "pause", "spare")
@@ -32,6 +34,7 @@ class Membership:
     def __init__(self, state: NodeState, primary: Primary) -> None:
         self._state = state
         self._primary = primary
+        self._restarts = Restarts(state, primary)
         self._noted_ns = state.now_ns  # when the register last learned what is committed
         self.pause = ""  # why commits wait for another copy; "" = not paused
 
@@ -42,6 +45,7 @@ class Membership:
         """
         state = self._state
         if state.change.pending is None and state.register_healthy and not is_offered:
+            self._restarts.on_tick(one_is_enough=self._one_is_enough())
             self._next()
         self._alarms()
 
@@ -88,6 +92,15 @@ class Membership:
             self._propose(f"{slow} left: its disk is slow", in_sync)
         elif primary.needs_confirmation or self._is_note_due:
             state.propose(COMMIT_NOTE)
+        elif self._restarts.chosen in in_sync:
+            self._release(self._restarts.chosen, in_sync)
+
+    def _release(self, name: str, in_sync: dict[str, int]) -> None:
+        del in_sync[name]
+        if len(in_sync) > 1 or self._one_is_enough():
+            self._propose(f"{name} left: it restarts for a repair", in_sync)
+        else:
+            self._bring_spare(in_sync)
 
     @property
     def _is_note_due(self) -> bool:
@@ -106,6 +119,7 @@ class Membership:
             and state.register.in_sync.get(peer.name) != peer.hello.incarnation
             and not self._primary.is_answerless(peer)
             and not self._primary.is_too_slow(peer.name)
+            and peer.name != self._restarts.chosen
         )
 
     def _expand(self, in_sync: Mapping[str, int], joiner: Progress) -> None:
@@ -130,7 +144,7 @@ class Membership:
         for peer in self._primary.peers.values():
             if peer.kind != DR or peer.name in state.register.fenced:
                 continue
-            if peer.name in left or peer.stage is not Stage.STREAMING:
+            if peer.name in {*left, self._restarts.chosen} or peer.stage is not Stage.STREAMING:
                 continue
             peer.takes_all = True
             if peer.match >= self._primary.must_hold and not self._primary.is_answerless(peer):

@@ -246,11 +246,12 @@ class TransferRefused(Message, frozen=True, tag=15):
 
 
 class Health(Message, frozen=True, tag=16):
-    """F. How well a data node could serve; `health.Vitals` explains the first four fields.
+    """F. How well a node could serve; `health.Vitals` explains the first four fields.
 
     Attributes:
         may_lead: its clock and its view of the register would let it accept an offer.
         rest_ns: what is left of the rest after the last hand-over that it knows of.
+        needs_restart: for a repair; it waits for MayRestart.
     """
 
     least_flush_ns: int
@@ -259,6 +260,11 @@ class Health(Message, frozen=True, tag=16):
     hears_gateways: bool
     may_lead: bool
     rest_ns: int
+    needs_restart: bool = False
+
+
+class MayRestart(Message, frozen=True, tag=17):
+    """P. Commits do not wait for the receiver, and will not while it asks for a restart."""
 
 
 class Fetch(Message, frozen=True, tag=20):
@@ -304,6 +310,7 @@ class Fetched(Message, frozen=True, tag=21):
 
 SINCE_RELEASE: Final[dict[type[Message], tuple[int, int]]] = {
     Health: (0, 5),
+    MayRestart: (0, 5),
     Fetch: (0, 5),
     Fetched: (0, 5),
 }
@@ -326,6 +333,7 @@ Body = (
     | TransferOffer
     | TransferRefused
     | Health
+    | MayRestart
     | Fetch
     | Fetched
 )
@@ -339,6 +347,7 @@ FROM_PRIMARY = (
     SnapshotOffer,
     SnapshotChunk,
     TransferOffer,
+    MayRestart,
 )
 """Messages that only a primary sends; a receiver checks the epoch of each."""
 

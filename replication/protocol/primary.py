@@ -230,6 +230,7 @@ class Primary:
     def on_link_down(self, name: str) -> None:
         """Discard the follower's stream state. It stays in the in-sync set."""
         self.peers.pop(name, None)
+        self._health.restart_requests.discard(name)
 
     def on_tick(self, *, write_waits: bool) -> None:
         """Send heartbeats, retry timed-out sync steps, and notice if the disk has stalled.
@@ -280,6 +281,11 @@ class Primary:
             for name in self.counted()
             if name in self.peers and not self.is_answerless(self.peers[name])
         }
+
+    def needing_restart(self) -> list[str]:
+        """The followers that ask for a restart; first those outside the in-sync set."""
+        in_sync = self._state.register.in_sync
+        return sorted(self._health.restart_requests, key=lambda name: (name in in_sync, name))
 
     def is_too_slow(self, name: str) -> bool:
         """Whether a peer belongs outside the in-sync set: it is slow, and another member is not."""

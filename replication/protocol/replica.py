@@ -260,6 +260,17 @@ class Replica:
         self._roles.health.on_vitals(vitals)
         return self._effects()
 
+    def ask_restart(self, now_ns: int, *, is_needed: bool) -> list[Effect]:
+        """Ask for a restart to repair this node, or stop asking. Repeat until `may_restart`."""
+        self._beside_grant(now_ns)
+        self._roles.health.ask_restart(is_needed=is_needed)
+        return self._effects()
+
+    @property
+    def may_restart(self) -> bool:
+        """Whether the cluster can spare this node for the restart that it asks for."""
+        return self._roles.primary is None and self._roles.health.may_restart
+
     def on_cas_result(self, now_ns: int, token: int, outcome: CasOutcome) -> list[Effect]:
         """The answer to a CompareAndSet. LOST and UNKNOWN settle with the next value seen."""
         state = self._at(now_ns)

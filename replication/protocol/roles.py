@@ -281,6 +281,8 @@ class Roles:
                 self.intake.on_chunk(body)
             case m.DigestVerdict():
                 self.digests.on_verdict(body)
+            case m.MayRestart():
+                self.health.on_may_restart()
             case m.TransferOffer():
                 if not self.intake.is_installing:
                     self.takeover.on_offer(body)

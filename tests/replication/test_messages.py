@@ -33,6 +33,7 @@ BODIES: list[m.Body] = [
     m.Fetched(FETCH, [b"entry"], bytes(16), None, 4, bytes(16), 3, TailDoubt(4), 2, 5),
     m.TransferRefused("no"),
     m.Health(1, 2, True, False, True, 0),
+    m.MayRestart(),
 ]
 
 

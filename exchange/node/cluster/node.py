@@ -241,7 +241,9 @@ class ClusterNode:
 
     def _start_repair(self, data: DataDirectory, replicator: Replicator, host: MarketHost) -> None:
         self._repair_links = links = self.links_endpoint.links(REPAIR_PURPOSE, self._log_peers())
-        self._repair = PeerRepair(data, replicator, links, host.scrub, self.restart)
+        self._repair = PeerRepair(
+            data, replicator, links, host.scrub, self.restart, voters=self._register_links
+        )
         replicator.clear_doubt = self._repair.clear_doubt
         links.start(self._repair.link)
         self._repairing = self._loop.create_task(self._repair.run(self._on_fault), name="repair")

@@ -43,6 +43,7 @@ class Scrub:
         finished_s: when the last whole pass ended, in Unix time; 0 before the first.
         needs_restart: damage that only the next start can repair; "" if there is none.
         segments: the damaged archive and quarantine files, the newest first.
+        wants_snapshot: set it, from any thread, to have one taken although none is damaged.
     """
 
     def __init__(
@@ -57,6 +58,7 @@ class Scrub:
         self.finished_s = 0.0
         self.needs_restart = ""
         self.segments: list[str] = []
+        self.wants_snapshot = False
 
     async def run(self, on_fault: Callable[[BaseException], None]) -> None:
         """Look for damage until cancelled."""
@@ -94,6 +96,10 @@ class Scrub:
             is_exposed = (
                 lasting and snapshots.newest_index <= max(lasting) < journal.committed_index
             )
+            if self.wants_snapshot:
+                self.wants_snapshot = False  # first, so that a request made meanwhile stays
+                if not await self._renew_snapshot():
+                    self.wants_snapshot = True
             if (snapshots.has_damage or is_exposed) and await self._renew_snapshot():
                 if snapshots.has_damage:
                     record_repair(self._data.path, "a damaged snapshot was replaced")

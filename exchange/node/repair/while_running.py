@@ -7,18 +7,17 @@ import logging
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
+from exchange.cancellation import TaskGroup
 from exchange.node.repair.history import record_repair
 from exchange.node.repair.restart import may_restart
 from exchange.node.repair.scrub import Scrub
 from replication.links.port import Links
-from replication.log_view import PRIMARY, STANDBY
-from replication.register import OutcomeUnknown
+from replication.log_view import PRIMARY
 from replication.repair.copies import Have, Want, answer, repair_from
 from replication.repair.link import RepairLink
 from replication.repair.segments import WholeLog, repair_segment
@@ -33,8 +32,26 @@ LOOK_PERIOD_S: Final = 0.25
 PATIENCE_S: Final = 3.0
 """After this, a follower that needs a damaged entry gets a snapshot instead."""
 
-TRANSFER_PAUSE_S: Final = 30.0
+FETCH_PAUSE_MAX_S: Final = 30.0
 SEGMENT_PAUSE_S: Final = 60.0
+
+
+class FetchBackoff:
+    """Doubles the pause between requests, until the damage or the linked peers change."""
+
+    def __init__(self) -> None:
+        self._asked: tuple[set[int], set[str]] = set(), set()
+        self._pause_s = self._due_s = 0.0
+
+    def take_turn(self, now_s: float, damaged: set[int], peers: set[str]) -> bool:
+        """Whether to ask now."""
+        if (damaged, peers) != self._asked:
+            self._asked, self._pause_s, self._due_s = (damaged, peers), LOOK_PERIOD_S, now_s
+        if not damaged or now_s < self._due_s:
+            return False
+        self._due_s = now_s + self._pause_s
+        self._pause_s = min(2 * self._pause_s, FETCH_PAUSE_MAX_S)
+        return True
 
 
 class PeerRepair:
@@ -42,6 +59,7 @@ class PeerRepair:
 
     Args:
         restart: asks for an orderly restart of the node; None if it cannot restart itself.
+        voters: the links to the other voters; None if this node has no vote.
     """
 
     def __init__(
@@ -51,25 +69,32 @@ class PeerRepair:
         links: Links,
         scrub: Scrub,
         restart: Callable[[], None] | None,
+        *,
+        voters: Links | None,
     ) -> None:
         self._data, self._replicator, self._scrub, self._restart = data, replicator, scrub, restart
         self.link = RepairLink(links, self._serve)
         self._whole_log = WholeLog(data)
-        self._transfer_s = self._segments_s = 0.0
+        self._links, self._voters = links, voters
+        self._backoff = FetchBackoff()
+        self._segments_s = 0.0
         self._worker = ThreadPoolExecutor(1, "repair")
 
     async def run(self, on_fault: Callable[[BaseException], None]) -> None:
         """Repair what reads and the scrub find, until cancelled."""
         try:
-            await self._repair_on()
-        except Exception as error:  # outermost: a failed write stops the node
-            on_fault(error)
+            async with TaskGroup() as group:
+                group.create_task(self._repair_on())
+                if self._restart:
+                    group.create_task(self._restart_when_permitted(self._restart))
+        except ExceptionGroup as errors:  # outermost: a failed write stops the node
+            on_fault(errors.exceptions[0])
 
     def clear_doubt(self) -> None:
         """The log is whole again, perhaps in a new history. Under the replica's lock."""
         data = self._data
         if data.snapshots.delete_foreign(data.journal, data.journal.last_index):
-            data.snapshots.has_damage = True  # so that followers are offered a new one
+            self._scrub.wants_snapshot = True  # so that followers are offered a new one
         clear_doubt(data.meta)
 
     def close(self) -> None:
@@ -80,7 +105,8 @@ class PeerRepair:
         journal, whole_s = self._data.journal, time.monotonic()
         while True:
             await asyncio.sleep(LOOK_PERIOD_S)
-            if journal.damaged and (
+            linked = {name for name, one in self._links.peers().items() if one.connected}
+            if self._backoff.take_turn(time.monotonic(), journal.damaged.copy(), linked) and (
                 count := await asyncio.wrap_future(self._worker.submit(self._fetch))
             ):
                 record_repair(self._data.path, f"entries repaired from peers: {count}")
@@ -91,8 +117,6 @@ class PeerRepair:
             if time.monotonic() > self._segments_s:
                 await self._repair_segments()
                 self._segments_s = time.monotonic() + SEGMENT_PAUSE_S
-            if self._scrub.needs_restart and self._restart and may_restart():
-                await self._restart_if_spared(self._restart)
 
     async def _repair_segments(self) -> None:
         self._whole_log.forget()
@@ -125,16 +149,17 @@ class PeerRepair:
         leads = status.role.role == PRIMARY and status.register_healthy and is_whole
         return replace(have, leads=status.register.generation if leads else 0)
 
-    # A primary hands over first. A follower waits while commits would pause without it.
-    async def _restart_if_spared(self, restart: Callable[[], None]) -> None:
-        status = await asyncio.to_thread(self._replicator.status)
-        others = [peer for peer in status.peers if peer.in_sync and peer.linked]
-        is_counted = status.role.role in {PRIMARY, STANDBY}
-        if is_counted and len(others) < (1 if status.register.on_single_copy == "continue" else 2):
-            return
-        if status.role.role != PRIMARY:
-            restart()
-        elif time.monotonic() > self._transfer_s:
-            self._transfer_s = time.monotonic() + TRANSFER_PAUSE_S
-            with suppress(OutcomeUnknown):  # the next look shows who leads
-                await asyncio.wrap_future(self._replicator.ask("transfer", others[0].name))
+    async def _restart_when_permitted(self, restart: Callable[[], None]) -> None:
+        is_needed = is_permitted = False
+        while not is_permitted:
+            await asyncio.sleep(LOOK_PERIOD_S)
+            was_needed = is_needed
+            is_needed = bool(self._scrub.needs_restart) and may_restart() and self._has_all_voters()
+            if is_needed or was_needed:
+                ask = self._replicator.ask_restart
+                is_permitted = await asyncio.to_thread(ask, is_needed=is_needed)
+        restart()
+
+    # With another voter away, a restart could cost the register its majority.
+    def _has_all_voters(self) -> bool:
+        return not self._voters or all(one.connected for one in self._voters.peers().values())
