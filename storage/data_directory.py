@@ -4,7 +4,7 @@ Checks the directory's identity, locks it and opens its stores.
 
     DIR/LOCKSTEP       marker: format version, cluster id (storage.marker)
     DIR/lock           pid and flock of the process that has it open (storage.lock)
-    DIR/log/           LMDB environment: databases log, meta; commit-mark
+    DIR/log/           LMDB environment: databases log, meta; commit-mark, wal, wal-sectors
     DIR/index/         LMDB environment: databases snapshots, snapshot_chunks, events,
                        event_index; commit-mark
     DIR/quarantine/    removed tails of the log (storage.segment)

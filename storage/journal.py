@@ -20,8 +20,8 @@ Invariants
     - what is noted as committed is never removed from the end.
 
 Threads: only the writer thread may call `append`, `truncate_suffix`, `delete_prefix`, `begin_after`
-and `close`; any thread may read. The checkpoint thread only writes to LMDB. The writer collects its
-result before reusing that half of the WAL; a disk fault fails the next append. While the writer
+and `close`; any thread may read. The checkpoint thread never writes the WAL. The writer collects
+its result before reusing that half of the WAL; a disk fault fails the next append. While the writer
 lends the WAL to the native loop, any one thread at a time may `adopt` what that has written.
 """
 
@@ -129,8 +129,9 @@ class LmdbJournal(LogTable):
             self._settle(records, digest, committed)
             return
         if self._in_lap + len(records) > LAP_ENTRIES or not self._log.has_room(size):
+            self._join()
+            self.on_disk(self._log.begin_anew)
             self._move()
-            self._log.begin_anew()
         self._env.refuse_after_fault()
         self.on_disk(self._log.append, encode_append(records, committed))
         self._take(records, digest, committed)
@@ -154,8 +155,10 @@ class LmdbJournal(LogTable):
         """Take records that the borrower has flushed, without I/O; True if they begin a lap."""
         lap, frames, end, records, digest, committed = written
         if is_new := lap != self._log.lap:
-            self._move()
+            self._join()
         self._log.move_to(lap, frames, end)
+        if is_new:
+            self._move()
         self._take(list(enumerate(records, self._last_index + 1)), digest, committed)
         return is_new
 
@@ -200,7 +203,7 @@ class LmdbJournal(LogTable):
         self._join()
         super().begin_after(index, chain_digest)
         self._stored, self._waiting = index, {}
-        self._log.begin_anew()
+        self._leave_checkpointed_lap()
 
     def settle(self) -> None:
         """Checkpoint all pending entries to LMDB; durable on return. Raises DiskFaultError."""
@@ -228,13 +231,15 @@ class LmdbJournal(LogTable):
             raise StorageError(f"{self._env.path} is open for reading only")
         return self._wal
 
-    # Checkpoint this lap in the background. The next lap overwrites the previous one, so that lap's
-    # checkpoint must finish first.
+    # Checkpoint the lap that has just ended in the background. Its half is reused after `_join`.
     def _move(self) -> None:
-        self._join()
-        if self._waiting:
-            self._moving = list(self._waiting.items())
-            self._moved = self._mover.submit(self._put, self._moving, self.committed_index)
+        self._moving = list(self._waiting.items())
+        self._moved = self._mover.submit(self._checkpoint, self._moving, self.committed_index)
+
+    def _checkpoint(self, records: Records, committed: int) -> None:
+        if records:
+            self._put(records, committed)
+        self.on_disk(self._log.prepare_next_lap)
 
     # Wait for the checkpoint. Concurrent readers always find an entry because of the order: commit
     # to LMDB, advance `_stored`, then remove it from `_waiting`.
@@ -242,7 +247,8 @@ class LmdbJournal(LogTable):
         if self._moved is None:
             return
         self._moved.result()
-        self._stored = self._moving[-1][0]
+        if self._moving:
+            self._stored = self._moving[-1][0]
         self._waiting = {at: one for at, one in self._waiting.items() if at > self._stored}
         self._moving, self._moved = [], None
 
@@ -257,7 +263,11 @@ class LmdbJournal(LogTable):
         self._stored, self._committed = records[-1][0], committed
         self._last_index, self._last_digest = records[-1][0], digest
         self._waiting = {}
-        self._log.begin_anew()
+        self._leave_checkpointed_lap()
+
+    def _leave_checkpointed_lap(self) -> None:
+        self.on_disk(self._log.begin_anew)
+        self.on_disk(self._log.prepare_next_lap)
 
     def _take(self, records: Records, digest: bytes, committed: int) -> None:
         self._waiting.update(records)

@@ -26,18 +26,17 @@ well as the current one. A "note" is a marker that records how many frames were 
     24      n     bytes  body
     24 + n  24           seal: u64 0, u32 12, the salt, u32 n; none up to release 0.4.0
 
-The file is filled at creation, so a flush writes no file system metadata. The filler is not zero,
-so a sector of zeros is damage. Each frame is flushed before the next is written, so only the last
-can be torn, and that one was never acknowledged.
+The file is filled at creation, so a flush writes no file system metadata. Each frame is flushed
+before the next is written, so only the last can be torn, and that one was never acknowledged.
 
-An unreadable frame is damaged, not torn, if a later frame is valid or a note counts it. The secret
-salt stops a client from crafting an order that parses as either. Releases without seals read a seal
-as a record of index 0, which they skip.
+An unreadable frame is damaged, not torn, if a later frame is valid, if a note counts it, or if all
+its sectors were written (`storage.wal_sectors`). The secret salt stops a client from crafting an
+order that parses as a frame or a note. Releases without seals read a seal as a record of index 0,
+which they skip.
 
-Each frame is written together with a trailing note that counts the frames before it. Without that
-note, the end of the log is unproven: a torn write and the loss of the last blocks look alike. When
-there is time after the flush, the note is rewritten to count the last frame too. The next frame
-overwrites the note, so that a flush writes one page; two take 50 us more.
+Each frame is written together with a trailing note that counts the frames before it, and so proves
+where the log ends. When there is time after the flush, the note is rewritten to count the last
+frame too. The next frame overwrites the note, so that a flush writes one page; two take 50 us more.
 
 A torn frame can damage only its own half, whose old contents are obsolete. This module cannot know
 whether the previous lap is still needed; the journal detects missing entries during recovery.
@@ -59,6 +58,7 @@ from storage.env import LIVE_ATTEMPTS, LIVE_PAUSE_S
 from storage.errors import RENEW, CorruptionError
 from storage.format import crc32c, crc32c_extend
 from storage.platform import flush_all, flush_data
+from storage.wal_sectors import SECTOR_BYTES, store_checksums, unwritten_sectors
 
 WAL_FILE: Final = "wal"
 HALF_BYTES: Final = 512 * 1024
@@ -69,8 +69,7 @@ _FRAME = struct.Struct("<IIQQ")
 _SEAL = struct.Struct("<QI8sI")
 _SALTED_NOTE_AT: Final = 32
 _BEGIN: Final = 64
-_FILLER: Final = b"\xa5"
-_SECTOR: Final = 512
+_FILLER: Final = b"".join(bytes([value]) * SECTOR_BYTES for value in range(1, 256))
 _CRC_BYTES: Final = 4
 _SALT_BYTES: Final = 8
 
@@ -108,13 +107,11 @@ class Inspection(NamedTuple):
         damage: what `read_wal` raises for it, if anything.
         bodies: of all valid frames of the two newest laps, in order; damage leaves gaps.
         is_end_proven: no frame was flushed after the last of these.
-        lacks_durable: a frame after the last of these was certainly flushed.
     """
 
     damage: CorruptionError | None
     bodies: list[bytes]
     is_end_proven: bool
-    lacks_durable: bool
 
 
 class _Frame(NamedTuple):
@@ -151,12 +148,11 @@ def inspect_wal(path: Path, half_bytes: int = 0) -> Inspection:
     last = max([last, *frames.values()], key=lambda frame: frame[:2])
     lacks_durable = max(_durable(content, lap.salt, half_bytes).items(), default=(0, 0)) > last[:2]
     noted_lap, _ = _read_note(content, last.end, lap.salt) or (0, 0)
-    has_no_seals = content[start : start + _BEGIN] == _plain_head(lap.number, lap.salt)
-    has_end = noted_lap == last.lap or (has_no_seals and not damage)
+    has_end = noted_lap == last.lap or (_has_plain_head(content[start:]) and not damage)
     # A newer lap could have begun only in the other half.
     is_newest = any(one.number and one.number % 2 != last.lap % 2 for one in (lap, before))
     bodies = [frame.body for frame in sorted(frames.values()) if frame.lap >= last.lap - 1]
-    return Inspection(damage, bodies, has_end and is_newest and not lacks_durable, lacks_durable)
+    return Inspection(damage, bodies, has_end and is_newest and not lacks_durable)
 
 
 def _content(path: Path) -> bytes:
@@ -178,8 +174,8 @@ def _read(path: Path, content: bytes, half_bytes: int) -> Lap:
         if lap.number > LAPS_MADE or lap.bodies:
             raise _corrupt(path, "", f"of two laps only lap {lap.number} can be read")
         return Lap(0, [], _BEGIN)  # creation of the file was interrupted
-    if _ends_in_zeros(content[lap.number % 2 * half_bytes :][:half_bytes], lap):
-        raise _corrupt(path, f"lap {lap.number}, offset {lap.end}", "its last blocks are zeroed")
+    if _is_end_damaged(path, content[lap.number % 2 * half_bytes :][:half_bytes], lap):
+        raise _corrupt(path, f"lap {lap.number}, offset {lap.end}", "its last blocks are damaged")
     if before.number != lap.number - 1:
         return lap
     if not lap.bodies:  # otherwise the journal's chain check detects gaps in the previous lap
@@ -213,14 +209,40 @@ def _check(path: Path, lap: Lap, durable: int) -> None:
         raise _corrupt(path, where, what)
 
 
-def _ends_in_zeros(half: bytes, lap: Lap) -> bool:
-    """Whether the write after the last valid frame begins or ends in a sector of zeros."""
-    if not _read_note(half, _SALTED_NOTE_AT, lap.salt) or _read_note(half, lap.end, lap.salt):
+def _is_end_damaged(path: Path, half: bytes, lap: Lap) -> bool:
+    """Whether what follows the last valid frame is neither its note nor a torn write."""
+    if _has_plain_head(half) or _ends_in_part_of_a_note(half, lap):
         return False
+    frames = len(lap.bodies)
     _, size, of_lap, number = _FRAME.unpack(half[lap.end :][: _FRAME.size].ljust(_FRAME.size))
-    is_frame = (of_lap, number) == (lap.number, len(lap.bodies) + 1)
-    edges = lap.end, lap.end + _FRAME.size + (size if is_frame else 0)  # a body may hold zeros
-    return any(half.startswith(bytes(_SECTOR), at // _SECTOR * _SECTOR) for at in edges)
+    end = lap.end + _FRAME.size + (size if (of_lap, number) == (lap.number, frames + 1) else 0)
+    note_at = half.find(_note(lap.number, frames, lap.salt), lap.end)
+    if note_at >= 0:  # the sector in which it ends was written, and the size may be damaged
+        end = min(end, (note_at + _NOTE.size - 1) // SECTOR_BYTES * SECTOR_BYTES)
+    unwritten = unwritten_sectors(path, lap.salt, lap.number, half)
+    return not any(lap.end <= at < end for at in unwritten)
+
+
+# Either part of a note shows that no frame has taken its place.
+def _ends_in_part_of_a_note(half: bytes, lap: Lap) -> bool:
+    found, frames = half[lap.end :][: _NOTE.size], len(lap.bodies)
+    crc_part = found[: min(_CRC_BYTES, _left_in_sector(lap.end))]
+    notes = (_note(lap.number, count, lap.salt) for count in (frames, max(frames - 1, 0)))
+    return any(note.startswith(crc_part) or note.endswith(found[_CRC_BYTES:]) for note in notes)
+
+
+def _has_plain_head(half: bytes) -> bool:
+    """Whether a release up to 0.4.0 wrote the lap last."""
+    return not any(half[_SALTED_NOTE_AT:_BEGIN])
+
+
+def _left_in_sector(at: int) -> int:
+    return SECTOR_BYTES - at % SECTOR_BYTES
+
+
+def _filler(start: int, end: int) -> bytes:
+    """The content of unused space. It varies, so that a zeroed or misplaced sector differs."""
+    return (_FILLER * (end // len(_FILLER) + 1))[start:end]
 
 
 def _corrupt(path: Path, where: str, what: str) -> CorruptionError:
@@ -301,10 +323,6 @@ def _seal(salt: bytes, size: int) -> bytes:
     return _SEAL.pack(0, _SALT_BYTES + 4, salt, size)
 
 
-def _plain_head(lap: int, salt: bytes) -> bytes:
-    return (_note(lap, 0) + salt).ljust(_BEGIN, b"\0")
-
-
 def _note(lap: int, frames: int, salt: bytes = b"") -> bytes:
     rest = _NOTE.pack(0, _MAGIC, lap, frames)[_CRC_BYTES:]
     return crc32c(salt + rest).to_bytes(_CRC_BYTES, "little") + rest
@@ -325,9 +343,13 @@ class WriteAheadLog:
         path: of the file; made when missing.
         found: what `read_wal` found in it; the next frame goes behind that.
         half_bytes: half the size of the file; 0 = HALF_BYTES.
+        proves_tears: if False, it keeps no sector checksums, and a torn write reads as damage.
     """
 
-    def __init__(self, path: Path, found: Lap, half_bytes: int = 0) -> None:
+    def __init__(
+        self, path: Path, found: Lap, half_bytes: int = 0, *, proves_tears: bool = True
+    ) -> None:
+        self._path, self._proves_tears, self._prepared_lap = path, proves_tears, 0
         self._half_bytes = half_bytes or HALF_BYTES
         self._lap, self._frames, self._end = found.number, len(found.bodies), found.end
         self.is_lent = False  # the other writer may be ahead, so a write here could erase a frame
@@ -335,26 +357,37 @@ class WriteAheadLog:
         self._salt = found.salt or secrets.token_bytes(_SALT_BYTES).rstrip(b"\0")
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
         try:
-            self._prepare(path, found)
+            if found.number:
+                self._rewrite()
+            else:
+                self._create()
+            self._prepare_both_laps()
         except OSError:
             self.close()
             raise
 
-    def _prepare(self, path: Path, found: Lap) -> None:
-        if not found.number:
-            self._write(0, _FILLER * (2 * self._half_bytes))
-            flush_all(self._fd)
-            fsync_directory(path.parent)
-            self._begin_empty_laps()
-        else:
-            # Rewrite and flush the recovered frames. They may be only in the page cache, if the
-            # last process died before its flush, or the flush failed and the kernel marked them
-            # clean.
-            self._replace_zeros()
-            kept = os.pread(self._fd, self._end, self._half())[_BEGIN:]
-            self._write(self._half(), self._head(), kept, self._end_note(max(self._frames - 1, 0)))
-            flush_data(self._fd)
-            self.note_durable()
+    def _create(self) -> None:
+        self._write(0, _filler(0, 2 * self._half_bytes))
+        flush_all(self._fd)
+        fsync_directory(self._path.parent)
+        self._begin_empty_laps()
+
+    # What was read may be only in the page cache, if the last process died before its flush, or the
+    # flush failed and the kernel marked it clean. The remains of a torn write prove the tear, so
+    # they are erased only after the beginning of a note is durable.
+    def _rewrite(self) -> None:
+        size, start = self._half_bytes, self._half()
+        note = self._end_note(max(self._frames - 1, 0))
+        self._write(start, os.pread(self._fd, self._end, start), note[: _left_in_sector(self._end)])
+        flush_data(self._fd)
+        self._write(start, self._head())
+        self._write(start + self._end, note, _filler(start + self._end + len(note), start + size))
+        other = size - start
+        half = os.pread(self._fd, size, other)
+        kept = half[: _read_half(half, self._salt).end + _NOTE.size]
+        self._write(other, kept, _filler(other + len(kept), other + size))
+        flush_data(self._fd)
+        self.note_durable()
 
     @property
     def lap(self) -> int:
@@ -408,24 +441,31 @@ class WriteAheadLog:
         """
         if self._frames:
             self.note_durable()
+            self.prepare_next_lap()
             self._begin_lap()
+
+    def prepare_next_lap(self) -> None:
+        """Record what the next lap will overwrite. Another thread may, while this lap goes on."""
+        self._prepare_lap(self._lap + 1)
 
     def wipe(self) -> None:
         """Durably invalidate both halves. All frames must already be checkpointed."""
         self._begin_empty_laps()
         start = _BEGIN + _NOTE.size
         for half in (0, self._half_bytes):  # or a repair could bring the frames back
-            self._write(half + start, _FILLER * (self._half_bytes - start))
+            self._write(half + start, _filler(half + start, half + self._half_bytes))
         flush_data(self._fd)
+        self._prepare_both_laps()
 
-    # Releases up to 0.4.0 filled the file with zeros. Their last frame may end in some, too.
-    def _replace_zeros(self) -> None:
-        for start in (0, self._half_bytes):
-            half = os.pread(self._fd, self._half_bytes, start)
-            if half.endswith(bytes(_SECTOR)):
-                used = max(len(half.rstrip(b"\0")), _read_half(half, self._salt).end) + _NOTE.size
-                self._write(start + used, _FILLER * (len(half) - used))
-                flush_data(self._fd)
+    def _prepare_both_laps(self) -> None:
+        self._prepare_lap(self._lap)
+        self.prepare_next_lap()
+
+    def _prepare_lap(self, lap: int) -> None:
+        if self._proves_tears and lap > self._prepared_lap:
+            half = os.pread(self._fd, self._half_bytes, lap % 2 * self._half_bytes)
+            store_checksums(self._path, self._salt, lap, half)
+            self._prepared_lap = lap
 
     def _begin_empty_laps(self) -> None:
         for _ in range(LAPS_MADE):
@@ -454,7 +494,7 @@ class WriteAheadLog:
         return self._lap % 2 * self._half_bytes
 
     def _head(self) -> bytes:
-        plain = _plain_head(self._lap, self._salt)[:_SALTED_NOTE_AT]
+        plain = (_note(self._lap, 0) + self._salt).ljust(_SALTED_NOTE_AT, b"\0")
         return (plain + self._end_note(0)).ljust(_BEGIN, b"\0")
 
     def _end_note(self, durable: int) -> bytes:

@@ -27,6 +27,7 @@ FILES: Final = {
     INDEX: 4,
     REGISTER: 3,
     MIRROR: 1,
+    "log/wal-sectors": 1,
     "log/commit-mark": 1,
     "index/commit-mark": 1,
     "LOCKSTEP": 1,

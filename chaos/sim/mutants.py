@@ -308,7 +308,7 @@ MUTANTS: dict[str, Mutant] = {
             "the first unreadable frame of the write-ahead log is taken for its end",
             (
                 (wal, "_durable", lambda *_: {}),
-                (wal, "_ends_in_zeros", lambda *_: False),
+                (wal, "_is_end_damaged", lambda *_: False),
                 (journal, "add_doubt", lambda *_: None),
             ),
             first_seed=DAMAGE_SEEDS.start,

@@ -23,6 +23,7 @@ from storage.journal import LmdbJournal
 from storage.log_table import Records
 from storage.verify import verify
 from storage.wal import WAL_FILE, WriteAheadLog, inspect_wal, read_live, read_wal
+from tests.effort import often
 from tests.waiting import TIMEOUT_S
 
 SECTOR: Final = 512
@@ -357,6 +358,7 @@ def test_legacy_durable_count_in_the_header_is_honored(tmp_path: Path) -> None:
     content = bytearray(file.read_bytes())
     note = wal._note(lap.number, 10)  # noqa: SLF001 - as they wrote it
     content[half : half + 24] = note
+    content[half + 32 : half + 64] = bytes(32)
     content[half + lap.end : half + lap.end + 24] = bytes(24)
     file.write_bytes(content)
     assert read_wal(file).bodies == lap.bodies
@@ -396,30 +398,27 @@ def test_reads_span_wal_and_lmdb(tmp_path: Path) -> None:
         ]
 
 
-def test_damage_never_leaves_a_proven_end_before_the_real_one(tmp_path, seed):
-    """And only the last write can be lost without a refusal, unless its block is lost too."""
+def test_damage_is_never_taken_for_the_end_or_for_a_torn_write(tmp_path, seed):
     chance, file = random.Random(seed), tmp_path / WAL_FILE
     bodies, outcomes = [], set()
     with forgetful() as disk:
         log = WriteAheadLog(file, read_wal(file))
-        for number in range(600):
-            bodies.append(b"%d;" % number * chance.choice((1, 30, 200)))
+        for number in range(often(400, thorough=20_000)):
+            bodies = [*bodies[-300:], b"%d;" % number + chance.randbytes(3 ** chance.randrange(8))]
             if not log.has_room(len(bodies[-1])):
                 log.begin_anew()
             log.append(bodies[-1])
             file.write_bytes(disk.durable)
             assert inspect_wal(file).is_end_proven
-            kind, at = chance.choice(KINDS), chance.randrange(2 * HALF)
-            file.write_bytes(damaged(disk.durable, kind, at, chance))
+            last = disk.durable.index(bodies[-1]) + chance.randrange(-24, len(bodies[-1]) + 48)
+            at = chance.choice((last, chance.randrange(2 * HALF)))
+            file.write_bytes(damaged(disk.durable, chance.choice(KINDS), at, chance))
             found = inspect_wal(file)
             assert found.bodies == [body for body in bodies if body in found.bodies]
             if found.is_end_proven:
                 assert found.bodies[-1] == bodies[-1]
-            if not found.damage and found.is_end_proven:
-                assert read_wal(file).bodies[-1] == bodies[-1]
-            if not found.damage and kind == "flipped bit" and number:
-                lap = read_wal(file)
-                assert not lap.bodies or lap.bodies[-1] in bodies[-2:]
+            if not found.damage and (lap := read_wal(file)).number:
+                assert lap.bodies[-1] == bodies[-1]
             outcomes.add((bool(found.damage), found.is_end_proven))
     assert len(outcomes) == 4
 
@@ -434,4 +433,4 @@ def test_a_later_frame_proves_damage_although_the_last_write_is_torn(tmp_path):
     file.write_bytes(content[: content.index(b"fourth")].ljust(len(content), content[-1:]))
     with pytest.raises(CorruptionError, match="append 2 of 2 that were durable"):
         read_wal(file)
-    assert inspect_wal(file)[1:] == ([b"first", b"third"], False, False)
+    assert inspect_wal(file)[1:] == ([b"first", b"third"], False)

@@ -108,7 +108,7 @@ class RedoLog:
         partial = self._directory / f"{WAL_NAME}{PARTIAL}"
         partial.touch(PRIVATE)
         with ExitStack() as opened:
-            wal = WriteAheadLog(partial, Lap(0, [], 0), FILE_BYTES)
+            wal = WriteAheadLog(partial, Lap(0, [], 0), FILE_BYTES, proves_tears=False)
             opened.callback(wal.close)
             partial.rename(self._directory / WAL_NAME)
             self.close()
