@@ -15,6 +15,7 @@ from typing import BinaryIO
 from storage.platform import flush_all
 
 PARTIAL = ".partial"
+DAMAGED = ".damaged"
 PRIVATE = 0o600
 
 

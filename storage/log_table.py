@@ -182,6 +182,11 @@ class LogTable:
         except (CorruptionError, EntryNotFoundError):
             return None
 
+    def stored_record(self, index: int) -> bytes:
+        """Return the bytes that LMDB holds for `index`, unverified; empty if there are none."""
+        with self._env.read() as txn:
+            return txn.get(u64_key(index), db=self._db) or b""
+
     def patch(self, records: Mapping[int, LogRecord]) -> None:
         """Replace damaged records, on any thread; durable on return."""
         patch_records(self._env, records)
@@ -278,10 +283,9 @@ class LogTable:
         if before <= self.first_index:
             return
         digest = self.chain_digest(before - 1)
-        body = BASE.pack(before - 1, digest)
         first = self.first_index
         with self._env.write() as txn:
-            txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, body), db=self._db)
+            write_base(self._env, txn, before - 1, digest)
             for index in range(first, before):
                 txn.delete(u64_key(index), db=self._db)
             # Set before the commit, so that readers report the entry as pruned, not corrupt.
@@ -306,10 +310,9 @@ class LogTable:
                 f"cannot begin after {index} ({len(chain_digest)} digest bytes): the log ends at "
                 f"{self._last_index}"
             )
-        body = BASE.pack(index, chain_digest)
         with self._env.write() as txn:
             txn.drop(self._db, delete=False)
-            txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, body), db=self._db)
+            write_base(self._env, txn, index, chain_digest)
             self._note_committed(txn, index)
             # Set before the commit, as in delete_prefix.
             self._base = (index, chain_digest)
@@ -409,3 +412,12 @@ def read_base(env: LmdbEnv, txn: lmdb.Transaction[bytes]) -> tuple[int, bytes]:
         raise corruption(env.file, DATABASE, "base record", f"its body has {len(body)} bytes")
     index, digest = BASE.unpack(body)
     return index, digest
+
+
+def write_base(env: LmdbEnv, txn: lmdb.Transaction[bytes], index: int, digest: bytes) -> None:
+    """Store what `read_base` is to return."""
+    database = env.database(DATABASE)
+    if index:
+        txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, BASE.pack(index, digest)), db=database)
+    else:
+        txn.delete(BASE_KEY, db=database)

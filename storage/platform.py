@@ -38,6 +38,12 @@ def flush_data(fd: int) -> None:
     getattr(os, "fdatasync", flush_all)(fd)
 
 
+def drop_cached_pages(fd: int) -> None:
+    """Have the next read of a file come from the disk. Mapped and unflushed pages stay."""
+    if hasattr(os, "posix_fadvise"):
+        os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def allocate(fd: int, size: int) -> None:
     """Reserve disk space for a new file. Raises OSError."""
     if hasattr(os, "posix_fallocate"):

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from storage.archive import lower_priority
+from storage.platform import drop_cached_pages
 from storage.verify_content import STAGES, Findings, run_stage
 
 SLICE_S: Final = 0.004
@@ -33,14 +34,6 @@ def _throttle(percent: float) -> None:
     signal.setitimer(signal.ITIMER_PROF, SLICE_S, SLICE_S)
 
 
-def _forget_cached_pages(directory: Path) -> None:
-    """A cached page hides damage on the disk. Pages that the node has mapped stay."""
-    if hasattr(os, "posix_fadvise"):
-        for path in directory.glob("*/data.mdb"):
-            with path.open("rb") as file:
-                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-
-
 def _print_fault(report: dict[str, object]) -> None:
     if "fault" in report:
         sys.stdout.write(json.dumps(report["fault"]) + "\n")
@@ -49,7 +42,9 @@ def _print_fault(report: dict[str, object]) -> None:
 
 def _main(directory: Path, percent: float) -> None:
     lower_priority()
-    _forget_cached_pages(directory)
+    for path in directory.glob("*/data.mdb"):  # a cached page hides damage on the disk
+        with path.open("rb") as file:
+            drop_cached_pages(file.fileno())
     _throttle(percent)
     try:
         for stage in STAGES:

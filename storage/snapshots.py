@@ -16,10 +16,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from io import BytesIO
+from pathlib import Path
 from typing import Final, TypeVar
 
 import lmdb
 
+from storage.durable import write_durably
 from storage.env import LmdbEnv
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.format import (
@@ -42,6 +44,7 @@ from storage.snapshot_layout import (
 
 DATABASE: Final = "snapshots"
 CHUNK_DATABASE: Final = "snapshot_chunks"
+_FOREIGN: Final = ".foreign"
 
 # Names for list types: inside of the class, `list` is its method.
 _Infos = list[SnapshotInfo]
@@ -49,6 +52,11 @@ _Refused = list[RefusedSnapshot]
 _Indexes = list[int]
 
 S = TypeVar("S")
+
+
+def deleted_as_foreign(environment: Path) -> set[int]:
+    """The log indexes of the snapshots that a salvage must not take back from free pages."""
+    return {int(file.stem) for file in environment.glob(f"[0-9]*{_FOREIGN}")}
 
 
 class LmdbSnapshotStore:
@@ -287,6 +295,7 @@ class LmdbSnapshotStore:
                 if index > last_index or (own and own.digest != self._info(index).chain_digest):
                     foreign.append(index)
         for index in foreign:
+            write_durably(self._env.path / f"{index}{_FOREIGN}", b"")
             with self._writing:
                 self._delete(index)
         return bool(foreign)

@@ -151,7 +151,8 @@ class Damage:
         node.is_held = True
         # Its own generator, so that a seed's run does not depend on the bytes that LMDB wrote.
         chance = random.Random(self._world.rng.random())
-        files = self._files[node.name] = Files(node.disk, self._top / node.name, self._key, chance)
+        files = Files(node.disk, self._top / node.name, self._key, chance, self._checks)
+        self._files[node.name] = files
         delay_ms = self._world.rng.choice((100, 100, 2_000, 4_000))
         self._world.after(self._world.between(1, delay_ms) * MS, partial(self._boot, node))
         return files

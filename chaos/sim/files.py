@@ -13,14 +13,14 @@ from typing import Final
 from unittest.mock import patch
 
 from chaos.block_damage import KINDS, damaged, used_blocks
-from chaos.sim.checks import Violation
+from chaos.sim.checks import Checks, Violation
 from chaos.sim.disk import Facts, SimDisk, StoredSnapshot
 from storage import journal, wal
 from storage.data_directory import DataDirectory, environment_paths
 from storage.errors import CorruptionError
 from storage.event_layout import EventBatchRecord
 from storage.format import encode_log_record, key_u64
-from storage.log_records import HOLE
+from storage.log_records import HOLE, LogRecord
 from storage.memory_index import MemorySnapshotStore
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.salvage.raw_lmdb import RawLmdb
@@ -34,6 +34,7 @@ FILES: Final = {
     WAL: 10,
     LOG: 10,
     INDEX: 4,
+    "log/wal-sectors": 1,
     "log/commit-mark": 1,
     "index/commit-mark": 1,
     "LOCKSTEP": 1,
@@ -52,9 +53,11 @@ class Files:
         hit: the entries that damage may have touched, counted generously.
     """
 
-    def __init__(self, disk: SimDisk, path: Path, key: str, chance: random.Random) -> None:
+    def __init__(
+        self, disk: SimDisk, path: Path, key: str, chance: random.Random, checks: Checks
+    ) -> None:
         self.path, self.key = path, key
-        self._disk, self._chance = disk, chance
+        self._disk, self._chance, self._checks = disk, chance, checks
         self.hit = set(disk.damaged)
         self._stored: dict[int, bytes] = {}
         running = path.with_suffix(".running")
@@ -117,10 +120,10 @@ class Files:
     def _fill(self, data: DataDirectory) -> None:
         disk, log, chance = self._disk, data.journal, self._chance
         data.meta.put_many({"incarnation": b"%d" % disk.incarnation})
-        keep_meta_copy(data.path, data.meta.items())
-        data.meta.put_many({"promised": b"%d" % disk.facts.promised})
         if disk.doubt:
             add_doubt(data.meta, disk.doubt)
+        keep_meta_copy(data.path, data.meta.items())
+        data.meta.put_many({"promised": b"%d" % disk.facts.promised})
         if disk.base_index:
             log.begin_after(disk.base_index, disk.base_digest)
         while log.last_index < disk.last_index:
@@ -143,21 +146,30 @@ class Files:
         log.chain_digest(start)
         list(log.scan(start + 1))
         is_same_copy = data.meta.get("incarnation") is not None
-        if log.last_index < disk.last_index and is_same_copy and not read_doubt(data.meta):
+        doubt = read_doubt(data.meta)
+        is_loss_known = doubt is not None and doubt.reaches_beyond(disk.last_index - 1)
+        if log.last_index < disk.last_index and is_same_copy and not is_loss_known:
             lost = f"entries {log.last_index + 1} to {disk.last_index}"
-            raise Violation("I11", f"{disk.name} has lost {lost}, and takes its log for whole")
+            raise Violation("I11", f"{disk.name} has lost {lost}, and does not know it")
         found = {at: log.sound_record(at) for at in range(log.first_index, log.last_index + 1)}
-        disk.lost = {at: disk.written(at) for at, record in found.items() if not record}
+        holes = {at: self._before_damage(at) for at, record in found.items() if not record}
+        disk.lost = {at: record.entry for at, record in holes.items()}
         disk.damaged = set(disk.lost)
-        disk.digests = [one.digest if one else disk.chain_digest(at) for at, one in found.items()]
+        disk.digests = [(one or holes[at]).digest for at, one in found.items()]
         disk.records = [encode_log_record(at, *one) if one else HOLE for at, one in found.items()]
         disk.base_index = log.first_index - 1
         disk.base_digest = log.chain_digest(disk.base_index)
         disk.snapshot = StoredSnapshot(start, newest[0].chain_digest, newest[1]) if newest else None
         disk.incarnation = int(data.meta.get("incarnation") or disk.incarnation + 100)
         disk.facts = Facts(int(data.meta.get("promised") or 0), log.committed_index)
-        disk.doubt = read_doubt(data.meta)
+        disk.doubt = doubt
         return True
+
+    def _before_damage(self, index: int) -> LogRecord:
+        if index > self._disk.base_index:
+            return LogRecord(self._disk.chain_digest(index), self._disk.written(index))
+        digest = self._checks.log[index]  # the repair has reached back to pruned entries
+        return LogRecord(digest, self._checks.kept[digest])
 
     def _touched(self, name: str, content: bytes, at: int) -> set[int]:
         if name == "keyring":

@@ -7,6 +7,7 @@ from typing import Final
 
 from replication.identity import DR, PROMOTED
 from replication.protocol.node_state import NodeState
+from replication.protocol.recovery import Recovery, why_unproven
 
 PATIENCE: Final = 3_000_000_000
 """A takeover or an election is over within this, ns."""
@@ -17,9 +18,11 @@ WAY_OUT: Final = (
 )
 
 
-def why_nobody_leads(state: NodeState) -> str:
+def why_nobody_leads(state: NodeState, recovery: Recovery | None = None) -> str:
     """The alarm text of a data node that has heard no primary for PATIENCE."""
     register = state.register
+    if recovery and (why := _why_incomplete(state, recovery)):
+        return f"no leader: {why}"
     if state.is_promoted:
         return _why_not_again(state)
     if not state.register_healthy:
@@ -66,6 +69,17 @@ def why_nobody_leads(state: NodeState) -> str:
         f"no leader: what was acknowledged is complete only on {_and(register.in_sync)}, which "
         f"does not answer: start it with its data. {WAY_OUT}"
     )
+
+
+def _why_incomplete(state: NodeState, recovery: Recovery) -> str:
+    if not state.register.version and recovery.knows_of_a_loss:
+        return f"the register is new, and {why_unproven(state.tail.last_index)}"
+    if not state.register.version and recovery.lacks_commits_of_dr:
+        return "the dr node has the longest log: `exctl dr promote` continues with it"
+    may_recover = state.register_healthy and state.is_in_sync and not state.is_clock_wrong
+    if state.doubt and may_recover and (obstacle := recovery.obstacle()):
+        return f"the log here may have lost entries after {state.doubt.after}, and {obstacle}"
+    return ""
 
 
 def _why_not_again(state: NodeState) -> str:

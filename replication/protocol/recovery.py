@@ -3,9 +3,9 @@
 It may lead once its log holds that of a *witness*: an in-sync member whose own log is not in doubt.
 
 - An in-sync node whose tail is in doubt can do without a witness if it has heard every other copy,
-  holds all that they have after its last readable entry, and no copy is known to have had more.
-  A copy outside the set may end in entries of a deposed primary, so only what it knows to be
-  committed makes up for a known loss.
+  holds all that they have after its last readable entry, and one in-sync member cannot have had
+  more: a commit needs them all. A copy outside the set may end in entries of a deposed primary, so
+  only what it knows to be committed makes up for a known loss.
 - A node outside the in-sync set needs a spare as its witness. Commits did not wait for this node,
   so the spare's promise must fence the old primary.
 
@@ -149,7 +149,16 @@ class Recovery:
         """For a new register: whether any copy had more than this one, and nobody gave that up."""
         last_index = self._state.tail.last_index
         is_short = any(doubt.reaches_beyond(last_index) for doubt in self._doubts())
-        return is_short and not self.accepts_loss
+        return is_short and not self.accepts_loss and not self._has_nobody_led
+
+    @property
+    def lacks_commits_of_dr(self) -> bool:
+        """For a new register, which before a promotion does not wait for DR, but heeds it."""
+        state = self._state
+        hellos = [link.hello for link in state.links.values() if link.hello]
+        lengths = [state.tail.last_index, *(one.last_index for one in hellos if one.kind == DATA)]
+        committed = (one.committed for one in hellos if one.kind == DR)
+        return state.me.generation == 1 and max(committed, default=0) > max(lengths)
 
     def has_heard(self, name: str) -> bool:
         """Whether a linked peer has reported, or never will."""
@@ -181,6 +190,13 @@ class Recovery:
             )
         return why or ("" if state.tail.is_settled else "it is flushing the entries it fetched")
 
+    # A node stores a promise before it takes its first entry.
+    @property
+    def _has_nobody_led(self) -> bool:
+        state = self._state
+        is_empty = not state.tail.last_index and not any(one.durable_to for one in self._doubts())
+        return is_empty and not (state.promised or self.promised)
+
     def _doubts(self) -> list[TailDoubt]:
         found = [self._state.doubt, *(report.doubt for report in self._current().values())]
         return list(filter(None, found))
@@ -195,10 +211,10 @@ class Recovery:
             return f"it waits to hear {', '.join(silent)}. If that is lost for good, {ACCEPT_LOSS}"
         if longer := self._longer():
             return f"it has not been able to take the later entries of {', '.join(longer)}"
-        held = [self._sure_to(name) for name, report in reports.items() if self._holds(report)]
-        sure_to = max(self._doubt_after, self._follower.committed_known, *held)
-        doubts = [state.doubt, *(one.doubt for n, one in reports.items() if self._is_member(n))]
-        is_short = any(doubt.reaches_beyond(sure_to) for doubt in filter(None, doubts))
+        held = [name for name, report in reports.items() if self._holds(report)]
+        sure_to = max(self._doubt_after, self._follower.committed_known, *map(self._sure_to, held))
+        doubts = [state.doubt, *(reports[name].doubt for name in held if self._is_member(name))]
+        is_short = all(doubt.reaches_beyond(sure_to) for doubt in filter(None, doubts))
         return why_unproven(sure_to) if is_short or state.committed_told > sure_to else ""
 
     # The copies that must still be heard. A promoted node's former peers may never return.

@@ -23,6 +23,9 @@ from replication.protocol.progress import Progress
 PROMOTION_EPOCHS: Final = 1_000
 """A promotion jumps the epoch by this: above anything the old generation can reach meanwhile."""
 
+LOSS_EPOCHS: Final = 100 * PROMOTION_EPOCHS
+"""An accepted loss jumps the epoch by this, so that whichever node leads next halts the market."""
+
 PROMOTE_SILENCE: Final = 3_000_000_000
 """A DR node that heard the primary within this is not promoted, ns."""
 

@@ -17,13 +17,13 @@ first, and the last primary wins a tie. The rest are staggered by node order, wi
 
 from __future__ import annotations
 
-from replication.identity import DATA, DR, PROMOTED
+from replication.identity import DATA, PROMOTED
 from replication.protocol.follower import Follower
 from replication.protocol.leaderless import PATIENCE, why_nobody_leads
 from replication.protocol.messages import TransferOffer, TransferRefused
 from replication.protocol.node_state import NodeState
-from replication.protocol.recovery import Recovery, why_unproven
-from replication.protocol.remote_copy import PROMOTION_EPOCHS
+from replication.protocol.recovery import Recovery
+from replication.protocol.remote_copy import LOSS_EPOCHS
 
 
 class Takeover:
@@ -98,7 +98,7 @@ class Takeover:
         is_forced = state.now_ns <= self._forced_until_ns and state.register.primary in self._fence
         if state.me.kind == DATA:
             is_long = state.now_ns - max(self._follower.heard_ns, self._started_ns) > PATIENCE
-            state.alarm("NO_PRIMARY", self._why_leaderless() if is_long else "")
+            state.alarm("NO_PRIMARY", why_nobody_leads(state, self.recovery) if is_long else "")
         if not state.register_known or not state.register_healthy or not state.may_lead:
             return
         if state.change.pending is not None or state.is_clock_wrong or state.is_clock_unchecked:
@@ -157,31 +157,6 @@ class Takeover:
             if self._is_agreed and not recovery.obstacle():
                 self._try({state.me.name: state.me.incarnation}, {}, recovery.promised)
 
-    def _why_leaderless(self) -> str:
-        state = self._state
-        if not state.register.version and self.recovery.knows_of_a_loss:
-            return f"no leader: the register is new, and {why_unproven(state.tail.last_index)}"
-        if not state.register.version and self._lacks_commits_of_dr:
-            return (
-                "no leader: the dr node has the longest log: `exctl dr promote` continues with it"
-            )
-        may_recover = state.register_healthy and state.is_in_sync and not state.is_clock_wrong
-        if state.doubt and may_recover and (obstacle := self.recovery.obstacle()):
-            doubt = f"the log here may have lost entries after {state.doubt.after}"
-            return f"no leader: {doubt}, and {obstacle}"
-        return why_nobody_leads(state)
-
-    # A new register does not wait for DR before a promotion, but heeds one that has spoken.
-    @property
-    def _lacks_commits_of_dr(self) -> bool:
-        state = self._state
-        hellos = [link.hello for link in state.links.values() if link.hello]
-        longest = max(
-            [state.tail.last_index, *(one.last_index for one in hellos if one.kind == DATA)]
-        )
-        committed = (one.committed for one in hellos if one.kind == DR)
-        return state.me.generation == 1 and max(committed, default=0) > longest
-
     # A restored directory keeps its incarnation, so being listed in sync is not enough.
     @property
     def _is_complete(self) -> bool:
@@ -206,7 +181,7 @@ class Takeover:
         state = self._state
         epoch = max(state.register.epoch, state.promised, above) + 1
         if accepts_loss := self.recovery.accepts_loss:
-            epoch += PROMOTION_EPOCHS  # which starts a new history
+            epoch += LOSS_EPOCHS  # which starts a new history
         in_sync = {name: inc for name, inc in in_sync.items() if name not in fence}
         state.promise(epoch)
         self._follower.leave()
@@ -277,7 +252,7 @@ class Takeover:
             promised = max(promised, link.hello.promised)
         recovery = self.recovery
         recovery.on_tick()
-        if self._lacks_commits_of_dr:
+        if recovery.lacks_commits_of_dr:
             return
         if all(map(recovery.has_heard, state.heard_first())) and not recovery.knows_of_a_loss:
             self._try({state.me.name: state.me.incarnation}, {}, promised)

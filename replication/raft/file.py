@@ -15,11 +15,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
-from storage.durable import fsync_directory, write_durably
-from storage.platform import flush_data
+from storage.durable import DAMAGED, fsync_directory, write_durably
+from storage.platform import drop_cached_pages, flush_data
 
 MIRROR: Final = ".mirror"
-DAMAGED: Final = ".damaged"
 
 
 class JournalFile(Protocol):
@@ -60,8 +59,7 @@ def read_stored(path: Path) -> bytes:
     """
     try:
         with path.open("rb") as file:
-            if hasattr(os, "posix_fadvise"):
-                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            drop_cached_pages(file.fileno())
             return file.read()
     except FileNotFoundError:
         return b""

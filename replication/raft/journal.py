@@ -25,7 +25,7 @@ from typing import Any, Final, overload
 
 from pysyncobj.journal import Journal
 
-from replication.raft.file import DAMAGED, MIRROR, JournalFile, MirroredFile, read_stored
+from replication.raft.file import MIRROR, JournalFile, MirroredFile, read_stored
 from replication.raft.records import (
     ENTRY,
     HARD_STATE,
@@ -49,6 +49,7 @@ from replication.raft.records import (
     repaired,
 )
 from replication.register import RegisterError
+from storage.durable import DAMAGED
 from storage.format import crc32c, crc32c_extend
 
 log = logging.getLogger("lockstep.register")

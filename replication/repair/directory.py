@@ -24,6 +24,7 @@ from storage.salvage.damaged_log import DamagedLog
 from storage.salvage.fresh_start import restore_marker, start_afresh
 from storage.salvage.index import drop_events, open_index
 from storage.salvage.log import salvage_log
+from storage.salvage.meta_copy import keep_meta_copy
 from storage.snapshot_layout import decode_manifest
 from storage.snapshots import LmdbSnapshotStore
 from storage.tail_doubt import TailDoubt, add_doubt, read_doubt
@@ -59,6 +60,7 @@ class DirectoryRepair:
             self._snapshots = {one.log_index: one.chain_digest for one in self._store.all_sound()}
             self._indexed = LmdbEventStore(self._index).last_entry()
             self.log = salvage_log(path, self._snapshots)
+            keep_meta_copy(path, self.log.meta.items())
         except CorruptionError as error:
             self._unreadable = f"{error.file}: {error.what}"
 
@@ -70,7 +72,7 @@ class DirectoryRepair:
         start = self._start_of_replay(self.log)
         if start is None:
             return f"the log begins after entry {self.log.base[0]}, and no snapshot is sound"
-        needed = [index for index in self.log.damaged if index > start]
+        needed = self.log.holes_after(start)
         if len(needed) > 1:
             return f"{len(needed)} entries from {min(needed)} to {max(needed)} are damaged"
         return f"entry {needed[0]} is damaged" if needed else ""
@@ -79,11 +81,6 @@ class DirectoryRepair:
     def is_whole(self) -> bool:
         """Whether nothing is left to ask for."""
         return not self.problem and not (self.log and self.log.damaged)
-
-    @property
-    def has_start(self) -> bool:
-        """Whether `give_up` would leave any state."""
-        return self.log is not None and self._start_of_replay(self.log) is not None
 
     def serve(self, want: Want) -> Have:
         """Answer a peer."""
@@ -122,20 +119,19 @@ class DirectoryRepair:
 
     def skip_to_snapshot(self) -> None:
         """Begin the log after the newest snapshot, if the entry of that snapshot is lost."""
-        if self.log is None or not self._snapshots:
-            return
-        index, digest = max(self._snapshots.items())
-        fits = index > self.log.last_index or self.log.continues(index, digest)
-        if fits and self.log.digest(index) is None:
+        if self.log and (index := self._skippable_to(self.log)):
             log.warning("entry %d has no good copy; the log now begins after its snapshot", index)
-            self.log.begin_after(index, digest)
+            self.log.begin_after(index, self._snapshots[index])
 
-    def describe_loss(self) -> str:
-        """The entries that a log which `has_start` lacks after `give_up`; "" if it lacks none."""
+    def describe_loss(self) -> str | None:
+        """What `skip_to_snapshot` and `give_up` would leave out; None if no state would remain."""
         if self.log is None:
-            return ""
-        start, last = self._start_of_replay(self.log) or 0, self.log.last_index
-        first = min((index for index in self.log.damaged if index > start), default=last + 1)
+            return None
+        start = self._skippable_to(self.log) or self._start_of_replay(self.log)
+        if start is None:
+            return None
+        last = max(start, self.log.last_index)
+        first = min(self.log.holes_after(start), default=last + 1)
         doubt = read_doubt(self.log.meta)
         if first <= (end := max(last, self._indexed)):
             return f"entries {first} to {end}" + " and any later ones" * bool(doubt)
@@ -149,7 +145,7 @@ class DirectoryRepair:
             self._unreadable = ""
         elif (start := self._start_of_replay(self.log)) is None:
             self.log.clear()
-        elif needed := [index for index in self.log.damaged if index > start]:
+        elif needed := self.log.holes_after(start):
             self.log.cut(min(needed) - 1)
 
     def close(self) -> None:
@@ -164,6 +160,7 @@ class DirectoryRepair:
             if self._indexed > self.log.last_index:
                 add_doubt(self.log.meta, TailDoubt(self.log.last_index, self._indexed))
                 drop_events(self._path)
+            keep_meta_copy(self._path, self.log.meta.items())
         finally:
             self.log.env.close()
 
@@ -180,7 +177,7 @@ class DirectoryRepair:
 
     # Without a snapshot of its own, a pruned log needs a peer's older one, or its first entries.
     def _reach_back(self, ask: Ask) -> bool:
-        if self.log is None or self.has_start:
+        if self.log is None or self._start_of_replay(self.log) is not None:
             return False
         base, digest = self.log.base
         status, at_base = ask(Want([])), _copy_of(ask, base)
@@ -194,6 +191,11 @@ class DirectoryRepair:
             return False
         self.log.extend_back(start, start_digest, at_base)
         return True
+
+    def _skippable_to(self, damaged: DamagedLog) -> int:
+        index, digest = max(self._snapshots.items(), default=(0, GENESIS_DIGEST))
+        fits = index > damaged.last_index or damaged.continues(index, digest)
+        return index if fits and damaged.digest(index) is None else 0
 
     def _start_of_replay(self, damaged: DamagedLog) -> int | None:
         usable = [at for at, digest in self._snapshots.items() if damaged.digest(at) == digest]

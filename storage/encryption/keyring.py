@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from pathlib import Path
 from typing import Final
@@ -11,7 +12,7 @@ import msgspec
 from storage.durable import write_durably
 from storage.encryption.cipher import Cipher
 from storage.encryption.master_key import MasterKey, master_key
-from storage.errors import CorruptionError, EncryptionError
+from storage.errors import CorruptionError, DataDirectoryAccessError, EncryptionError
 from storage.format import crc32c
 from storage.marker import ENCRYPTED_VERSION, read_marker
 
@@ -32,7 +33,7 @@ class Keyring(msgspec.Struct, frozen=True):
 
 
 def read_keyring(directory: Path) -> Keyring | None:
-    """The keyring; None for a plain directory. Raises CorruptionError."""
+    """The keyring; None if there is no encryption. Raises CorruptionError or StorageError."""
     path = directory / KEYRING_FILE
     try:
         keyring = msgspec.json.decode(path.read_bytes(), type=Keyring)
@@ -41,6 +42,8 @@ def read_keyring(directory: Path) -> Keyring | None:
             return None
         what = "the directory is encrypted and its keyring is missing"
     except (msgspec.DecodeError, UnicodeError, OSError) as error:
+        if isinstance(error, OSError) and error.errno != errno.EIO:  # the file may be sound
+            raise DataDirectoryAccessError(directory, str(error)) from error
         what = f"the keyring cannot be read: {error}"
     else:
         if keyring.data_keys and keyring.crc32c == crc32c(b"".join(keyring.data_keys)):

@@ -21,7 +21,7 @@ from storage.data_directory import (
     check_wal,
     environment_paths,
 )
-from storage.durable import PARTIAL, fsync_directory, write_durably
+from storage.durable import DAMAGED, PARTIAL, fsync_directory, write_durably
 from storage.encryption.cipher import Cipher
 from storage.encryption.files import copy_file, decrypted
 from storage.encryption.keyring import (
@@ -38,7 +38,6 @@ from storage.format import key_u64
 from storage.journal import LmdbJournal
 from storage.lock import DirectoryLock
 from storage.marker import ENCRYPTED_VERSION, MARKER_FILE, Marker, read_marker, write_marker
-from storage.salvage.replacement import DAMAGED
 from storage.segment import ARCHIVE, QUARANTINE, read_segment
 
 _STAGING: Final = "rewrite.partial"

@@ -8,11 +8,11 @@ from typing import Final
 
 from storage.durable import write_durably
 from storage.env import LmdbEnv
-from storage.format import key_u64, seal, u64_key
+from storage.format import key_u64, u64_key
 from storage.log_records import HOLE, LogRecord, decoded, patch_records
-from storage.log_table import BASE, BASE_KEY, COMMITTED_KEY, DATABASE, read_base
+from storage.log_table import COMMITTED_KEY, DATABASE, read_base, write_base
 from storage.meta import LmdbMeta
-from storage.salvage.replacement import DAMAGED
+from storage.salvage.replacement import aside_path
 from storage.tail_doubt import TailDoubt, add_doubt
 
 BATCH_RECORDS: Final = 1024
@@ -88,6 +88,10 @@ class DamagedLog:
         left = ((index, self.stored(index) or b"") for index in sorted(self.damaged))
         self.put((index, HOLE + record) for index, record in left if not record.startswith(HOLE))
 
+    def holes_after(self, index: int) -> list[int]:
+        """The holes that a replay from that entry would meet."""
+        return [hole for hole in self.damaged if hole > index]
+
     def cut(self, last_kept: int) -> None:
         """Remove the later entries, and record that the log lacks them."""
         self._set_aside(last_kept + 1, self.last_index)
@@ -126,7 +130,7 @@ class DamagedLog:
         removed = range(self.base[0] + 1, min(index, self.last_index) + 1)
         self._set_aside(removed.start, removed.stop - 1)
         with self.env.write() as txn:
-            txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, BASE.pack(index, digest)), db=self._db)
+            write_base(self.env, txn, index, digest)
             for at in removed:
                 txn.delete(u64_key(at), db=self._db)
         self.base, self.last_index = (index, digest), max(index, self.last_index)
@@ -136,9 +140,7 @@ class DamagedLog:
         """Begin after an earlier entry, with holes up to the record of the present base."""
         base, holes = self.base[0], range(index + 1, self.base[0])
         with self.env.write() as txn:
-            txn.delete(BASE_KEY, db=self._db)
-            if index:
-                txn.put(BASE_KEY, seal(DATABASE, BASE_KEY, BASE.pack(index, digest)), db=self._db)
+            write_base(self.env, txn, index, digest)
             for at in holes:
                 txn.put(u64_key(at), HOLE, db=self._db)
             txn.put(u64_key(base), self.env.records.encode_log(base, *at_base), db=self._db)
@@ -148,7 +150,7 @@ class DamagedLog:
     def _set_aside(self, first: int, last: int) -> None:
         if first <= last:
             records = filter(None, map(self.stored, range(first, last + 1)))
-            write_durably(self.env.path / f"entries-{first}-{last}{DAMAGED}", records)
+            write_durably(aside_path(self.env.path / f"entries-{first}-{last}"), records)
 
     def _without_gaps(self, records: Iterable[tuple[int, bytes]]) -> Iterator[tuple[int, bytes]]:
         for index, record in records:

@@ -5,14 +5,13 @@ from __future__ import annotations
 from pathlib import Path
 
 from storage.data_directory import INDEX_DATABASES, LOG_DATABASES, environment_paths
-from storage.durable import write_durably
 from storage.encryption.keyring import KEYRING_FILE, new_cipher, read_keyring, write_keyring
 from storage.env import open_environment
 from storage.errors import CorruptionError
 from storage.journal import LmdbJournal
 from storage.marker import ENCRYPTED_VERSION, FORMAT_VERSION, Marker, read_marker, write_marker
 from storage.salvage.meta_copy import COPY_FILE
-from storage.salvage.replacement import DAMAGED, replacing
+from storage.salvage.replacement import keep_aside, replacing
 from storage.wal import WAL_FILE
 
 
@@ -36,13 +35,11 @@ def start_afresh(directory: Path, key: str) -> None:
     except CorruptionError:
         if not key:
             raise
-        keyring = directory / KEYRING_FILE
-        if keyring.exists():
-            write_durably(keyring.with_suffix(DAMAGED), keyring.read_bytes())
+        keep_aside(directory / KEYRING_FILE)
         write_keyring(directory, new_cipher(directory, key))
     (directory / COPY_FILE).unlink(missing_ok=True)
-    if (log / WAL_FILE).exists():
-        (log / WAL_FILE).rename(log / (WAL_FILE + DAMAGED))
+    keep_aside(log / WAL_FILE)
+    (log / WAL_FILE).unlink(missing_ok=True)
     for environment, databases in ((index, INDEX_DATABASES), (log, LOG_DATABASES)):
         with replacing(environment, databases):
             pass

@@ -6,16 +6,19 @@ import logging
 from collections.abc import Iterable
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import Any
 
 from storage import snapshots
 from storage.data_directory import INDEX_DATABASES, environment_paths
+from storage.durable import DAMAGED
 from storage.env import LmdbEnv, open_environment
-from storage.errors import CorruptionError
+from storage.errors import CorruptionError, StorageError
+from storage.format import u64_key
 from storage.pages import DATA_FILE
 from storage.salvage.raw_lmdb import RawLmdb
-from storage.salvage.replacement import DAMAGED, has_sound_pages, replacing
+from storage.salvage.replacement import has_sound_pages, replacing
 from storage.snapshots import LmdbSnapshotStore
-from storage.verify_content import Findings, run_stage
+from storage.verify_content import Fault, Findings, run_stage
 
 log = logging.getLogger("lockstep.node")
 
@@ -26,26 +29,33 @@ def is_index_sound(directory: Path) -> bool:
     """Whether its pages and events are. A damaged snapshot is only skipped."""
     if not has_sound_pages(environment_paths(directory)[1]):
         return False
-    reports: list[dict[str, object]] = []
+    reports: list[dict[str, Any]] = []
     run_stage(directory, "events", Findings(reports.append))
-    return not any("fault" in report for report in reports)
+    faults = [Fault(**report["fault"]) for report in reports if "fault" in report]
+    for fault in faults:
+        if not fault.file:  # no damage: a key is out of reach, for example
+            raise StorageError(fault.what)
+    return not faults
 
 
 def drop_events(directory: Path) -> None:
     """Replace the index by one without events."""
     path = environment_paths(directory)[1]
+    foreign = {u64_key(index) for index in snapshots.deleted_as_foreign(path)}
     with closing(RawLmdb(path)) as raw, replacing(path, INDEX_DATABASES) as env:
         for name, key_bytes in _KEY_BYTES.items():
             _copy(raw.records(raw.tree(name)), env, name)
             # A damaged branch hides sound pages. The manifest's digest rules out stale chunks.
             nodes = (node for _, node in raw.all_leaves() if len(node.key) == key_bytes)
-            _copy(((node.key, raw.value(node)) for node in nodes), env, name)
+            own = (node for node in nodes if node.key not in foreign)
+            _copy(((node.key, raw.value(node)) for node in own), env, name)
         LmdbSnapshotStore(env).delete_damaged()
 
 
 def discard_damaged_index(directory: Path) -> None:
-    """Free the space of the replaced file."""
-    (environment_paths(directory)[1] / (DATA_FILE + DAMAGED)).unlink(missing_ok=True)
+    """Free the space of the replaced files."""
+    for file in environment_paths(directory)[1].glob(f"{DATA_FILE}*{DAMAGED}"):
+        file.unlink()
 
 
 def open_index(directory: Path) -> LmdbEnv:

@@ -10,7 +10,7 @@ from contextlib import closing
 from pathlib import Path
 
 from storage.data_directory import LOG_DATABASES, environment_paths
-from storage.durable import PARTIAL, fsync_directory
+from storage.durable import PARTIAL, move_durably
 from storage.env import open_environment
 from storage.errors import CorruptionError
 from storage.format import corruption
@@ -78,9 +78,9 @@ def _copy_table(path: Path, snapshots: Mapping[int, bytes]) -> None:
         log.find_holes()
         pages.fill_holes(log)
         stated_end = pages.stated_end(log) if is_newest else None
-        if stated_end is None:
-            add_doubt(log.meta, TailDoubt(log.last_index, pages.highest_index()))
-        elif stated_end > log.last_index or not is_meta_whole:  # a stored doubt may be lost
+        if stated_end is None:  # a large append is in no frame, and its pages may be lost too
+            add_doubt(log.meta, TailDoubt(log.last_index, is_unbounded=True))
+        elif stated_end > log.last_index or not is_meta_whole:
             add_doubt(log.meta, TailDoubt(log.last_index, stated_end))
 
 
@@ -125,9 +125,8 @@ def _renew_wal(path: Path) -> None:
     new = path.with_suffix(PARTIAL)
     new.unlink(missing_ok=True)
     is_damaged = inspect_wal(path).damage is not None
-    WriteAheadLog(new, read_wal(new)).close()
+    WriteAheadLog(new, read_wal(new), proves_tears=False).close()
     if is_damaged:
         replace_file(path, new)
     else:
-        new.rename(path)
-        fsync_directory(path.parent)
+        move_durably(new, path)

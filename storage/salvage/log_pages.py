@@ -18,9 +18,9 @@ from storage.archive import archived
 from storage.data_directory import archive_path
 from storage.env import LmdbEnv
 from storage.errors import CorruptionError
-from storage.format import GENESIS_DIGEST, corruption, key_u64, seal, unseal
+from storage.format import GENESIS_DIGEST, corruption, key_u64, unseal
 from storage.log_records import LogRecord, decoded, patch_verified
-from storage.log_table import BASE, BASE_KEY, DATABASE
+from storage.log_table import BASE, BASE_KEY, DATABASE, write_base
 from storage.salvage.damaged_log import BATCH_RECORDS, DamagedLog
 from storage.salvage.meta_copy import read_meta_copy
 from storage.salvage.raw_lmdb import RawLmdb
@@ -52,10 +52,8 @@ class LogPages:
     def copy_entries(self, snapshots: Mapping[int, bytes]) -> DamagedLog:
         """Copy the base record and the entries that the B-tree reaches."""
         index, digest = self._base(snapshots)
-        if index:
-            record = seal(DATABASE, BASE_KEY, BASE.pack(index, digest))
-            with self._env.write() as txn:
-                txn.put(BASE_KEY, record, db=self._env.database(DATABASE))
+        with self._env.write() as txn:
+            write_base(self._env, txn, index, digest)
         log = DamagedLog(self._env)
         records = ((key_u64(key), stored) for key, stored in self._raw.records(self._tree))
         log.put(record for record in records if decoded(self._env, *record))
@@ -71,8 +69,7 @@ class LogPages:
         base = log.base[0]
         return base + self._tree.records - bool(base) if self._tree else None
 
-    def highest_index(self) -> int:
-        """The last entry in any page."""
+    def _highest_index(self) -> int:
         for batch in sorted(self._pages_by_batch, reverse=True):
             if copies := list(self._copies(batch)):
                 return max(copies)[0]
@@ -110,7 +107,7 @@ class LogPages:
         if known:
             return max(known)
         has_first = any(index == 1 for index, _ in self._copies(0))
-        counts_all = self._tree is not None and self._tree.records >= self.highest_index() > 0
+        counts_all = self._tree is not None and self._tree.records >= self._highest_index() > 0
         if has_first or counts_all or not snapshots:
             return 0, GENESIS_DIGEST
         return min(snapshots.items())

@@ -11,7 +11,6 @@ Nothing read here is verified. The caller checks each record's own checksum.
 from __future__ import annotations
 
 import errno
-import mmap
 import os
 import struct
 from collections.abc import Iterator
@@ -28,7 +27,8 @@ _U64 = struct.Struct("=Q")
 _MAIN_TREE_AT: Final = 88
 _BRANCH, _LEAF, _META = 1, 2, 8
 _OVERFLOWS: Final = 1
-_PAGE_BYTES: Final = min(mmap.PAGESIZE, 32768)
+_PAGE_SIZES: Final = (4096, 8192, 16384, 32768)
+_PROBED_PAGES: Final = range(1, 64)
 
 
 class Tree(NamedTuple):
@@ -53,7 +53,8 @@ class RawLmdb:
     def __init__(self, path: Path) -> None:
         file = path / DATA_FILE
         self._fd = os.open(file if file.exists() else os.devnull, os.O_RDONLY | os.O_CLOEXEC)
-        self._pages = os.fstat(self._fd).st_size // _PAGE_BYTES
+        self._page_bytes = max(_PAGE_SIZES, key=self._numbered_pages)
+        self._pages = os.fstat(self._fd).st_size // self._page_bytes
 
     def close(self) -> None:
         """Close the file."""
@@ -99,26 +100,34 @@ class RawLmdb:
         if not node.flags & _OVERFLOWS or len(node.rest) < _U64.size:
             return bytes(node.rest[: node.size])
         (first_page,) = _U64.unpack_from(node.rest)
-        is_plausible = node.size <= min(2 * ENTRY_BYTES_MAX, self._pages * _PAGE_BYTES)
+        is_plausible = node.size <= min(2 * ENTRY_BYTES_MAX, self._pages * self._page_bytes)
         return self._read(first_page, _PAGE.size, node.size) if is_plausible else b""
 
     def _nodes(self, number: int, kind: int) -> list[Node]:
-        page = memoryview(self._read(number, 0, _PAGE_BYTES))
+        page = memoryview(self._read(number, 0, self._page_bytes))
         stated, flags, offsets_end = _PAGE.unpack_from(page)
         if (stated, flags) != (number, kind):
             return []
         nodes = []
         for at in page[_PAGE.size : offsets_end & ~1].cast("H"):
-            if _PAGE.size <= at <= _PAGE_BYTES - _NODE.size:
+            if _PAGE.size <= at <= self._page_bytes - _NODE.size:
                 size, node_flags, key_size = _NODE.unpack_from(page, at)
                 rest = page[at + _NODE.size :]
                 nodes.append(Node(bytes(rest[:key_size]), size, node_flags, rest[key_size:]))
         return nodes
 
-    # Bytes beyond the file's end or in a bad sector read as zeros.
+    # The host that made the file chose the page size, and the meta pages that say it may be lost.
+    def _numbered_pages(self, page_bytes: int) -> int:
+        """How many of the first pages begin with their number, if they have that size."""
+        return sum(self._read_at(n * page_bytes, _U64.size) == _U64.pack(n) for n in _PROBED_PAGES)
+
     def _read(self, page: int, offset: int, size: int) -> bytes:
+        return self._read_at(min(page, self._pages) * self._page_bytes + offset, size)
+
+    # Bytes beyond the file's end or in a bad sector read as zeros.
+    def _read_at(self, at: int, size: int) -> bytes:
         try:
-            data = os.pread(self._fd, size, min(page, self._pages) * _PAGE_BYTES + offset)
+            data = os.pread(self._fd, size, at)
         except OSError as error:
             if error.errno != errno.EIO:
                 raise

@@ -9,13 +9,12 @@ from pathlib import Path
 from typing import Final
 
 from storage.commit_mark import MARK_FILE, read_mark
-from storage.durable import fsync_directory, move_durably
+from storage.durable import DAMAGED, fsync_directory, move_durably
 from storage.encryption.keyring import load_cipher
 from storage.env import LmdbEnv, check_soundness, open_environment
 from storage.errors import CorruptionError
 from storage.pages import DATA_FILE, LMDB_LOCK_FILE, structure_faults
 
-DAMAGED: Final = ".damaged"
 STAGING: Final = "salvage"
 
 
@@ -58,10 +57,21 @@ def replacing(environment: Path, databases: Sequence[str]) -> Iterator[LmdbEnv]:
 
 def replace_file(damaged: Path, new: Path) -> None:
     """Put a flushed file in the place of a damaged one, atomically and durably."""
-    aside = damaged.with_name(damaged.name + DAMAGED)
+    keep_aside(damaged)
+    move_durably(new, damaged)
+
+
+def keep_aside(damaged: Path) -> None:
+    """Give a file a second name, if it exists; durable on return."""
     if damaged.exists():
-        aside.unlink(missing_ok=True)
-        aside.hardlink_to(damaged)
-    fsync_directory(damaged.parent)
-    new.rename(damaged)
-    fsync_directory(damaged.parent)
+        aside_path(damaged).hardlink_to(damaged)
+        fsync_directory(damaged.parent)
+
+
+def aside_path(path: Path) -> Path:
+    """An unused name for a damaged file. An earlier one may hold the last copy of an entry."""
+    aside, number = path.with_name(path.name + DAMAGED), 1
+    while aside.exists():
+        number += 1
+        aside = path.with_name(f"{path.name}.{number}{DAMAGED}")
+    return aside

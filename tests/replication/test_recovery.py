@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from exchange.model.command import EpochStarted, Halt
+from exchange.model.store.histories import StartHistory
+from exchange.model.versions.rules_version import RULES_10
+from exchange.node.data.forking import Forking
 from replication.protocol.remote_copy import PROMOTION_EPOCHS
 from replication.register import RegisterValue
 from storage.memory import MemoryJournal
@@ -140,7 +144,32 @@ def test_a_new_register_waits_while_a_shorter_copy_knows_of_a_loss():
     lab.restart("a")
     lab.run(3_000)
     assert lab.primary().entries() == entries
-    assert lab.register.epoch > PROMOTION_EPOCHS
+    started = EpochStarted(lab.register.epoch, lab.register.primary)
+    first_entry = Forking().first_commands(started, 2, RULES_10, [])
+    assert list(map(type, first_entry)) == [StartHistory, EpochStarted, Halt]
+
+
+def test_damage_before_the_first_leader_stops_nothing():
+    lab = Lab("a", "b").settle()
+    lab.kill("a"), lab.kill("b")
+    lab.register = RegisterValue("c1")
+    for name in "ab":
+        lose_tail(lab[name], TailDoubt(0, is_unbounded=True))
+        lab[name].promised = 0
+        lab.restart(name)
+    lab.run(3_000)
+    assert lab.write(1) == lab.primary().entries()
+
+
+def test_a_member_with_only_a_torn_write_makes_up_for_a_damaged_one():
+    lab = Lab("a", "b").settle()
+    entries = lab.write(10)
+    lab.kill("a"), lab.kill("b")
+    lose_tail(lab["a"], TailDoubt(4, is_unbounded=True))
+    lose_tail(lab["b"], TailDoubt(10))
+    lab.restart("a"), lab.restart("b")
+    lab.run(3_000)
+    assert lab.primary().entries() == entries
 
 
 def test_a_new_register_does_not_pass_over_commits_that_the_dr_node_has():

@@ -45,15 +45,19 @@ def test_salvage_keeps_only_true_entries_and_knows_what_it_lacks(tmp_path, seed)
     chance = random.Random(seed)
     for number in range(often(20, thorough=600)):
         entries = write_log(path := tmp_path / str(number), chance)
-        content = (file := path / chance.choice(FILES)).read_bytes()
-        heads = [0, 4096, wal.HALF_BYTES % len(content)]
-        at = chance.choice(chance.choice((heads, used_blocks(content, 4096))))
-        file.write_bytes(damaged(content, chance.choice(KINDS), at + chance.randrange(150), chance))
+        for name in chance.choices(FILES, k=chance.randint(1, 3)):
+            content = (path / name).read_bytes()
+            heads = [0, 4096, wal.HALF_BYTES % len(content)]
+            at = chance.choice(chance.choice((heads, used_blocks(content, 4096) or heads)))
+            at += chance.randrange(150)
+            (path / name).write_bytes(damaged(content, chance.choice(KINDS), at, chance))
         log = salvage_log(path, {})
         with closing(log.env):
             for index in (entries.keys() & range(log.last_index + 1)) - log.damaged:
                 assert log.sound_record(index).entry == entries[index]
             assert log.last_index == len(entries) or read_doubt(log.meta)
+            if log.last_index < len(entries):
+                assert read_doubt(log.meta).reaches_beyond(len(entries) - 1)
         shutil.rmtree(path), shutil.rmtree(path.with_suffix(".running"))
 
 

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from exchange.model.command import Command, EpochStarted, Halt
 from exchange.model.store.histories import Fork, StartHistory
 from exchange.model.versions.rules_version import RULES_10
-from replication.protocol.remote_copy import PROMOTION_EPOCHS
+from replication.protocol.remote_copy import LOSS_EPOCHS, PROMOTION_EPOCHS
 from storage.meta import LmdbMeta
 
 HALT_KEY: Final = "halt_below_epoch"
@@ -52,8 +52,9 @@ class Forking(NamedTuple):
         after a crash. Giving up a promoted node loses its log too. `forks` is None while one is
         unreadable, which may be the one that recorded `given_up`.
         """
-        is_recovery = started.epoch - logged_epoch >= PROMOTION_EPOCHS
-        is_halted = is_recovery and logged_epoch < self.halt_below()
+        skipped = started.epoch - logged_epoch
+        is_recovery = skipped >= PROMOTION_EPOCHS
+        is_halted = skipped >= LOSS_EPOCHS or (is_recovery and logged_epoch < self.halt_below())
         commands: list[Command] = [started]
         if is_halted:
             commands.append(Halt(0, 0, 0, f"{OPERATOR}-{started.epoch}", OPERATOR, HALT_REASON))

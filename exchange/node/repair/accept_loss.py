@@ -10,9 +10,8 @@ from pathlib import Path
 import msgspec
 
 from exchange.model.wire.codec import decode_entry_head
-from exchange.node.data.forking import halt_fact
-from exchange.node.data.node_identity import PROMISED_KEY, is_of_cluster
-from replication.protocol.remote_copy import PROMOTION_EPOCHS
+from exchange.node.data.node_identity import is_of_cluster
+from replication.protocol.remote_copy import LOSS_EPOCHS
 from replication.register import REGISTER_KEY, SingleRegister
 from replication.repair.directory import DirectoryRepair
 from storage.data_directory import DataDirectory
@@ -25,14 +24,14 @@ log = logging.getLogger("lockstep.node")
 
 
 def settle_doubt_alone(data: DataDirectory) -> None:
-    """A node without peers takes an unreadable last write for torn. Raises StorageError."""
+    """Without peers, go on after a torn write, but not after damage. Raises StorageError."""
     if doubt := read_doubt(data.meta):
         if doubt.reaches_beyond(data.journal.last_index) and not doubt.is_accepted:
             raise StorageError(
                 f"{data.path}: entries after {doubt.after} are lost. Restore a backup, or run "
                 "`exctl journal accept-loss`"
             )
-        log.warning("what follows entry %d is torn or damaged, and is left out", doubt.after)
+        log.warning("what follows entry %d was never written in full, and is left out", doubt.after)
         clear_doubt(data.meta)
 
 
@@ -40,8 +39,8 @@ def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:
     """Let a stopped node lead with what it can replay; return its last entry, and if it forks.
 
     If entries may be lost, its next leadership starts a new history under a halt, as after a
-    restore. Before that, `confirm` is told what is given up, and may raise. Raises StorageError,
-    OSError.
+    restore. It first calls `confirm` with the entries to be discarded; if that raises, every
+    readable entry stays in the log. Raises StorageError, OSError.
     """
     marker = read_marker(path)
     if marker is None:
@@ -49,11 +48,12 @@ def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:
     lock = DirectoryLock.acquire(path)
     try:
         with closing(DirectoryRepair(path, marker.cluster_id, 0)) as repair:
-            repair.skip_to_snapshot()
-            if not repair.has_start:
+            loss = repair.describe_loss()
+            if loss is None:
                 raise StorageError(f"{repair.problem}. Use another node, or restore a backup")
-            if loss := repair.describe_loss():
+            if loss:
                 confirm(loss)
+            repair.skip_to_snapshot()
             repair.give_up()
     finally:
         lock.release()
@@ -65,13 +65,12 @@ def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:
 
 def _fork(data: DataDirectory) -> None:
     journal = data.journal
-    last = journal.sound_record(journal.last_index)
-    register = SingleRegister(data.meta, "", data.marker.cluster_id).read()
-    promised = int.from_bytes(data.meta.get(PROMISED_KEY) or b"", "little")
-    logged = decode_entry_head(last.entry).epoch if last else 0
-    epoch = max(promised, logged, register.epoch) + PROMOTION_EPOCHS
-    facts = halt_fact(epoch, halted=True)
     if not is_of_cluster(data.meta):  # in a cluster, the node skips the epochs when it takes over
-        facts[REGISTER_KEY] = msgspec.json.encode(msgspec.structs.replace(register, epoch=epoch))
-    data.meta.put_many(facts)
+        last = journal.sound_record(journal.last_index)
+        register = SingleRegister(data.meta, "", data.marker.cluster_id).read()
+        logged = decode_entry_head(last.entry).epoch if last else 0
+        register = msgspec.structs.replace(
+            register, epoch=max(logged, register.epoch) + LOSS_EPOCHS
+        )
+        data.meta.put_many({REGISTER_KEY: msgspec.json.encode(register)})
     add_doubt(data.meta, TailDoubt(journal.last_index, is_accepted=True))

@@ -1,0 +1,106 @@
+"""A repair destroys nothing that is sound, and brings back nothing that was given up."""
+
+from __future__ import annotations
+
+import errno
+from contextlib import closing
+from pathlib import Path
+from unittest import mock
+
+import pytest
+
+from exchange.node.repair.accept_loss import accept_loss
+from replication.repair.directory import DirectoryRepair
+from storage.data_directory import DataDirectory
+from storage.encryption.master_key import master_key
+from storage.errors import DataDirectoryAccessError
+from storage.salvage.index import drop_events
+from storage.salvage.meta_copy import keep_meta_copy
+from storage.salvage.raw_lmdb import RawLmdb
+from storage.tail_doubt import TailDoubt, add_doubt, read_doubt
+
+
+def written(path, key=""):
+    """Twenty entries that bypass the write-ahead log, and a snapshot of the tenth."""
+    data = DataDirectory.open(path, create=True, cluster_id="c", key=key)
+    data.meta.put_many({"owner": b"the identity"})
+    data.journal.append([(index, b"entry %d;" % index + bytes(8000)) for index in range(1, 21)])
+    data.snapshots.write(
+        log_index=10,
+        chain_digest=data.journal.chain_digest(10),
+        state_digest=b"",
+        next_event_seq=1,
+        payload=b"state",
+        engine="test",
+    )
+    return data
+
+
+def garble(path, text):
+    file = path / "log/data.mdb"
+    file.write_bytes(file.read_bytes().replace(text, text.upper()))
+    return file.read_bytes()
+
+
+@pytest.mark.parametrize("code", [errno.EACCES, errno.EMFILE])
+def test_a_keyring_that_cannot_be_opened_is_not_damaged(tmp_path, code):
+    master_key(key := str(tmp_path / "master.key")).generate()
+    written(tmp_path / "node", key).close()
+    read_bytes = Path.read_bytes
+
+    def refuse(path):
+        if path.name == "keyring":
+            raise OSError(code, "refused")
+        return read_bytes(path)
+
+    with mock.patch.object(Path, "read_bytes", refuse), pytest.raises(DataDirectoryAccessError):
+        DirectoryRepair(tmp_path / "node", "c", 1, key)
+
+
+def test_each_repair_keeps_its_damaged_file(tmp_path):
+    with written(tmp_path) as data:
+        keep_meta_copy(tmp_path, data.meta.items())
+    contents = set()
+    for _ in range(3):
+        contents.add(garble(tmp_path, b"the identity"))
+        DirectoryRepair(tmp_path, "c", 1).close()
+    assert {file.read_bytes() for file in tmp_path.glob("log/*.damaged")} == contents
+
+
+def test_a_doubt_survives_damage_to_its_record_but_its_acceptance_does_not(tmp_path):
+    with written(tmp_path) as data:
+        add_doubt(data.meta, TailDoubt(20, is_unbounded=True, is_accepted=True))
+    DirectoryRepair(tmp_path, "c", 1).close()
+    garble(tmp_path, b"is_unbounded")
+    with closing(DirectoryRepair(tmp_path, "c", 1)) as repair:
+        assert read_doubt(repair.log.meta) == TailDoubt(20, 20, is_unbounded=True)
+
+
+def test_a_snapshot_of_another_history_stays_deleted(tmp_path):
+    with written(tmp_path) as data:
+        assert data.snapshots.delete_foreign(data.journal, 5)
+    drop_events(tmp_path)
+    with DataDirectory.open(tmp_path, create=False) as data:
+        assert data.snapshots.list() == []
+
+
+def test_declining_a_loss_keeps_every_readable_entry(tmp_path):
+    written(tmp_path).close()
+    garble(tmp_path, b"entry 10;"), garble(tmp_path, b"entry 15;")
+    confirm = mock.Mock(side_effect=KeyboardInterrupt)
+    with pytest.raises(KeyboardInterrupt):
+        accept_loss(tmp_path, confirm)
+    confirm.assert_called_once_with("entries 15 to 20")
+    with closing(DirectoryRepair(tmp_path, "c", 1)) as repair:
+        assert [at for at in range(1, 21) if not repair.log.sound_record(at)] == [10, 15]
+
+
+def test_a_file_from_a_host_with_larger_pages_is_read(tmp_path):
+    with DataDirectory.open(tmp_path, create=True) as data:
+        data.journal.append([(index, b"entry") for index in range(1, 500)])
+    file = tmp_path / "log/data.mdb"
+    content = file.read_bytes()
+    pages = (content[at : at + 4096] for at in range(0, len(content), 4096))
+    file.write_bytes(b"".join(page.ljust(16384, b"\0") for page in pages))
+    with closing(RawLmdb(file.parent)) as raw:
+        assert len(list(raw.records(raw.tree("log")))) == 499
