@@ -65,7 +65,6 @@ class NodeStatus(NamedTuple):
     order_path_reason: str = ""
     disk_days_left: float = math.inf
     backup_s: int = 0
-    scrubbed_s: int = 0
 
 
 class EventRange(NamedTuple):
@@ -140,6 +139,9 @@ class StatusCore(Protocol):
 
     async def query(self, read: Callable[[Engine], T]) -> T:
         """Run `read` on the engine between two entries, off the event loop thread."""
+
+    def scrubbed_s(self) -> float:
+        """When the last scrub of this node's data ended, in Unix time; 0 if none has."""
 
     def status(self) -> list[NodeStatus]:
         """This node and those it knows."""

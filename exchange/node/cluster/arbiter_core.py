@@ -54,6 +54,10 @@ class ArbiterCore:
         """0: there are no events here."""
         return 0
 
+    def scrubbed_s(self) -> float:
+        """0: an arbiter has no log to scrub."""
+        return 0.0
+
     @property
     def first_seq(self) -> int:
         """0: there are no events here."""

@@ -90,7 +90,6 @@ def _row(
         lag_entries=lag.entries if lag else 0,
         lag_bytes=max(lag.size, 0) if lag else 0,
         started_at_ns=0,
-        scrubbed_s=0,
         open_orders=0,
         pending_commands=0,
         subscribers=0,

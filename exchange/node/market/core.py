@@ -150,6 +150,7 @@ class MarketCore:
         self._on_fault = on_fault
         self._describe = describe
         self._pace = pace
+        self.scrubbed_s: Callable[[], float] = float  # when the last scrub ended; 0 = none has
         self._snapshots = SnapshotTaker(
             query=self.query,
             settle=self._settle,

@@ -232,6 +232,7 @@ class MarketHost:
             self._traces = OrderTraces(self.config.tracing, "lockstep-node", name)
             core.traces = EntryTraces(self._traces)
         self._capacity = CapacityWatch(core, pace, limits.memory_bytes)
+        core.scrubbed_s = lambda: self.scrub.finished_s
         core.start()
         self._start_pruner(history)
         if until_leading:
@@ -379,7 +380,6 @@ class MarketHost:
             subscribers=core.feeds.subscriber_count,
             disk_free_bytes=self._data.free_bytes(),
             backup_s=backup_s if 0 < backup_s < 2 * time.time() else 0,
-            scrubbed_s=int(self.scrub.finished_s),
             disk_days_left=self._disk.days_left,
             alarms=self.alarms.texts,
             memory_needed_bytes=self._capacity.needed_bytes if self._capacity else 0,

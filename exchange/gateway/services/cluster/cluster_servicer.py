@@ -47,6 +47,8 @@ class ClusterServicer(MaintenanceServicer):
     async def GetStatus(self, request: pb.GetStatusRequest, call: Call) -> pb.GetStatusResponse:
         """The nodes, this one first."""
         nodes = [_node(status) for status in self._core.status()]
+        if scrubbed_s := self._core.scrubbed_s():
+            nodes[0].scrub_time.FromSeconds(int(scrubbed_s))
         if not allows(call.principal, Permission.VENUE_READ):
             for node in nodes:
                 _redact(node)
@@ -206,6 +208,4 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
     node.start_time.FromNanoseconds(status.started_at_ns)
     if status.backup_s:
         node.backup_time.seconds = status.backup_s
-    if status.scrubbed_s:
-        node.scrub_time.FromSeconds(status.scrubbed_s)
     return node
