@@ -20,6 +20,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+from storage.archive_gap import GAP, entry_after_gap, gaps, write_gap
 from storage.child import child_environment
 from storage.data_directory import LOG_DATABASES, DataDirectory, archive_path, environment_paths
 from storage.durable import PARTIAL
@@ -68,10 +69,10 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
         before: exclusive upper bound of the entries to archive, at most `last_index + 1`.
 
     Returns:
-        The index after the last archived entry, at most `before`.
+        The index after the last archived entry, at most `before`. A damaged entry ends the segment.
 
     Raises:
-        CorruptionError: an entry is damaged, or the segment cannot be read back.
+        CorruptionError: the first entry is damaged, or the segment cannot be read back.
         DiskFaultError: the segment could not be written.
     """
     first = journal.first_index
@@ -83,7 +84,14 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
             return min(last + 1, before)
     for left in directory.glob(f"*{PARTIAL}"):
         left.unlink()
-    return export_segment(journal, directory, first, before)
+    try:
+        return export_segment(journal, directory, first, before)
+    except CorruptionError:
+        damaged = journal.damaged if isinstance(journal, LmdbJournal) else set()
+        stop = min((index for index in damaged if first <= index < before), default=first)
+        if stop == first:
+            raise
+    return export_segment(journal, directory, first, stop)
 
 
 def export_segment(
@@ -169,24 +177,32 @@ def expire(directory: Path, most_bytes: int, before: int) -> None:
         raise ArchiveError(str(error)) from error
 
 
-def prune(data: DataDirectory, before: int) -> Iterator[int]:
+def prune(data: DataDirectory, before: int, *, skip_damaged: bool = False) -> Iterator[int]:
     """Archive and delete the entries below `before`, and delete their events.
 
     For offline use only. Yields the first remaining index after each segment. On CorruptionError or
-    DiskFaultError, completed segments stay pruned.
+    DiskFaultError, completed segments stay pruned. `skip_damaged` moves damaged entries to gap
+    files; the entry before `before` must be sound.
     """
-    for stop in archive_log(data, before):
+    for stop in archive_log(data, before, skip_damaged=skip_damaged):
         data.events.delete_before(data.events.first_seq_from(stop))
         yield stop
 
 
-def archive_log(data: DataDirectory, before: int) -> Iterator[int]:
+def archive_log(data: DataDirectory, before: int, *, skip_damaged: bool = False) -> Iterator[int]:
     """Archive and delete entries below `before`, keeping events; yield each new first index."""
     journal = data.journal
     while journal.first_index < before:
-        stop = archive_segment(journal, data.archive_path, before)
-        while journal.first_index < stop:
-            journal.delete_prefix(min(journal.first_index + DELETE_ENTRIES, stop))
+        try:
+            stop = archive_segment(journal, data.archive_path, before)
+        except CorruptionError:
+            if not skip_damaged or journal.sound_record(journal.first_index):
+                raise
+            stop = write_gap(journal, data.archive_path, before)
+        for last in range(journal.first_index + DELETE_ENTRIES - 1, stop, DELETE_ENTRIES):
+            if journal.sound_record(last):  # the log keeps the digest of the last one deleted
+                journal.delete_prefix(last + 1)
+        journal.delete_prefix(stop)
         yield stop
 
 
@@ -195,21 +211,21 @@ def scan_all(
 ) -> Iterator[tuple[int, bytes]]:
     """Yield (log_index, entry) for `start <= index < stop` from the archive, then the log.
 
-    Entries whose segment files were removed are skipped. Entries that a running node prunes during
-    the scan are read from the archive.
+    Entries whose segment files were removed are skipped, and so are those set aside as damaged.
+    Entries that a running node prunes during the scan are read from the archive.
 
     Raises:
         CorruptionError: a segment or an entry is damaged.
     """
     while True:
         kept = journal.first_index
-        for low, high, path in archived(directory):
+        for low, high, path in sorted(archived(directory) + gaps(directory)):
             if low < min(kept, stop) and high >= start:
                 try:
-                    segment = read_segment(path, journal.cipher)
+                    found = _entries_in(path, high, journal)
                 except FileNotFoundError:
                     continue  # the node moved it to S3 or expired it meanwhile
-                for index, entry in segment.entries:
+                for index, entry in found:
                     if start <= index < min(kept, stop):
                         yield index, entry
                         start = index + 1
@@ -226,12 +242,18 @@ def scan_all(
             return
 
 
+def _entries_in(path: Path, last: int, journal: LogTable) -> Sequence[tuple[int, bytes]]:
+    if path.suffix == GAP:
+        return [(last, entry_after_gap(path, last, journal.cipher))]
+    return read_segment(path, journal.cipher).entries
+
+
 def _is_of(journal: LmdbJournal | MemoryJournal, path: Path) -> bool:
     try:
         segment = read_segment(path, journal.cipher)
+        return segment.last_chain_digest == journal.chain_digest(segment.last_index)
     except CorruptionError:
         return False  # the segment is rewritten under another name
-    return segment.last_chain_digest == journal.chain_digest(segment.last_index)
 
 
 def _main(arguments: Sequence[str]) -> int:

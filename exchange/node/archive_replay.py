@@ -24,6 +24,7 @@ from exchange.errors import ClientFault
 from exchange.model.batches.batch import EventBatch
 from exchange.model.wire.codec import BatchStatus
 from storage.archive import archived, lower_priority
+from storage.archive_gap import gaps
 from storage.child import child_environment
 from storage.data_directory import LOG_DATABASES, archive_path, environment_paths
 from storage.encryption.cipher import Cipher
@@ -146,8 +147,12 @@ def _digest_after(segment: Segment, index: int) -> bytes:
 class _Archive:
     """Reads segments from the first place that has them, while the node moves and expires them."""
 
-    def __init__(self, places: Sequence[Callable[[], Iterable[_Source]]]) -> None:
-        self._places = places
+    def __init__(
+        self,
+        places: Sequence[Callable[[], Iterable[_Source]]],
+        set_aside: Sequence[tuple[int, int, Path]] = (),
+    ) -> None:
+        self._places, self._set_aside = places, set_aside
         self._listings: dict[int, list[_Source]] = {}
 
     def entries(self, first: int, last: int, digest: bytes) -> Iterator[tuple[int, bytes]]:
@@ -166,6 +171,12 @@ class _Archive:
     def _find(self, last: int, digest: bytes, *, may_relist: bool = True) -> tuple[_Source, bytes]:
         """A segment that has this digest at `last`, and the digest before that segment."""
         problem: Exception = _Missing(f"entries up to {last} are missing; put their segments back")
+        for low, high, path in self._set_aside:
+            if low <= last <= high:
+                problem = _Missing(
+                    f"entry {low} was damaged and set aside in {path.name}; only a segment "
+                    "from another node or a backup can fill that gap"
+                )
         is_stale = False
         for source in self._holding(last):
             try:
@@ -204,7 +215,7 @@ def _batches(data: Path, url: str, endpoint: str, region: str) -> Iterator[Event
         # Before a restore the cluster had other ids. The chain's digests pick its own segments.
         places.append(partial(_remote_sources, (url, endpoint, region), cipher))
     engine = build_engine(AUTO)
-    for index, entry in _Archive(places).entries(1, last, digest):
+    for index, entry in _Archive(places, gaps(archive_path(data))).entries(1, last, digest):
         batch = EventBatch(engine.apply(entry))
         if batch.head.status != BatchStatus.APPLIED:
             raise _Missing(f"entry {index} is of rules that this program does not have")

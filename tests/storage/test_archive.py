@@ -139,9 +139,10 @@ def test_a_damaged_entry_stays_in_the_log(data: DataDirectory) -> None:
     file = data.path / "log" / "data.mdb"
     content = file.read_bytes()
     file.write_bytes(content.replace(b"<two>", b"<TWO>"))
+    data.journal.delete_prefix(archive_segment(data.journal, data.archive_path, 3))
     with pytest.raises(CorruptionError, match="index 2"):
         archive_segment(data.journal, data.archive_path, 3)
-    assert not data.archive_path.exists()
+    assert [path.name for path in data.archive_path.iterdir()] == ["log-1-1.gz"]
     with pytest.raises(ArchiveError, match="index 2"):
         ArchiveChild(data.path).write(3)
 

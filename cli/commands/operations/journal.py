@@ -118,15 +118,21 @@ def dump(
 @journal.command("prune", cls=Verb)
 @data_option
 @click.option("--days", type=Whole(1), help="Days to keep, counted from the newest entry.")
+@click.option("--skip-damaged", is_flag=True, help="Set damaged entries aside, and stop there.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be archived.")
 @click.option("--yes", is_flag=True, help="Confirm without asking.")
 @with_app
-def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> None:
+def prune(
+    app: App, data: Path, days: int | None, dry_run: bool, yes: bool, *, skip_damaged: bool = False
+) -> None:
     """Archive the oldest log entries and free their disk space. The node must be stopped.
 
     Without --days, every entry that no snapshot needs moves to DATA/archive; move those files
     elsewhere or make the directory a link. Their events can no longer be queried. A running node
     prunes itself if [retention] is configured.
+
+    A damaged entry stops pruning. If no node has a copy, --skip-damaged prunes just past the last
+    such entry. The archive then has a gap, so services can no longer be rebuilt from it.
 
     \b
     Examples:
@@ -134,7 +140,7 @@ def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> N
       exctl journal prune --data ./var/data/nodes/n1/data --days 30 --yes
     """
     from exchange.config.node_config import RetentionConfig
-    from exchange.node.data.retention import first_kept, first_needed
+    from exchange.node.data.retention import damaged_before, first_kept, first_needed
     from storage.archive import prune as remove
     from storage.data_directory import DataDirectory
 
@@ -144,15 +150,26 @@ def prune(app: App, data: Path, days: int | None, dry_run: bool, yes: bool) -> N
             kept = first_needed(opened)
         else:
             kept = first_kept(opened, RetentionConfig(days=days))
+        damaged = damaged_before(opened, kept) if skip_damaged else []
+        if damaged:
+            kept = damaged[-1] + 2
+            warn(f"damaged entries: {len(damaged)}, from {damaged[0]} to {damaged[-1]}")
+        elif skip_damaged:
+            warn(f"no damaged entry can be set aside: entries from {kept} on must stay for now")
+            kept = first
         went = kept - first
         if not opened.snapshots.oldest_index:
             warn("pruning needs a snapshot: run `exctl snapshot create` on the node")
         if went and not dry_run:
             impact = f"moves entries {first} to {kept - 1} of {data} to {opened.archive_path}"
+            if damaged:
+                impact += ", with a gap: services can no longer be rebuilt from that archive"
             confirm(impact, data.resolve().name, yes=yes)
-            for _ in remove(opened, kept):
+            for _ in remove(opened, kept, skip_damaged=skip_damaged):
                 _give_back(opened)
         facts = {"data": str(data), "entries": went, "first_index": kept, "last_index": last}
+    if skip_damaged:
+        facts["damaged"] = damaged
     verb = "would go" if dry_run else "archived"
     app.output.record(
         {**facts, "dry_run": dry_run}, {verb: f"{went} entries", "kept": f"{kept} to {last}"}

@@ -48,7 +48,9 @@ def first_kept(data: DataDirectory, limits: RetentionConfig) -> int:
     wanted = first
 
     def time_of(index: int) -> int:
-        return decode_entry_head(journal.read(index)).ts_ns
+        # A damaged entry counts as being as old as the next sound one.
+        sound = next(filter(journal.sound_record, range(index, end)), index)
+        return decode_entry_head(journal.read(sound)).ts_ns
 
     if limits.days and first < end:
         oldest_ns = (time_of(end - 1) // DAY_NS - limits.days) * DAY_NS
@@ -59,6 +61,14 @@ def first_kept(data: DataDirectory, limits: RetentionConfig) -> int:
         wanted = max(wanted, first + -(-(end - first) * excess // size))
     # Last, because it reads a whole snapshot.
     return min(wanted, first_needed(data)) if wanted > first else first
+
+
+def damaged_before(data: DataDirectory, kept: int) -> list[int]:
+    """The damaged entries that may be set aside: those that a sound one below `kept` follows."""
+    journal = data.journal
+    old = range(journal.first_index, kept)
+    last_sound = next(filter(journal.sound_record, reversed(old)), 0)
+    return [index for index in range(old.start, last_sound) if not journal.sound_record(index)]
 
 
 def _bytes_allowed(data: DataDirectory, limits: RetentionConfig) -> int:

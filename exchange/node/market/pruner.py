@@ -54,6 +54,11 @@ FOLLOWER_BEHIND: Final = (
     "snapshot"
 )
 
+DAMAGED_ENTRY: Final = (
+    "entry {0} is damaged. Start every node that may have a copy. If this alarm stays, stop this "
+    "node and run `exctl journal prune --data {1} --skip-damaged`"
+)
+
 
 class Pruner:
     """Prunes the log of one node, from `start` to `stop`.
@@ -117,8 +122,9 @@ class Pruner:
             try:
                 await self.prune()
             except (ArchiveError, CorruptionError) as error:
-                log.warning("the log keeps its old entries: %s", error)
-                self._report(f"the log cannot be kept within [retention]: {error}")
+                why = await self._do(self._damage_in_the_way) or error
+                log.warning("the log keeps its old entries: %s", why)
+                self._report(f"the log cannot be kept within [retention]: {why}")
             except UnreadableRecord as error:
                 self._report(f"the log is kept for a consumer from before a fork: {error}")
             except Exception as error:  # outermost: of this task; a failed write stops the node
@@ -151,6 +157,14 @@ class Pruner:
         while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
             pass
         await self._do(self._bound_archive)
+
+    # Only the archive's process has met it so far. This read also starts the repair from peers.
+    def _damage_in_the_way(self) -> str:
+        journal = self._data.journal
+        first = journal.first_index
+        journal.sound_record(first)
+        near = journal.damaged.intersection(range(first, first + DELETE_ENTRIES))
+        return DAMAGED_ENTRY.format(min(near), self._data.path) if near else ""
 
     def _bound_archive(self) -> None:
         limits, before = self._limits, self._log.first_index

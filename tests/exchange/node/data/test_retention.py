@@ -11,8 +11,9 @@ import pytest
 
 from exchange.config.node_config import RetentionConfig
 from exchange.model.wire.codec import encode_entry
-from exchange.node.data.retention import DAY_NS, first_kept, first_needed
+from exchange.node.data.retention import DAY_NS, damaged_before, first_kept, first_needed
 from storage.data_directory import DataDirectory
+from tests.storage.test_archive_gap import damage
 
 HOUR_NS = DAY_NS // 24
 BEGAN_NS = 20_000 * DAY_NS
@@ -119,3 +120,9 @@ def test_the_newest_entry_is_always_kept(tmp_path: Path) -> None:
         assert first_needed(data) == 5
         data.journal.append([(6, b"entry")])
         assert first_needed(data) == 6
+
+
+def test_damaged_entries_do_not_hide_what_may_go(data: DataDirectory) -> None:
+    damage(data, [20, 121, 149, 150])
+    assert damaged_before(data, 151) == [20, 121]
+    assert first_kept(data, RetentionConfig(days=30)) == 1
