@@ -72,6 +72,13 @@ groups:
         annotations:
           summary: A disk will be full within two weeks
           runbook: docs/venue/monitoring.md#lockstepdiskfilling
+      - alert: LockstepStorageRepaired
+        expr: increase(exchange_storage_repaired_total[1h]) > 0
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: A node repaired damaged data in the last hour
+          runbook: docs/venue/monitoring.md#lockstepstoragerepaired
       - alert: LockstepBackupAge
         expr: exchange_backup_age_seconds > 26 * 3600
         for: 5m

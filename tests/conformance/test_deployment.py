@@ -46,6 +46,7 @@ ALERTS = {  # a series, a value that is fine, and one that fires
     "ServiceLag": ("lockstep_service_lag_events", 100, 200_000),
     "Capacity": ('exchange_alarm{alarm="disk"}', 0, 1),
     "DiskFilling": ("lockstep_service_disk_days_left", 15, 13),
+    "StorageRepaired": ("exchange_storage_repaired_total", 2, 3),
     "BackupAge": ("exchange_backup_age_seconds", 86_400, 100_000),
     "DatabaseWentBack": ('lockstep_service_alarm{alarm="went back"}', 0, 1),
     "Unreachable": ('lockstep_service_alarm{alarm="failover"}', 0, 1),
