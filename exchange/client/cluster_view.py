@@ -15,6 +15,7 @@ from exchange.model.versions.rules_version import RULES_8
 
 DOWN = "down"
 JOINING = "joining"
+PRIMARY = "primary"
 STANDBY = "standby"
 NO_VOTE = "has no vote"
 """Substring of the alarm that a voter on probation raises; stable across releases."""
@@ -81,6 +82,15 @@ class ClusterView(NamedTuple):
         return self.newest.register
 
     @property
+    def primary_doubt(self) -> str:
+        """Why the register's primary may only be the last one; "" if it leads or none is named."""
+        name = self.register.primary if self.register else ""
+        own = {answer.nodes[0].name: answer.nodes[0] for answer in self.answers}.get(name)
+        if own is not None:
+            return "" if own.may_serve or own.role == PRIMARY else "does not lead now"
+        return name and "is not among the nodes that answered"
+
+    @property
     def who_steers(self) -> str:
         """Endpoint for cluster operations: the primary, else a reachable data node, else ""."""
         answering = {answer.nodes[0].name: answer.nodes[0] for answer in self.answers}
@@ -110,9 +120,13 @@ class ClusterView(NamedTuple):
         register = self.register
         if register is None:
             return found
+        if doubt := self.primary_doubt:
+            return [*found, f"the last known primary, {register.primary}, {doubt}"]
         leads = {answer.nodes[0].name: answer for answer in self.answers}.get(register.primary)
-        if leads is None or not leads.nodes[0].may_serve:
-            return [*found, f"{register.primary or 'nobody'} leads, and takes no orders"]
+        if leads is None:
+            return [*found, "nobody leads"]
+        if not leads.nodes[0].may_serve:
+            return [*found, f"{register.primary} leads, and takes no orders"]
         found += [f"{name} may not vote yet" for name in self.on_probation]
         if not register.healthy:
             found.append("the register has no majority")

@@ -53,7 +53,7 @@ def status(app: App, wide: bool) -> None:
     """
     view = ask_nodes(app)
     if view.register is not None and app.output.is_table:
-        app.output.record(view.register, register_cells(view.register))
+        app.output.record(view.register, register_cells(view.register, view.primary_doubt))
     sys.exit(show(app, view, wide=wide))
 
 
@@ -85,7 +85,7 @@ def wait(app: App, span_ns: int) -> None:
             break
         time.sleep(WAIT_POLL_S)
     if view.register is not None:
-        app.output.record(view.register, register_cells(view.register))
+        app.output.record(view.register, register_cells(view.register, view.primary_doubt))
     sys.exit(exit_codes.UNHEALTHY if lacking else exit_codes.OK)
 
 

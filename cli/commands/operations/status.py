@@ -180,7 +180,7 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
         shown = [name for name, is_wide in columns.items() if wide or not is_wide]
         app.output.table(shown, [[CELLS[name](node) for name in shown] for node in view.nodes])
         if view.register is not None:
-            _tell_register(app, view.register)
+            _tell_register(app, view.register, view.primary_doubt)
         if paths := [_path(node) for node in view.nodes if node.order_path]:
             app.output.note(f"order path: {', '.join(paths)}")
         if (first := view.foremost) and 0 < first.rules_version < first.newest_rules_version:
@@ -238,15 +238,16 @@ async def _ask_one(
     return None
 
 
-def register_cells(register: Register) -> dict[str, object]:
-    """The register for people."""
+def register_cells(register: Register, primary_doubt: str = "") -> dict[str, object]:
+    """The register for people; `primary_doubt` as ClusterView has it."""
     from cli.framework.output import enum_name
 
     # Version 0: no node that answers has heard of any decision.
     none = "(none)" if register.version else "(not known)"
     fenced = ", ".join(f"{name} ({why})" for name, why in sorted(register.fenced.items()))
+    doubted = primary_doubt and f"(last known: {register.primary}, which {primary_doubt})"
     return {
-        "primary": register.primary or none,
+        "primary": doubted or register.primary or none,
         "epoch": register.epoch or none,
         "generation": register.generation,
         "register version": register.version,
@@ -259,7 +260,7 @@ def register_cells(register: Register) -> dict[str, object]:
     }
 
 
-def _tell_register(app: App, register: Register) -> None:
-    cells = register_cells(register)
+def _tell_register(app: App, register: Register, primary_doubt: str) -> None:
+    cells = register_cells(register, primary_doubt)
     names = ("primary", "epoch", "generation", "in sync", "fenced", "on single copy", "Raft quorum")
     app.output.note(", ".join(f"{name} {cells[name]}" for name in names))

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
+from cli.commands.operations.status import register_cells
 from exchange.client import ClientError, Fault
 from exchange.client.cluster_view import ClusterView
 from exchange.client.messages import GetStatusResponse, NodeStatus, Register
@@ -38,6 +39,7 @@ def cut_dr(told: GetStatusResponse) -> None:
 
 def lose_lease(told: GetStatusResponse) -> None:
     told.nodes[0].may_serve = False
+    told.nodes[0].role = "primary"
 
 
 @pytest.mark.parametrize(
@@ -109,3 +111,16 @@ def test_one_node_speaks_for_the_cluster() -> None:
     assert view.foremost == primary.nodes[0]
     assert ClusterView([arbiter, standby], {}).foremost == standby.nodes[0]
     assert ClusterView([], {}).foremost is None
+
+
+@pytest.mark.parametrize(
+    ("asked", "why"), [("n1", "does not lead now"), ("n2", "is not among the nodes that answered")]
+)
+def test_the_last_primary_is_not_said_to_lead(asked: str, why: str) -> None:
+    register = whole().register
+    told = GetStatusResponse(register=register, nodes=[NodeStatus(name=asked, role="standby")])
+    view = ClusterView([told], {})
+    assert view.lacking == [f"the last known primary, n1, {why}"]
+    assert (
+        register_cells(register, view.primary_doubt)["primary"] == f"(last known: n1, which {why})"
+    )
