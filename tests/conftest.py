@@ -111,6 +111,25 @@ def lease_clock() -> Iterator[Clock]:
         yield clock
 
 
+@pytest.fixture(autouse=True, scope="session")
+def own_ports() -> Iterator[None]:
+    """Services in this process listen on reserved ports, unless a test names an address.
+
+    While one restarts, another worker could take a usual port, and any socket an ephemeral one.
+    The service would move, and its clients would reach the other test.
+    """
+    from cli.local.ports import free_port
+    from exchange.services.runtime.access import listeners
+
+    class OwnPorts(listeners.RememberedPorts):
+        def _next_listener(self, usual_port: int) -> tuple[str, int]:
+            key, _ = super()._next_listener(usual_port)
+            return key, self._ports.get(key) or free_port()
+
+    with mock.patch.object(listeners, "RememberedPorts", OwnPorts):
+        yield
+
+
 @pytest.fixture(autouse=True, scope="module")
 def small_heap() -> None:
     """Free what earlier files left and freeze the rest, so that no collection is long."""

@@ -12,6 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from cli.local.demo_setup import set_up
+from cli.local.ports import free_node_ports
 from exchange.client import AsyncClient, ClientError
 from exchange.config.node_config import AuthConfig, NodeConfig
 from exchange.errors import ClientFault, OperatorFault
@@ -182,7 +183,8 @@ async def venue(
     async with AsyncExitStack() as cleanup:
         rig = Venue(path, cleanup, secure)
         options = {"auth": _token_auth(path) if secure else AuthConfig(), **(node or {})}
-        await rig.start_node(NodeConfig(str(path / "node"), listen="127.0.0.1:0", **options))
+        (port,) = free_node_ports(1)  # any socket could take an ephemeral one during a restart
+        await rig.start_node(NodeConfig(str(path / "node"), listen=f"127.0.0.1:{port}", **options))
         cleanup.push_async_callback(rig.stop_node)
         rig.admin = rig.operator()
         if demo:

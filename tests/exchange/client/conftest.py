@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from cli.local.ports import free_port
 from exchange.client import AsyncClient, instrument
 from exchange.client.transport import caller
 from exchange.config.node_config import NodeConfig
@@ -25,13 +26,12 @@ class Venue:
 
     def __init__(self, data: Path) -> None:
         self._data = data
-        self.endpoint = "127.0.0.1:0"
+        self.endpoint = f"127.0.0.1:{free_port()}"
         self.node: Node | None = None
 
     async def start(self) -> None:
         self.node = Node(NodeConfig(data_dir=str(self._data), listen=self.endpoint))
         await self.node.start()
-        self.endpoint = self.node.endpoint
 
     async def stop(self) -> None:
         if self.node is not None:

@@ -41,7 +41,8 @@ async def v(tmp_path, monkeypatch):
     async with AsyncExitStack() as cleanup:
         rig = Venue(tmp_path, cleanup, secure=False)
         tls = TlsConfig(*(str(keys / name) for name in ("n1.pem", "n1.key", "ca.pem")))
-        await rig.start_node(NodeConfig(str(tmp_path / "node"), listen="127.0.0.1:0", tls=tls))
+        listen = f"127.0.0.1:{free_port()}"
+        await rig.start_node(NodeConfig(str(tmp_path / "node"), listen=listen, tls=tls))
         cleanup.push_async_callback(rig.stop_node)
         rig.tls = TlsFiles(keys / "ca.pem", keys / "operator.key", keys / "operator.pem")
         yield rig
