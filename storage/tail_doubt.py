@@ -20,7 +20,7 @@ class TailDoubt(msgspec.Struct, frozen=True):
 
     Attributes:
         after: its last readable entry at that time.
-        durable_to: it is known to have reached this entry.
+        durable_to: it reached this entry and, unless `is_unbounded`, none after it or `after`.
         is_unbounded: damage, not a torn write, hides how much further it went.
         is_accepted: an operator lets the node lead without it, in a new history.
     """
@@ -51,6 +51,14 @@ def add_doubt(meta: LmdbMeta, doubt: TailDoubt) -> None:
         doubt.is_accepted,
     )
     meta.put_many({DOUBT_KEY: msgspec.json.encode(merged)})
+
+
+def add_evidence(meta: LmdbMeta, last_index: int, reached: int) -> None:
+    """Record that a log once had at least entry `reached`, if it ends before that."""
+    if reached > last_index:
+        known = read_doubt(meta)
+        is_explained = known is not None and reached <= known.durable_to
+        add_doubt(meta, TailDoubt(last_index, reached, is_unbounded=not is_explained))
 
 
 def clear_doubt(meta: LmdbMeta) -> None:

@@ -213,22 +213,35 @@ def _is_end_damaged(path: Path, half: bytes, lap: Lap) -> bool:
     """Whether what follows the last valid frame is neither its note nor a torn write."""
     if _has_plain_head(half) or _ends_in_part_of_a_note(half, lap):
         return False
-    frames = len(lap.bodies)
-    _, size, of_lap, number = _FRAME.unpack(half[lap.end :][: _FRAME.size].ljust(_FRAME.size))
-    end = lap.end + _FRAME.size + (size if (of_lap, number) == (lap.number, frames + 1) else 0)
+    unwritten = unwritten_sectors(path, lap.salt, lap.number, half)
+    frames, end = len(lap.bodies), lap.end + _FRAME.size
+    if any(lap.end <= at < end for at in unwritten):
+        return False
+    _, size, of_lap, number = _FRAME.unpack_from(half, lap.end)
+    if (of_lap, number) != (lap.number, frames + 1):
+        return True
+    end += size
+    beyond = end + _NOTE.size + _left_in_sector(end + _NOTE.size) % SECTOR_BYTES
+    if beyond < len(half) and beyond not in unwritten:
+        return True
     note_at = half.find(_note(lap.number, frames, lap.salt), lap.end)
     if note_at >= 0:  # the sector in which it ends was written, and the size may be damaged
         end = min(end, (note_at + _NOTE.size - 1) // SECTOR_BYTES * SECTOR_BYTES)
-    unwritten = unwritten_sectors(path, lap.salt, lap.number, half)
     return not any(lap.end <= at < end for at in unwritten)
 
 
-# Either part of a note shows that no frame has taken its place.
+# Its checksum or its other fields show that no whole frame has taken a note's place.
 def _ends_in_part_of_a_note(half: bytes, lap: Lap) -> bool:
-    found, frames = half[lap.end :][: _NOTE.size], len(lap.bodies)
-    crc_part = found[: min(_CRC_BYTES, _left_in_sector(lap.end))]
-    notes = (_note(lap.number, count, lap.salt) for count in (frames, max(frames - 1, 0)))
-    return any(note.startswith(crc_part) or note.endswith(found[_CRC_BYTES:]) for note in notes)
+    frames, split = len(lap.bodies), _left_in_sector(lap.end)
+    notes = [_note(lap.number, count, lap.salt) for count in (frames, max(frames - 1, 0))]
+    rest = half[lap.end + _CRC_BYTES :]
+    checksums = [note[:_CRC_BYTES] for note in notes]
+    if split < _CRC_BYTES:  # a frame may lack only the first bytes of its checksum
+        size = int.from_bytes(rest[:4], "little")
+        of_frame = crc32c(rest[: _FRAME.size - _CRC_BYTES + size]).to_bytes(_CRC_BYTES, "little")
+        checksums += [one[:split] + of_frame[split:] for one in checksums]
+    has_fields = any(rest.startswith(note[_CRC_BYTES:]) for note in notes)
+    return has_fields or half.startswith(tuple(checksums), lap.end)
 
 
 def _has_plain_head(half: bytes) -> bool:
@@ -374,12 +387,16 @@ class WriteAheadLog:
 
     # What was read may be only in the page cache, if the last process died before its flush, or the
     # flush failed and the kernel marked it clean. The remains of a torn write prove the tear, so
-    # they are erased only after the beginning of a note is durable.
+    # they are erased only after a note is durable, one sector after the other.
     def _rewrite(self) -> None:
         size, start = self._half_bytes, self._half()
         note = self._end_note(max(self._frames - 1, 0))
-        self._write(start, os.pread(self._fd, self._end, start), note[: _left_in_sector(self._end)])
+        split = _left_in_sector(self._end)
+        self._write(start, os.pread(self._fd, self._end, start), note[:split])
         flush_data(self._fd)
+        if split < len(note):
+            self._write(start + self._end, note)
+            flush_data(self._fd)
         self._write(start, self._head())
         self._write(start + self._end, note, _filler(start + self._end + len(note), start + size))
         other = size - start

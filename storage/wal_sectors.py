@@ -12,6 +12,7 @@ The file `wal-sectors` has one slot for each half of the log:
 
 from __future__ import annotations
 
+import errno
 import os
 import struct
 from pathlib import Path
@@ -32,10 +33,11 @@ _CRC_BYTES: Final = 4
 def store_checksums(wal: Path, salt: bytes, lap: int, half: bytes) -> None:
     """Record the content of a half before `lap` overwrites it; durable on return."""
     path, checksums = _path_beside(wal), _checksums(half)
+    slot = _signed(salt, lap, struct.pack(f"<{len(checksums)}I", *checksums))
     is_new = not path.exists()
     with os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o640), "r+b") as file:
         file.seek(lap % 2 * _SLOT_BYTES)
-        file.write(_signed(salt, lap, struct.pack(f"<{len(checksums)}I", *checksums)))
+        file.write(slot.ljust(_SLOT_BYTES, b"\0"))  # whole pages replace a bad sector too
         file.flush()
         flush_data(file.fileno())
     if is_new:
@@ -45,7 +47,12 @@ def store_checksums(wal: Path, salt: bytes, lap: int, half: bytes) -> None:
 def unwritten_sectors(wal: Path, salt: bytes, lap: int, half: bytes) -> set[int]:
     """The offsets of the sectors that are known to be as `lap` found them."""
     path, present = _path_beside(wal), _checksums(half)
-    content = path.read_bytes() if path.exists() else b""
+    try:
+        content = path.read_bytes()
+    except OSError as error:
+        if error.errno not in {errno.ENOENT, errno.EIO}:
+            raise
+        return set()
     slot = content[lap % 2 * _SLOT_BYTES :][: _CRC_BYTES * (1 + len(present))]
     if slot != _signed(salt, lap, slot[_CRC_BYTES:]):
         return set()

@@ -122,7 +122,8 @@ class Files:
         data.meta.put_many({"incarnation": b"%d" % disk.incarnation})
         if disk.doubt:
             add_doubt(data.meta, disk.doubt)
-        keep_meta_copy(data.path, data.meta.items())
+        first_promise = {"promised": b"%d" % min(disk.facts.promised, 1)}
+        keep_meta_copy(data.path, data.meta.items() | first_promise)
         data.meta.put_many({"promised": b"%d" % disk.facts.promised})
         if disk.base_index:
             log.begin_after(disk.base_index, disk.base_digest)

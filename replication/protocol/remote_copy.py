@@ -21,7 +21,7 @@ from replication.protocol.primary import Primary
 from replication.protocol.progress import Progress
 
 PROMOTION_EPOCHS: Final = 1_000
-"""A promotion jumps the epoch by this: above anything the old generation can reach meanwhile."""
+"""A promotion jumps the epoch by this: above what takeovers at the old site reach meanwhile."""
 
 LOSS_EPOCHS: Final = 100 * PROMOTION_EPOCHS
 """An accepted loss jumps the epoch by this, so that whichever node leads next halts the market."""

@@ -27,7 +27,7 @@ from storage.salvage.log import salvage_log
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.snapshot_layout import decode_manifest
 from storage.snapshots import LmdbSnapshotStore
-from storage.tail_doubt import TailDoubt, add_doubt, read_doubt
+from storage.tail_doubt import add_evidence, read_doubt
 
 log = logging.getLogger("lockstep.node")
 
@@ -121,6 +121,7 @@ class DirectoryRepair:
         """Begin the log after the newest snapshot, if the entry of that snapshot is lost."""
         if self.log and (index := self._skippable_to(self.log)):
             log.warning("entry %d has no good copy; the log now begins after its snapshot", index)
+            add_evidence(self.log.meta, self.log.last_index, index)
             self.log.begin_after(index, self._snapshots[index])
 
     def describe_loss(self) -> str | None:
@@ -133,6 +134,8 @@ class DirectoryRepair:
         last = max(start, self.log.last_index)
         first = min(self.log.holes_after(start), default=last + 1)
         doubt = read_doubt(self.log.meta)
+        if first == 1 and (doubt or last or self._indexed):
+            return None
         if first <= (end := max(last, self._indexed)):
             return f"entries {first} to {end}" + " and any later ones" * bool(doubt)
         return f"any entries after {last}" if doubt else ""
@@ -158,7 +161,7 @@ class DirectoryRepair:
         try:
             self.log.meta.put_many({LAST_HOLE_KEY: b"%d" % max(self.log.damaged, default=0)})
             if self._indexed > self.log.last_index:
-                add_doubt(self.log.meta, TailDoubt(self.log.last_index, self._indexed))
+                add_evidence(self.log.meta, self.log.last_index, self._indexed)
                 drop_events(self._path)
             keep_meta_copy(self._path, self.log.meta.items())
         finally:

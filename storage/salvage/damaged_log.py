@@ -13,7 +13,7 @@ from storage.log_records import HOLE, LogRecord, decoded, patch_records
 from storage.log_table import COMMITTED_KEY, DATABASE, read_base, write_base
 from storage.meta import LmdbMeta
 from storage.salvage.replacement import aside_path
-from storage.tail_doubt import TailDoubt, add_doubt
+from storage.tail_doubt import TailDoubt, add_doubt, add_evidence
 
 BATCH_RECORDS: Final = 1024
 """Records written in one transaction."""
@@ -95,7 +95,8 @@ class DamagedLog:
     def cut(self, last_kept: int) -> None:
         """Remove the later entries, and record that the log lacks them."""
         self._set_aside(last_kept + 1, self.last_index)
-        add_doubt(self.meta, TailDoubt(last_kept, max(self.last_index, self.committed_index)))
+        add_evidence(self.meta, self.last_index, self.committed_index)
+        add_doubt(self.meta, TailDoubt(last_kept, self.last_index))
         self.store_committed(min(self.committed_index, last_kept))
         self.delete_after(last_kept)
 

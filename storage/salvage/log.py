@@ -77,9 +77,9 @@ def _copy_table(path: Path, snapshots: Mapping[int, bytes]) -> None:
         _take_wal(log, path / WAL_FILE)
         log.find_holes()
         pages.fill_holes(log)
-        stated_end = pages.stated_end(log) if is_newest else None
+        stated_end = pages.stated_end() if is_newest else None
         if stated_end is None:  # a large append is in no frame, and its pages may be lost too
-            add_doubt(log.meta, TailDoubt(log.last_index, is_unbounded=True))
+            add_doubt(log.meta, TailDoubt(log.last_index, pages.highest_index(), is_unbounded=True))
         elif stated_end > log.last_index or not is_meta_whole:
             add_doubt(log.meta, TailDoubt(log.last_index, stated_end))
 

@@ -51,7 +51,7 @@ class LogPages:
 
     def copy_entries(self, snapshots: Mapping[int, bytes]) -> DamagedLog:
         """Copy the base record and the entries that the B-tree reaches."""
-        index, digest = self._base(snapshots)
+        index, digest = self._stated_base() or self._guess_base(snapshots)
         with self._env.write() as txn:
             write_base(self._env, txn, index, digest)
         log = DamagedLog(self._env)
@@ -64,12 +64,13 @@ class LogPages:
         for batch, _ in groupby(sorted(log.damaged, reverse=True), _batch_of):
             patch_verified(log, [copy for copy in self._copies(batch) if copy[0] in log.damaged])
 
-    def stated_end(self, log: DamagedLog) -> int | None:
-        """The last entry by LMDB's count of records, if that can be read."""
-        base = log.base[0]
-        return base + self._tree.records - bool(base) if self._tree else None
+    def stated_end(self) -> int | None:
+        """The last entry by LMDB's count of records, if that and the base can be read."""
+        base = self._stated_base()
+        return base[0] + self._tree.records - bool(base[0]) if self._tree and base else None
 
-    def _highest_index(self) -> int:
+    def highest_index(self) -> int:
+        """The last entry in any page."""
         for batch in sorted(self._pages_by_batch, reverse=True):
             if copies := list(self._copies(batch)):
                 return max(copies)[0]
@@ -93,12 +94,12 @@ class LogPages:
             if record := decoded(self._env, index, stored):
                 yield index, record
 
-    def _base(self, snapshots: Mapping[int, bytes]) -> tuple[int, bytes]:
+    def _stated_base(self) -> tuple[int, bytes] | None:
         _, first = next(self._raw.records(self._tree), (b"", b""))
-        if base := _base_in(first):
-            return base
-        if decoded(self._env, 1, first):
-            return 0, GENESIS_DIGEST
+        is_empty = self._tree is not None and self._tree.is_empty
+        return (0, GENESIS_DIGEST) if is_empty or decoded(self._env, 1, first) else _base_in(first)
+
+    def _guess_base(self, snapshots: Mapping[int, bytes]) -> tuple[int, bytes]:
         known = [base for _, stored in self._stored(0) if (base := _base_in(stored))]
         for _, _, file in archived(archive_path(self._directory))[-1:]:
             with suppress(CorruptionError):
@@ -107,7 +108,7 @@ class LogPages:
         if known:
             return max(known)
         has_first = any(index == 1 for index, _ in self._copies(0))
-        counts_all = self._tree is not None and self._tree.records >= self._highest_index() > 0
+        counts_all = self._tree is not None and self._tree.records >= self.highest_index() > 0
         if has_first or counts_all or not snapshots:
             return 0, GENESIS_DIGEST
         return min(snapshots.items())

@@ -27,6 +27,7 @@ _U64 = struct.Struct("=Q")
 _MAIN_TREE_AT: Final = 88
 _BRANCH, _LEAF, _META = 1, 2, 8
 _OVERFLOWS: Final = 1
+_NO_PAGE: Final = (1 << 64) - 1
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768)
 _PROBED_PAGES: Final = range(1, 64)
 
@@ -36,6 +37,11 @@ class Tree(NamedTuple):
 
     records: int
     root: int
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether both fields say so; zeros are damage."""
+        return self == (0, _NO_PAGE)
 
 
 class Node(NamedTuple):

@@ -13,7 +13,8 @@ from exchange.node.repair.accept_loss import accept_loss
 from replication.repair.directory import DirectoryRepair
 from storage.data_directory import DataDirectory
 from storage.encryption.master_key import master_key
-from storage.errors import DataDirectoryAccessError
+from storage.errors import DataDirectoryAccessError, StorageError
+from storage.event_layout import EventBatchRecord
 from storage.salvage.index import drop_events
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.salvage.raw_lmdb import RawLmdb
@@ -104,3 +105,32 @@ def test_a_file_from_a_host_with_larger_pages_is_read(tmp_path):
     file.write_bytes(b"".join(page.ljust(16384, b"\0") for page in pages))
     with closing(RawLmdb(file.parent)) as raw:
         assert len(list(raw.records(raw.tree("log")))) == 499
+
+
+def test_a_log_without_its_first_page_cannot_count_to_its_end(tmp_path):
+    with DataDirectory.open(tmp_path, create=True) as data:
+        data.meta.put_many({"owner": b"the identity"})
+        data.journal.append([(index, b"entry %d;" % index) for index in range(1, 3001)])
+        data.journal.delete_prefix(1001)
+    file = tmp_path / "log/data.mdb"
+    content = file.read_bytes()
+    pages = [content[at : at + 4096] for at in range(0, len(content), 4096)]
+    lost = [page for page in pages if b"entry 1001;" in page or b"entry 3000;" in page]
+    file.write_bytes(b"".join(bytes(4096) if page in lost else page for page in pages))
+    with closing(DirectoryRepair(tmp_path, "c", 1)) as repair:
+        assert read_doubt(repair.log.meta).reaches_beyond(2999)
+
+
+def test_events_beyond_the_log_do_not_say_where_it_ended(tmp_path):
+    with written(tmp_path) as data:
+        data.events.append([EventBatchRecord(at, at, at, b"events") for at in range(1, 25)])
+    DirectoryRepair(tmp_path, "c", 1).close()
+    with DataDirectory.open(tmp_path, create=False) as data:
+        assert read_doubt(data.meta).reaches_beyond(24)
+
+
+def test_the_loss_of_everything_is_not_accepted(tmp_path):
+    with DataDirectory.open(tmp_path, create=True) as data:
+        add_doubt(data.meta, TailDoubt(0, 5))
+    with pytest.raises(StorageError, match="no state is left"):
+        accept_loss(tmp_path, mock.Mock())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import random
 import shutil
@@ -434,3 +435,27 @@ def test_a_later_frame_proves_damage_although_the_last_write_is_torn(tmp_path):
     with pytest.raises(CorruptionError, match="append 2 of 2 that were durable"):
         read_wal(file)
     assert inspect_wal(file)[1:] == ([b"first", b"third"], False)
+
+
+@pytest.mark.parametrize("split", [0, 1, 3, 4, 9, 17, 23, 24])
+def test_every_tear_is_told_from_every_garbled_sector(tmp_path, split):
+    """The frame begins `split` bytes before the end of a sector."""
+    file = tmp_path / WAL_FILE
+    with forgetful() as disk:
+        log = WriteAheadLog(file, read_wal(file))
+        log.append(b"a" * (2 * SECTOR - 112 - split))
+        before = disk.durable
+        log.append(b"b" * 2 * SECTOR)
+        sectors = [slice(at, at + SECTOR) for at in range(0, HALF, SECTOR)]
+        changed = [sector for sector in sectors if before[sector] != disk.durable[sector]]
+        for sources in itertools.product((before, disk.durable), repeat=len(changed)):
+            image = bytearray(before)
+            for sector, source in zip(changed, sources, strict=True):
+                image[sector] = source[sector]
+            file.write_bytes(image)
+            assert len(read_wal(file).bodies) == 1 + (image == disk.durable)
+        for sector in changed:
+            image = bytearray(disk.durable)
+            image[sector] = b"?" * SECTOR
+            file.write_bytes(image)
+            assert inspect_wal(file).damage

@@ -321,7 +321,7 @@ class ClusterNode:
             register,
             SnapshotExchange(data),
             hooks=Hooks(
-                promise=facts.promise,
+                promise=partial(self._promise, facts),
                 cut=self._cut,
                 install=self._install,
                 new_generation=self._new_generation,
@@ -369,6 +369,13 @@ class ClusterNode:
         except BaseException as error:  # outermost: a node without a market is of no use
             self._on_fault(error)
             raise
+
+    # Under the replica's lock. Without any promise, a damaged node would pass for an unused one.
+    def _promise(self, facts: NodeFacts, epoch: int) -> None:
+        data, is_first = self._opened(), not facts.promised
+        facts.promise(epoch)
+        if is_first:
+            keep_meta_copy(data.path, data.meta.items())
 
     # Under the replica's lock.
     def _new_generation(self, value: RegisterValue) -> ConsensusRegister:

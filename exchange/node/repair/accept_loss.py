@@ -31,7 +31,8 @@ def settle_doubt_alone(data: DataDirectory) -> None:
                 f"{data.path}: entries after {doubt.after} are lost. Restore a backup, or run "
                 "`exctl journal accept-loss`"
             )
-        log.warning("what follows entry %d was never written in full, and is left out", doubt.after)
+        why = "its loss was accepted" if doubt.is_accepted else "it was never written in full"
+        log.warning("anything after entry %d is left out: %s", doubt.after, why)
         clear_doubt(data.meta)
 
 
@@ -50,7 +51,11 @@ def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:
         with closing(DirectoryRepair(path, marker.cluster_id, 0)) as repair:
             loss = repair.describe_loss()
             if loss is None:
-                raise StorageError(f"{repair.problem}. Use another node, or restore a backup")
+                why = repair.problem or "the first entry is lost"
+                raise StorageError(
+                    f"{why}, so no state is left. Use another node, restore a backup, or begin a "
+                    "new venue with empty data directories"
+                )
             if loss:
                 confirm(loss)
             repair.skip_to_snapshot()
