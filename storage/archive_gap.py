@@ -1,6 +1,6 @@
 """Files that stand in the archive for damaged entries, which no segment can hold.
 
-`log-FIRST-LAST.damaged` also has the sound entry after them, LAST, because a segment begins with
+`log-FIRST-LAST.gap` also has the sound entry after them, LAST, because a segment begins with
 the chain digest before its first entry. Each record follows its length (u32, little-endian): the
 damaged ones as they were stored, then the sound one as in a segment. The file is encrypted if
 the log is.
@@ -20,8 +20,8 @@ from storage.format import decode_log_record, encode_log_record
 from storage.log_table import LogTable
 from storage.segment import flush_segment
 
-GAP: Final = ".damaged"
-_NAME: Final = re.compile(r"log-(\d+)-(\d+)\.damaged")
+GAP: Final = ".gap"
+_NAME: Final = re.compile(r"log-(\d+)-(\d+)\.gap")
 _LENGTH_BYTES: Final = 4
 
 

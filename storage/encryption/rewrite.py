@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from storage import log_table, meta
+from storage.archive_gap import GAP
 from storage.data_directory import (
     INDEX_DATABASES,
     LOG_DATABASES,
@@ -84,6 +85,8 @@ def _rewrite(path: Path, old: Cipher | None, new: Cipher) -> None:
         raise EncryptionError(f"{path} is not a data directory")
     for aside in (*path.glob("index.aside-*"), *path.glob(f"*/*{DAMAGED}")):
         raise EncryptionError(f"{aside} would stay readable: delete it or move it away first")
+    for gap in _segments(path, GAP):
+        raise EncryptionError(f"{gap} cannot be rewritten: move it away first, and keep it")
     if marker.has_wal:
         check_wal(path)
     for segment in _segments(path, ARCHIVE, QUARANTINE):

@@ -69,7 +69,16 @@ async def roles(cluster):
     return [cluster.processes[one] for one in sorted(cluster.data_names, key=primary.__ne__)]
 
 
-def kill_all(cluster):
+async def kill_all(cluster):
+    """Once all copies have the same entries."""
+
+    async def are_level():
+        nodes = (await cluster.look()).nodes
+        return (
+            len({nodes[one].applied_seq if one in nodes else one for one in cluster.log_names}) == 1
+        )
+
+    await eventually(are_level)
     for process in cluster.processes.values():
         process.pause()
     for process in cluster.processes.values():
@@ -84,6 +93,12 @@ def flip(file, text):
             opened.seek(at)
             opened.write(bytes([text[0] ^ 1]))
             at = content.find(text, at + 1)
+
+
+def overwrite(file, text, wrong):
+    content = file.read_bytes()
+    at = content.index(text)
+    file.write_bytes(content[:at] + wrong + content[at + len(wrong) :])
 
 
 def checkpointed(process, index):
@@ -117,15 +132,13 @@ async def has_everything(cluster):
 async def test_a_standby_with_a_damaged_tail_waits_for_another_copy(tmp_path, damage):
     async with traded(tmp_path) as cluster:
         _, standby = await roles(cluster)
-        kill_all(cluster)
+        await kill_all(cluster)
         wal, text = standby.data_dir / "log/wal", name(ORDERS - 12).encode()
         if damage == "bit":
             flip(wal, text)
             assert not verify(standby.data_dir).ok
         else:
-            content = wal.read_bytes()
-            at = content.index(text)
-            wal.write_bytes(content[:at] + bytes(16384) + content[at + 16384 :])
+            overwrite(wal, text, bytes(16384))
         standby.start()
         cluster.processes["arbiter"].start()
         await said(standby, "Waiting: start the other" if damage == "bit" else "waits to hear")
@@ -138,12 +151,15 @@ async def test_three_encrypted_copies_repair_each_other(tmp_path):
     master_key(key := str(tmp_path / "master.key")).generate()
     async with traded(tmp_path, {"encryption": {"key": key}}) as cluster:
         await roles(cluster)
-        kill_all(cluster)
+        await kill_all(cluster)
         copies = [cluster.processes[one] for one in cluster.log_names]
         for index, process in enumerate(copies, 20):
             flip(process.data_dir / "log/data.mdb", checkpointed(process, index))
         cluster.start()
         await has_everything(cluster)
+        for process in copies:
+            await said(process, "entries repaired from peers: 1")
+        await cluster.wait_whole()
         assert all(verify(process.data_dir).ok for process in copies)
 
 
@@ -152,7 +168,7 @@ async def test_three_encrypted_copies_repair_each_other(tmp_path):
 async def test_a_primary_with_a_damaged_old_entry_fills_a_new_standby(tmp_path, has_copy):
     async with traded(tmp_path) as cluster:
         await roles(cluster)
-        kill_all(cluster)
+        await kill_all(cluster)
         records = [checkpointed(cluster.processes[one], 20) for one in cluster.data_names]
         cluster.start()
         primary, standby = await roles(cluster)
@@ -188,7 +204,11 @@ async def test_the_scrub_repairs_entries_and_events_that_nobody_reads(tmp_path):
         await has_everything(cluster)
         assert await roles(cluster) == [standby, primary]
         assert (primary.faults(), verify(primary.data_dir).faults) == ([], ())
-        assert (await cluster.look()).nodes[standby.node.name].scrub_time.seconds
+
+        async def has_scrubbed():
+            return (await cluster.look()).nodes[standby.node.name].scrub_time.seconds
+
+        await eventually(has_scrubbed)
 
 
 @pytest.fixture
@@ -223,9 +243,14 @@ async def assert_forked(endpoints, orders):
 
 
 @pytest.mark.slow
-async def test_a_single_node_goes_on_without_an_entry_only_when_told_to(single):
+@pytest.mark.parametrize("damage", ["bit", "garbled end"])
+async def test_a_single_node_goes_on_without_an_entry_only_when_told_to(single, damage):
     single.kill()
-    flip(single.data_dir / "log/wal", name(90).encode())
+    wal, text = single.data_dir / "log/wal", name(90).encode()
+    if damage == "bit":
+        flip(wal, text)
+    else:
+        overwrite(wal, text, b"garbage!" * 2048)
     for _ in range(2):
         single.start()
         assert single.wait() == 1
@@ -239,7 +264,7 @@ async def test_a_single_node_goes_on_without_an_entry_only_when_told_to(single):
 async def test_a_cluster_goes_on_without_an_entry_only_when_told_to(tmp_path):
     async with traded(tmp_path) as cluster:
         primary, _ = await roles(cluster)
-        kill_all(cluster)
+        await kill_all(cluster)
         for one in cluster.log_names:
             flip(cluster.processes[one].data_dir / "log/wal", name(90).encode())
         cluster.start()

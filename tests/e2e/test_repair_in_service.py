@@ -59,7 +59,7 @@ async def test_an_operator_lets_retention_pass_an_entry_without_a_copy(tmp_path)
     tables = {"snapshots": {"keep": 1}, "retention": {"bytes": 1}}
     async with traded(tmp_path, tables, serve=PRUNED_NODE) as cluster:
         await roles(cluster)
-        kill_all(cluster)
+        await kill_all(cluster)
         copies = [cluster.processes[one] for one in cluster.log_names]
         records = [checkpointed(process, 20) for process in copies]
         cluster.start()

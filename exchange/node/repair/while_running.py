@@ -24,6 +24,7 @@ from replication.repair.segments import WholeLog, repair_segment
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
 from storage.errors import DiskFaultError
+from storage.salvage.meta_copy import keep_meta_copy
 from storage.tail_doubt import clear_doubt
 
 log = logging.getLogger("lockstep.node")
@@ -96,6 +97,7 @@ class PeerRepair:
         if data.snapshots.delete_foreign(data.journal, data.journal.last_index):
             self._scrub.wants_snapshot = True  # so that followers are offered a new one
         clear_doubt(data.meta)
+        keep_meta_copy(data.path, data.meta.items())
 
     def close(self) -> None:
         """Wait for a repair that is under way; the links must have stopped."""
