@@ -20,7 +20,8 @@ from typing import Final
 RENEW: Final = (
     "A node of a cluster repairs this from its peers, so keep its data directory, and never put "
     "back an older copy, which has forgotten votes and promises. For a node that runs alone, "
-    "restore a backup, or go on without the entries: `exctl journal accept-loss`."
+    "restore a backup, or go on without the entries: `exctl journal accept-loss`. For an entry "
+    "before the snapshots that no node has, run `exctl journal prune --skip-damaged`."
 )
 
 REBUILD: Final = (

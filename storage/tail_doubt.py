@@ -10,7 +10,8 @@ from typing import Final
 
 import msgspec
 
-from storage.meta import LmdbMeta
+from storage.errors import RENEW, CorruptionError
+from storage.meta import DATABASE, LmdbMeta
 
 DOUBT_KEY: Final = "tail_doubt"
 
@@ -39,6 +40,14 @@ def read_doubt(meta: LmdbMeta) -> TailDoubt | None:
     """The stored doubt, if any. Raises CorruptionError."""
     stored = meta.get(DOUBT_KEY)
     return msgspec.json.decode(stored, type=TailDoubt) if stored else None
+
+
+def check_no_loss(meta: LmdbMeta, file: str) -> None:
+    """Raise CorruptionError if a repair has found a loss that is neither made up nor accepted."""
+    doubt = read_doubt(meta)
+    if doubt and doubt.reaches_beyond(doubt.after) and not doubt.is_accepted:
+        what = f"the log was damaged, and may lack entries after {doubt.after}"
+        raise CorruptionError(file, DATABASE, DOUBT_KEY, what=what, action=RENEW)
 
 
 def add_doubt(meta: LmdbMeta, doubt: TailDoubt) -> None:

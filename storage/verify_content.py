@@ -17,6 +17,7 @@ import lmdb
 
 from storage import events, meta, snapshots
 from storage.archive import archived
+from storage.archive_gap import gaps
 from storage.commit_mark import MARK_FILE, read_mark
 from storage.data_directory import (
     INDEX_DATABASES,
@@ -41,6 +42,7 @@ from storage.marker import MARKER_FILE, read_marker
 from storage.pages import DATA_FILE, structure_faults, way_out
 from storage.segment import QUARANTINE, read_segment
 from storage.snapshots import LmdbSnapshotStore, orphan_chunk_indexes
+from storage.tail_doubt import check_no_loss
 from storage.verify_log import check_log, check_reach
 from storage.wal import read_live
 
@@ -192,6 +194,7 @@ def _check_meta(env: LmdbEnv, findings: Findings) -> None:
                 unseal(meta.DATABASE, key, record, file=env.file, name=name)
             except CorruptionError as error:
                 findings.fault(error)
+    check_no_loss(meta.LmdbMeta(env), env.file)
 
 
 def _check_snapshots(env: LmdbEnv, findings: Findings) -> None:
@@ -294,6 +297,8 @@ def _check_archive(env: LmdbEnv, directory: Path, findings: Findings) -> None:
                 Fault(str(file), "", "", what, "It belongs to another log: move it away.")
             )
         ends[segment.first_index - 1] = segment.previous_chain_digest
+    for first, after, file in gaps(directory):
+        findings.note(f"the archive lacks the damaged entries {first} to {after - 1}; see {file}")
     findings.fact("archive_files", len(files))
 
 

@@ -221,6 +221,7 @@ def _is_end_damaged(path: Path, half: bytes, lap: Lap) -> bool:
     if (of_lap, number) != (lap.number, frames + 1):
         return True
     end += size
+    # A torn write is the last one, so the first sector after its note is still unwritten.
     beyond = end + _NOTE.size + _left_in_sector(end + _NOTE.size) % SECTOR_BYTES
     if beyond < len(half) and beyond not in unwritten:
         return True

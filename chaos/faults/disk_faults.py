@@ -22,6 +22,7 @@ from chaos.faults.fault import SHIM, Bent, Broken, Fault, Step, nothing
 from chaos.rig.cluster import ClusterProcess
 from chaos.rig.shim import Levers
 from exchange.client import OutcomeUnknownError, RefusedError
+from storage.verify import verify
 
 SLOW_MS: Final = 300
 """A flush of a disk that other machines share, at its worst."""
@@ -149,10 +150,19 @@ def _replaced(which: Which) -> Step:
         process = bent.process(which(bent))
         await has_stopped_itself(process)
         _was_met(process)
+        await _needs_no_repair(process)
         process.levers.heal()
         bent.cluster.start()
 
     return undo
+
+
+# Its next start would repair the damage from the peers, and so hide it.
+async def _needs_no_repair(process: ClusterProcess) -> None:
+    if (process.data_dir / "log").exists():
+        report = await asyncio.to_thread(verify, process.data_dir)
+        if not report.ok:
+            raise Broken(f"{process.node.name} has damaged its data: {report.faults[0]}")
 
 
 async def has_stopped_itself(process: ClusterProcess) -> None:

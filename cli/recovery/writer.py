@@ -121,7 +121,8 @@ class VenueWriter:
             if count := one.manifest.uncommitted:
                 self.leave_out(name, f"{count} entries that were not known to be committed")
             if one.oldest_index > 1:
-                self.leave_out(name, f"the log before entry {one.oldest_index}: on S3, or expired")
+                why = "on S3, or expired, or cut off by a gap"
+                self.leave_out(name, f"the log before entry {one.oldest_index}: {why}")
         if "" not in shards:
             lines = {name: Timeline(one, floors[name], cut[name]) for name, one in shards.items()}
             check_one_venue(lines)

@@ -252,7 +252,7 @@ async def _start_repaired(
             why = describe_damage(error)
         else:
             if why:
-                record_repair(path, f"repaired at the start: {why}")
+                record_repair(path, f"checked at the start, and repaired where possible: {why}")
             if why and not isinstance(node, ArbiterNode) and node.core.first_seq <= 1:
                 discard_damaged_index(path)  # all its events were rebuilt
             return node

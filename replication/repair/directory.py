@@ -136,7 +136,7 @@ class DirectoryRepair:
         doubt = read_doubt(self.log.meta)
         if first == 1 and (doubt or last or self._indexed):
             return None
-        if first <= (end := max(last, self._indexed)):
+        if first <= (end := max(last, self._indexed, doubt.durable_to if doubt else 0)):
             return f"entries {first} to {end}" + " and any later ones" * bool(doubt)
         return f"any entries after {last}" if doubt else ""
 

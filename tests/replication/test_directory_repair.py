@@ -9,16 +9,18 @@ from unittest import mock
 
 import pytest
 
+from exchange.node.backup.create import create_backup
 from exchange.node.repair.accept_loss import accept_loss
 from replication.repair.directory import DirectoryRepair
 from storage.data_directory import DataDirectory
 from storage.encryption.master_key import master_key
-from storage.errors import DataDirectoryAccessError, StorageError
+from storage.errors import CorruptionError, DataDirectoryAccessError, StorageError
 from storage.event_layout import EventBatchRecord
 from storage.salvage.index import drop_events
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.salvage.raw_lmdb import RawLmdb
 from storage.tail_doubt import TailDoubt, add_doubt, read_doubt
+from storage.verify import verify
 
 
 def written(path, key=""):
@@ -134,3 +136,15 @@ def test_the_loss_of_everything_is_not_accepted(tmp_path):
         add_doubt(data.meta, TailDoubt(0, 5))
     with pytest.raises(StorageError, match="no state is left"):
         accept_loss(tmp_path, mock.Mock())
+
+
+def test_a_declined_loss_stays_visible(tmp_path):
+    written(tmp_path).close()
+    garble(tmp_path, b"entry 20;")
+    confirm = mock.Mock(side_effect=KeyboardInterrupt)
+    with pytest.raises(KeyboardInterrupt):
+        accept_loss(tmp_path, confirm)
+    confirm.assert_called_once_with("entries 20 to 20 and any later ones")
+    assert "may lack entries after 19" in verify(tmp_path).faults[0].what
+    with pytest.raises(CorruptionError, match="may lack entries after 19"):
+        create_backup(tmp_path, tmp_path / "backup")

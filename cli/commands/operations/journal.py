@@ -155,7 +155,7 @@ def prune(
             kept = damaged[-1] + 2
             warn(f"damaged entries: {len(damaged)}, from {damaged[0]} to {damaged[-1]}")
         elif skip_damaged:
-            warn(f"no damaged entry can be set aside: entries from {kept} on must stay for now")
+            warn(f"no damage to skip before entry {kept}, and later entries are still needed")
             kept = first
         went = kept - first
         if not opened.snapshots.oldest_index:

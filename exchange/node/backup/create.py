@@ -43,7 +43,7 @@ from storage.marker import read_marker
 from storage.meta import LmdbMeta
 from storage.snapshot_layout import encode_manifest
 from storage.snapshots import LmdbSnapshotStore
-from storage.tail_doubt import DOUBT_KEY
+from storage.tail_doubt import DOUBT_KEY, check_no_loss
 from storage.wal import read_live
 
 COMMIT_WAIT_S: Final = 10.0
@@ -87,6 +87,7 @@ def create_backup(
             write_part(target / stored, content, cipher)
         wanted = _await_commit(data, cipher)
         with _pinned(data, cipher) as stores:
+            check_no_loss(stores.meta, str(data))
             journal, last = stores.journal, stores.committed
             if not last:
                 raise BackupError(f"{data} has no committed entry yet; use another node")

@@ -18,6 +18,7 @@ from storage.data_directory import DataDirectory
 from storage.errors import ForeignDataError, StorageError
 from storage.lock import DirectoryLock
 from storage.marker import read_marker
+from storage.salvage.meta_copy import keep_meta_copy
 from storage.tail_doubt import TailDoubt, add_doubt, clear_doubt, read_doubt
 
 log = logging.getLogger("lockstep.node")
@@ -34,6 +35,7 @@ def settle_doubt_alone(data: DataDirectory) -> None:
         why = "its loss was accepted" if doubt.is_accepted else "it was never written in full"
         log.warning("anything after entry %d is left out: %s", doubt.after, why)
         clear_doubt(data.meta)
+        keep_meta_copy(data.path, data.meta.items())
 
 
 def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:

@@ -22,6 +22,7 @@ from storage.child import child_environment
 from storage.data_directory import DataDirectory
 from storage.log_records import last_hole
 from storage.segment import ARCHIVE, QUARANTINE
+from storage.tail_doubt import DOUBT_KEY
 from storage.verify_content import Fault
 
 if TYPE_CHECKING:
@@ -172,6 +173,8 @@ class Scrub:
 
     def _queue_repair(self, fault: Fault) -> bool:
         journal = self._data.journal
+        if fault.key == DOUBT_KEY:  # replication settles it
+            return True
         if fault.database.startswith("snapshot"):
             self._data.snapshots.has_damage = True
             return True
