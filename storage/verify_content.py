@@ -331,5 +331,7 @@ def _opened(environment: Path, databases: Sequence[str]) -> Iterator[LmdbEnv]:
     env = open_environment(environment, databases, readonly=True)
     try:
         yield env
+    except lmdb.Error as error:  # of a transaction that `_records` has lent out
+        raise env.corrupt(error) from error
     finally:
         env.close()

@@ -29,6 +29,7 @@ from replication.repair.directory import DirectoryRepair
 from storage import wal
 from storage.encryption.master_key import master_key
 from storage.memory_index import MemorySnapshotStore
+from storage.tail_doubt import read_doubt
 
 REPAIR_PERIOD_NS: Final = 250 * MS
 WAL_HALF_BYTES: Final = 32 * 1024
@@ -121,7 +122,13 @@ class Damage:
     def _hides_entries(self, name: str) -> bool:
         committed, doubt = self._checks.committed_index, self._nodes[name].disk.doubt
         if repair := self._repairs.get(name):
-            return repair.log is None or max(repair.log.damaged, default=0) > committed
+            if repair.log is None or max(repair.log.damaged, default=0) > committed:
+                return True
+            doubt, is_member = read_doubt(repair.log.meta), name in self._register.value.in_sync
+            return is_member and doubt is not None and doubt.reaches_beyond(repair.log.last_index)
+        if doubt and not self._register.value.version:  # the same as a register that was lost
+            has_promise = any(node.disk.facts.promised for node in self._nodes.values())
+            return has_promise and doubt.is_unbounded
         if doubt is None or name not in self._register.value.in_sync:
             return False
         # Entries that no copy knows to be committed could be those of a deposed primary.

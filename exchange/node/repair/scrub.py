@@ -167,7 +167,7 @@ class Scrub:
                 child.kill()
         if status in _CRASHES:
             faults[path] = Fault(path, "", "", "a damaged page crashed the check", "")
-        elif status:
+        elif status and not faults:  # otherwise the damage may have ended it
             raise OSError(f"the check ended with status {status}; the node's log has its output")
         return list(faults.values())
 
