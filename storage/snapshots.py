@@ -383,10 +383,19 @@ class LmdbSnapshotStore:
             cursor = txn.cursor(self._manifests)
             return [key_u64(key) for key in cursor.iterprev(keys=True, values=False)]
 
+    # A scan also finds a manifest whose key has a damaged length, which a lookup misses.
+    def _cursor_at(self, txn: lmdb.Transaction[bytes], log_index: int) -> lmdb.Cursor[bytes] | None:
+        cursor = txn.cursor(self._manifests)
+        keys = cursor.iternext(keys=True, values=False)
+        return cursor if any(key_u64(key) == log_index for key in keys) else None
+
     def _info(self, log_index: int) -> SnapshotInfo:
         key = u64_key(log_index)
         with self._env.read() as txn:
             record = txn.get(key, db=self._manifests)
+            if record is None and self._cursor_at(txn, log_index) is not None:
+                where = f"log index {log_index}"
+                raise corruption(self._env.file, DATABASE, where, "its key is damaged")
         if record is None:
             kept = self._indexes()
             first, last = (kept[-1], kept[0]) if kept else (0, 0)
@@ -408,9 +417,10 @@ class LmdbSnapshotStore:
         return self._env.records.unseal(CHUNK_DATABASE, key, record, file=self._env.file, name=name)
 
     def _delete(self, log_index: int) -> None:
-        key = u64_key(log_index)
         with self._env.write() as txn:  # manifest first: a crash leaves only orphan chunks
-            txn.delete(key, db=self._manifests)
+            cursor = self._cursor_at(txn, log_index)
+            if cursor is not None:
+                cursor.delete()
         with self._env.write() as txn:
             self._delete_chunks(txn, log_index)
 

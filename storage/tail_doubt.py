@@ -43,7 +43,7 @@ def read_doubt(meta: LmdbMeta) -> TailDoubt | None:
 
 
 def check_no_loss(meta: LmdbMeta, file: str) -> None:
-    """Raise CorruptionError if a repair has found a loss that is neither made up nor accepted."""
+    """Raise CorruptionError if a repair has found a loss that is neither settled nor accepted."""
     doubt = read_doubt(meta)
     if doubt and doubt.reaches_beyond(doubt.after) and not doubt.is_accepted:
         what = f"the log was damaged, and may lack entries after {doubt.after}"

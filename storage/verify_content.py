@@ -178,7 +178,8 @@ def _check_structure(path: Path, environment: Path, findings: Findings) -> None:
         # A node writes meanwhile: a read transaction keeps the pages that are walked in place.
         names = LOG_DATABASES if environment.name == "log" else INDEX_DATABASES
         with _opened(environment, names) as env, env.read():
-            faults = structure_faults(environment)
+            # A commit may grow the file between a walk's look at its size and at its meta pages.
+            faults = structure_faults(environment) and structure_faults(environment)
     else:
         faults = structure_faults(environment)
     file, action = str(environment / DATA_FILE), way_out(environment)

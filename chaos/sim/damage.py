@@ -82,7 +82,7 @@ class Damage:
     def is_undecidable(self) -> bool:
         """Whether no node can know that nothing acknowledged is lost, so that none may lead.
 
-        That takes damage to the identity or the log's end on every in-sync member.
+        Each in-sync member is then in doubt, under repair or empty, and some node hides entries.
         """
         members = self._register.value.in_sync
         for name in members:

@@ -13,7 +13,7 @@ from cli.local.cluster_files import is_cluster
 from cli.local.shard_files import is_sharded, local_shards, venue_of
 from cli.recovery.service_config import CONFIG, KEY_FILE, local_stores
 from cli.recovery.writer import VenueWriter
-from exchange.node.backup.create import create_backup, last_index
+from exchange.node.backup.create import completeness, create_backup, last_index
 from exchange.node.backup.generations import generation_of
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import VenueBackup
@@ -56,7 +56,7 @@ def _best_node(cluster: Path) -> Path:
     found = [one for one in node_directories(cluster) if not (one / SUPERSEDED_FILE).exists()]
     if not found:
         raise BackupError(f"every node in {cluster} is superseded; back up the promoted one")
-    return max(found, key=lambda one: (generation_of(one).stored, is_held(one), last_index(one)))
+    return max(found, key=lambda one: (generation_of(one).stored, is_held(one), completeness(one)))
 
 
 def _configuration(stores: Stores) -> list[Item]:

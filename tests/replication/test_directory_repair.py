@@ -148,3 +148,14 @@ def test_a_declined_loss_stays_visible(tmp_path):
     assert "may lack entries after 19" in verify(tmp_path).faults[0].what
     with pytest.raises(CorruptionError, match="may lack entries after 19"):
         create_backup(tmp_path, tmp_path / "backup")
+
+
+def test_a_snapshot_with_a_damaged_key_is_skipped_and_deleted(tmp_path):
+    with written(tmp_path) as data:
+        env = data.snapshots._env  # noqa: SLF001
+        with env.write() as txn:
+            txn.put(b"\x0f", b"a manifest", db=env.database("snapshots"))
+        (info, _), refused = data.snapshots.newest_verified()
+        assert (info.log_index, len(refused)) == (10, 1)
+        assert data.snapshots.delete_damaged() == [15]
+        assert data.snapshots.list() == [info]

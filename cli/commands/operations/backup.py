@@ -66,7 +66,7 @@ def create(
     """
     from cli.local.backups import companions, left_out
     from exchange.config.node_config import load_config
-    from exchange.node.backup.create import create_backup, last_index
+    from exchange.node.backup.create import completeness, create_backup
     from exchange.node.backup.cut import shard_name
     from exchange.node.backup.service_files import node_files_left_out
     from storage.lock import is_held
@@ -76,7 +76,7 @@ def create(
     with file_errors():
         data = Path(load_config(config).data_dir) if config else data
         found = node_directories(data) if data else _at_endpoints(app)
-        source = max(list(filter(is_held, found)) or found, key=last_index)
+        source = max(list(filter(is_held, found)) or found, key=completeness)
         made = create_backup(source, directory, companions(source, config, services))
         own = node_files_left_out(encrypted=made.manifest.encrypted)
         for text in (*own, *left_out(source, services)):

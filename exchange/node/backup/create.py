@@ -43,7 +43,7 @@ from storage.marker import read_marker
 from storage.meta import LmdbMeta
 from storage.snapshot_layout import encode_manifest
 from storage.snapshots import LmdbSnapshotStore
-from storage.tail_doubt import DOUBT_KEY, check_no_loss
+from storage.tail_doubt import DOUBT_KEY, check_no_loss, read_doubt
 from storage.wal import read_live
 
 COMMIT_WAIT_S: Final = 10.0
@@ -117,6 +117,12 @@ def create_backup(
             )
         layout.write_manifest(target, manifest, cipher)
         return layout.Backup(target, cipher.master.source if cipher else "")
+
+
+def completeness(data: Path) -> tuple[int, bool]:
+    """Ranks sources by the length of their log; among equals, one without a doubt wins."""
+    with _pinned(data, None) as stores:
+        return stores.journal.last_index, read_doubt(stores.meta) is None
 
 
 def last_index(data: Path) -> int:

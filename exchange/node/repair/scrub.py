@@ -21,6 +21,7 @@ from exchange.node.repair.restart import request_repair
 from storage.child import child_environment
 from storage.data_directory import DataDirectory
 from storage.log_records import last_hole
+from storage.pages import DATA_FILE
 from storage.segment import ARCHIVE, QUARANTINE
 from storage.tail_doubt import DOUBT_KEY
 from storage.verify_content import Fault
@@ -167,7 +168,7 @@ class Scrub:
                 child.kill()
         if status in _CRASHES:
             faults[path] = Fault(path, "", "", "a damaged page crashed the check", "")
-        elif status and not faults:  # otherwise the damage may have ended it
+        elif status and not any(Path(file).name == DATA_FILE for file in faults):
             raise OSError(f"the check ended with status {status}; the node's log has its output")
         return list(faults.values())
 
