@@ -476,13 +476,13 @@ class WriteAheadLog:
         self._prepare_both_laps()
 
     def _prepare_both_laps(self) -> None:
-        self._prepare_lap(self._lap)
+        self._prepare_lap(self._lap, used=self._end)
         self.prepare_next_lap()
 
-    def _prepare_lap(self, lap: int) -> None:
+    def _prepare_lap(self, lap: int, used: int = 0) -> None:
         if self._proves_tears and lap > self._prepared_lap:
             half = os.pread(self._fd, self._half_bytes, lap % 2 * self._half_bytes)
-            store_checksums(self._path, self._salt, lap, half)
+            store_checksums(self._path, self._salt, lap, half, used)
             self._prepared_lap = lap
 
     def _begin_empty_laps(self) -> None:

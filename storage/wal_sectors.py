@@ -7,7 +7,8 @@ The file `wal-sectors` has one slot for each half of the log:
 
     offset  size  type  slot (little-endian)
     0       4     u32   crc32c of the log's salt, the lap's number and the rest of the slot
-    4       4 n   u32   crc32c of each sector of the half, from its byte SKIPPED_BYTES on
+    4       4 n   u32   crc32c of each sector of the half, from its byte SKIPPED_BYTES on;
+                        0 for one that the lap had written before a restart
 """
 
 from __future__ import annotations
@@ -30,9 +31,11 @@ _SLOT_BYTES: Final = 8192
 _CRC_BYTES: Final = 4
 
 
-def store_checksums(wal: Path, salt: bytes, lap: int, half: bytes) -> None:
-    """Record the content of a half before `lap` overwrites it; durable on return."""
+def store_checksums(wal: Path, salt: bytes, lap: int, half: bytes, used: int) -> None:
+    """Record the content of a half, of which `lap` has written `used` bytes; durable on return."""
     path, checksums = _path_beside(wal), _checksums(half)
+    for at in range(0, used, SECTOR_BYTES):
+        checksums[at // SECTOR_BYTES] = 0
     slot = _signed(salt, lap, struct.pack(f"<{len(checksums)}I", *checksums))
     is_new = not path.exists()
     with os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o640), "r+b") as file:

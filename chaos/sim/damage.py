@@ -22,6 +22,7 @@ from chaos.sim.network import Network
 from chaos.sim.node import SimNode
 from chaos.sim.register_model import RegisterModel
 from chaos.sim.world import MS, SECOND, World
+from replication.identity import DR
 from replication.log_view import PRIMARY
 from replication.repair import directory
 from replication.repair.copies import Ask, Have, Want, answer, repair_from
@@ -90,6 +91,16 @@ class Damage:
             if node.is_up and not node.disk.doubt and node.disk.incarnation == members[name]:
                 return False
         return any(map(self._hides_entries, self._nodes))
+
+    def needs_promotion(self) -> bool:
+        """Whether only a spare can vouch for the log, and has pruned what the data nodes lack."""
+        members = self._register.value.in_sync
+        running = [node for node in self._nodes.values() if node.is_up]
+        whole = [node for node in running if node.name in members and not node.disk.doubt]
+        if len(whole) != 1 or whole[0].kind != DR:
+            return False
+        others = (node for node in running if node not in whole)
+        return all(node.disk.last_index < whole[0].disk.base_index for node in others)
 
     def flip_one_entry_each(self) -> None:
         """Damage another entry in each copy, so that no node can start by itself."""

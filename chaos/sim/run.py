@@ -198,6 +198,9 @@ class Simulation:
             if damage is not None and damage.is_undecidable():
                 self.nemesis.injected["damage that no copy can rule out"] += 1
                 return
+            if damage is not None and damage.needs_promotion():
+                self.nemesis.injected["damage that leaves only a pruned spare"] += 1
+                return
             raise Violation("I12", f"not whole {HEAL_NS // SECOND} s after the faults stopped")
         self.healed_ns = world.now - stopped
         if damage is not None and world.odds(30):

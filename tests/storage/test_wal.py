@@ -411,6 +411,8 @@ def test_damage_is_never_taken_for_the_end_or_for_a_torn_write(tmp_path, seed):
             log.append(bodies[-1])
             file.write_bytes(disk.durable)
             assert inspect_wal(file).is_end_proven
+            if chance.random() < 0.2:
+                log = WriteAheadLog(file, read_wal(file))
             last = disk.durable.index(bodies[-1]) + chance.randrange(-24, len(bodies[-1]) + 48)
             at = chance.choice((last, chance.randrange(2 * HALF)))
             file.write_bytes(damaged(disk.durable, chance.choice(KINDS), at, chance))
@@ -459,3 +461,15 @@ def test_every_tear_is_told_from_every_garbled_sector(tmp_path, split):
             image[sector] = b"?" * SECTOR
             file.write_bytes(image)
             assert inspect_wal(file).damage
+
+
+def test_frames_from_before_a_restart_do_not_count_as_former_content(tmp_path):
+    file = tmp_path / WAL_FILE
+    with mock.patch.object(wal, "HALF_BYTES", HALF):
+        for body in (b"a" * 3 * SECTOR, b""):
+            log = WriteAheadLog(file, read_wal(file))
+            log.append(body)
+            log.close()
+        content = file.read_bytes()
+        file.write_bytes(content[: 3 * SECTOR] + b"?" * SECTOR + content[4 * SECTOR :])
+        assert inspect_wal(file).damage
