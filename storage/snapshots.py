@@ -384,16 +384,15 @@ class LmdbSnapshotStore:
             return [key_u64(key) for key in cursor.iterprev(keys=True, values=False)]
 
     # A scan also finds a manifest whose key has a damaged length, which a lookup misses.
-    def _cursor_at(self, txn: lmdb.Transaction[bytes], log_index: int) -> lmdb.Cursor[bytes] | None:
-        cursor = txn.cursor(self._manifests)
-        keys = cursor.iternext(keys=True, values=False)
-        return cursor if any(key_u64(key) == log_index for key in keys) else None
+    def _is_listed(self, txn: lmdb.Transaction[bytes], log_index: int) -> bool:
+        keys = txn.cursor(self._manifests).iternext(keys=True, values=False)
+        return log_index in map(key_u64, keys)
 
     def _info(self, log_index: int) -> SnapshotInfo:
         key = u64_key(log_index)
         with self._env.read() as txn:
             record = txn.get(key, db=self._manifests)
-            if record is None and self._cursor_at(txn, log_index) is not None:
+            if record is None and self._is_listed(txn, log_index):
                 where = f"log index {log_index}"
                 raise corruption(self._env.file, DATABASE, where, "its key is damaged")
         if record is None:
@@ -418,11 +417,19 @@ class LmdbSnapshotStore:
 
     def _delete(self, log_index: int) -> None:
         with self._env.write() as txn:  # manifest first: a crash leaves only orphan chunks
-            cursor = self._cursor_at(txn, log_index)
-            if cursor is not None:
-                cursor.delete()
+            is_deleted = txn.delete(u64_key(log_index), db=self._manifests)
+            if not is_deleted and self._is_listed(txn, log_index):
+                self._rewrite_manifests(txn)
         with self._env.write() as txn:
             self._delete_chunks(txn, log_index)
+
+    # Drops those with a damaged key. A deletion would shift their neighbours by the wrong length.
+    def _rewrite_manifests(self, txn: lmdb.Transaction[bytes]) -> None:
+        records = list(txn.cursor(self._manifests))
+        txn.drop(self._manifests, delete=False)
+        for key, record in records:
+            if key == u64_key(key_u64(key)):
+                txn.put(key, record, db=self._manifests)
 
     def _sweep(self) -> None:
         with self._env.read() as txn:

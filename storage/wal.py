@@ -69,7 +69,8 @@ _FRAME = struct.Struct("<IIQQ")
 _SEAL = struct.Struct("<QI8sI")
 _SALTED_NOTE_AT: Final = 32
 _BEGIN: Final = 64
-_FILLER: Final = b"".join(bytes([value]) * SECTOR_BYTES for value in range(1, 256))
+_FILLER: Final = b"".join(bytes([value]) * SECTOR_BYTES for value in range(0x80, 0xFF))
+"""No UTF-8 text has a run of one of these bytes."""
 _CRC_BYTES: Final = 4
 _SALT_BYTES: Final = 8
 

@@ -28,15 +28,19 @@ def written(path, key=""):
     data = DataDirectory.open(path, create=True, cluster_id="c", key=key)
     data.meta.put_many({"owner": b"the identity"})
     data.journal.append([(index, b"entry %d;" % index + bytes(8000)) for index in range(1, 21)])
+    snapshot(data, 10)
+    return data
+
+
+def snapshot(data, index):
     data.snapshots.write(
-        log_index=10,
-        chain_digest=data.journal.chain_digest(10),
+        log_index=index,
+        chain_digest=data.journal.chain_digest(index),
         state_digest=b"",
         next_event_seq=1,
         payload=b"state",
         engine="test",
     )
-    return data
 
 
 def garble(path, text):
@@ -150,12 +154,17 @@ def test_a_declined_loss_stays_visible(tmp_path):
         create_backup(tmp_path, tmp_path / "backup")
 
 
-def test_a_snapshot_with_a_damaged_key_is_skipped_and_deleted(tmp_path):
+@pytest.mark.parametrize("key_bytes", [9, 24])
+def test_a_snapshot_with_a_damaged_key_is_deleted_without_its_neighbours(tmp_path, key_bytes):
     with written(tmp_path) as data:
-        env = data.snapshots._env  # noqa: SLF001
-        with env.write() as txn:
-            txn.put(b"\x0f", b"a manifest", db=env.database("snapshots"))
-        (info, _), refused = data.snapshots.newest_verified()
-        assert (info.log_index, len(refused)) == (10, 1)
-        assert data.snapshots.delete_damaged() == [15]
-        assert data.snapshots.list() == [info]
+        snapshot(data, 15), snapshot(data, 20)
+    file, key = tmp_path / "index/data.mdb", (15).to_bytes(8, "big")
+    file.write_bytes(file.read_bytes().replace(b"\x08\0" + key, bytes([key_bytes, 0]) + key))
+    with DataDirectory.open(tmp_path, create=False) as data:
+        assert data.snapshots.newest_verified()[0][0].log_index == 20
+        with pytest.raises(CorruptionError, match="its key is damaged"):
+            data.snapshots.list()
+        data.snapshots.delete_damaged()
+        assert data.snapshots.list() == data.snapshots.all_sound()
+        assert data.snapshots.newest_index == 20
+        assert data.snapshots.oldest_index == 10

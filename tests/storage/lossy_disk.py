@@ -15,11 +15,12 @@ from types import SimpleNamespace
 from typing import Any, Final
 from unittest import mock
 
-from storage import env, journal, wal
+from storage import env, journal, wal, wal_sectors
 from storage.commit_mark import MARK_FILE
 from storage.pages import DATA_FILE, read_meta_pages
 from storage.wal import WAL_FILE
 
+SECTORS_FILE: Final = "wal-sectors"
 PAGE: Final = 4096
 HALF: Final = 4 * PAGE
 LAP_ENTRIES: Final = 12
@@ -50,12 +51,14 @@ class LossyDisk:
         self._durable = bytearray()  # of the write-ahead log
         self._dirty: set[int] = set()  # its pages that the kernel has yet to write
         self._data: bytes | None = None  # of LMDB, in the middle of a commit
+        self._checksums = b""  # as last flushed
         self._marks: list[bytes] = []
 
     def power_loss(self) -> dict[str, bytes]:
         """Return the files as they may be after a power loss now."""
         return {
             WAL_FILE: bytes(self._written(self._survives)),
+            SECTORS_FILE: self._checksums,
             DATA_FILE: self._data or (self.path / DATA_FILE).read_bytes(),
             MARK_FILE: self._chance.choice(self._marks[-3:]),  # never flushed
         }
@@ -85,6 +88,7 @@ class LossyDisk:
 
         with (
             mock.patch.multiple(wal, os=system, flush_data=self._flush, flush_all=self._flush),
+            mock.patch.object(wal_sectors, "flush_data", self._flush_checksums),
             mock.patch.object(wal, "HALF_BYTES", HALF),
             mock.patch.object(journal, "SHORT_BYTES", HALF - 200),
             mock.patch.object(journal, "LAP_ENTRIES", LAP_ENTRIES),
@@ -108,6 +112,10 @@ class LossyDisk:
         self._durable = self._written(lambda: True)
         self._dirty.clear()
         self._on_step()
+
+    def _flush_checksums(self, _: int) -> None:
+        self._on_step()
+        self._checksums = (self.path / SECTORS_FILE).read_bytes()
 
     def _survives(self) -> bool:
         return self._chance.random() < 0.5
