@@ -56,6 +56,7 @@ _CORRUPT_ACTION: Final = "Refused. Run `exctl journal verify`. {}"
 _CORRUPT_ERRORS: Final = (
     lmdb.CorruptedError,
     lmdb.PageNotFoundError,
+    lmdb.PageFullError,
     lmdb.InvalidError,
     lmdb.VersionMismatchError,
     lmdb.IncompatibleError,

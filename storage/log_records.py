@@ -11,7 +11,7 @@ from typing import Final, NamedTuple, Protocol
 
 from storage.env import LmdbEnv
 from storage.errors import CorruptionError
-from storage.format import next_chain_digest, u64_key
+from storage.format import corruption, next_chain_digest, u64_key
 from storage.meta import LmdbMeta
 
 HOLE: Final = b"LSHOLE1\0"
@@ -74,10 +74,16 @@ def decoded(env: LmdbEnv, index: int, stored: bytes | None) -> LogRecord | None:
 
 
 def patch_records(env: LmdbEnv, records: Mapping[int, LogRecord]) -> None:
-    """Overwrite damaged records, except those that were pruned or rewritten meanwhile."""
+    """Overwrite damaged records, except those that were pruned or rewritten meanwhile.
+
+    Raises CorruptionError if a record's length is damaged: LMDB would shift its neighbours by it.
+    """
     database = env.database("log")
     with env.write() as txn:
         for index, record in records.items():
             stored = txn.get(u64_key(index), db=database)
             if stored is not None and not decoded(env, index, stored):
-                txn.put(u64_key(index), env.records.encode_log(index, *record), db=database)
+                good = env.records.encode_log(index, *record)
+                if len(good) != len(stored) and not stored.startswith(HOLE):
+                    raise corruption(env.file, "log", f"index {index}", "its page is damaged")
+                txn.put(u64_key(index), good, db=database)

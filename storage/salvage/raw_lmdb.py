@@ -81,6 +81,23 @@ class RawLmdb:
 
     def records(self, tree: Tree | None) -> Iterator[tuple[bytes, bytes]]:
         """The keys and values of a database in order, without those below an unreadable page."""
+        for number in self._pages_of(tree):
+            for node in self.leaf(number):
+                yield node.key, self.value(node)
+
+    def has_packed_leaves(self, tree: Tree | None) -> bool:
+        """Whether each record ends where the next begins. Otherwise a write damages others."""
+        for number in self._pages_of(tree):
+            used = 0
+            for node in sorted(self.leaf(number), key=lambda node: len(node.rest)):
+                head = _NODE.size + len(node.key)
+                size = head + (_U64.size if node.flags & _OVERFLOWS else node.size)
+                used += size + size % 2
+                if used != head + len(node.rest):
+                    return False
+        return True
+
+    def _pages_of(self, tree: Tree | None) -> Iterator[int]:
         waiting, seen = [tree.root] if tree else [], set()
         while waiting:
             number = waiting.pop()
@@ -88,8 +105,7 @@ class RawLmdb:
                 continue
             seen.add(number)
             waiting += [node.size for node in reversed(self._nodes(number, _BRANCH))]
-            for node in self.leaf(number):
-                yield node.key, self.value(node)
+            yield number
 
     def all_leaves(self) -> Iterator[tuple[int, Node]]:
         """Page number and node of every record of any database, deleted ones too."""

@@ -100,6 +100,7 @@ def test_declining_a_loss_keeps_every_readable_entry(tmp_path):
     confirm.assert_called_once_with("entries 15 to 20")
     with closing(DirectoryRepair(tmp_path, "c", 1)) as repair:
         assert [at for at in range(1, 21) if not repair.log.sound_record(at)] == [10, 15]
+    assert not list(tmp_path.glob("log/*.damaged"))
 
 
 def test_a_file_from_a_host_with_larger_pages_is_read(tmp_path):
@@ -168,3 +169,23 @@ def test_a_snapshot_with_a_damaged_key_is_deleted_without_its_neighbours(tmp_pat
         assert data.snapshots.list() == data.snapshots.all_sound()
         assert data.snapshots.newest_index == 20
         assert data.snapshots.oldest_index == 10
+
+
+@pytest.mark.parametrize("bit", [3, 5, 6, 8])
+def test_a_damaged_record_length_costs_no_other_entry(tmp_path, bit):
+    with DataDirectory.open(tmp_path, create=True) as data:
+        data.meta.put_many({"owner": b"the identity"})
+        data.journal.append([(index, b"entry %04d" % index) for index in range(1, 1100)])
+        good, stored = data.journal.sound_record(30), data.journal.stored_record(30)
+    file = tmp_path / "log/data.mdb"
+    content = bytearray(file.read_bytes())
+    content[content.index(stored) - 16 + bit // 8] ^= 1 << bit % 8  # before its flags and key
+    file.write_bytes(content)
+    with DataDirectory.open(tmp_path, create=False) as data:
+        with pytest.raises(CorruptionError, match="its page is damaged"):
+            data.journal.patch({30: good})
+        assert data.journal.read(29) == b"entry 0029"
+    with closing(DirectoryRepair(tmp_path, "c", 1)) as repair:
+        assert (tmp_path / "log/data.mdb.damaged").exists()
+        repair.log.patch({30: good})
+        assert [at for at in range(1, 1100) if not repair.log.sound_record(at)] == []
