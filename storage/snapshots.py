@@ -303,8 +303,10 @@ class LmdbSnapshotStore:
     def delete_damaged(self) -> _Indexes:
         """Delete the snapshots that do not verify; return their log indexes."""
         with self._writing:
+            listed = self._indexes()
+            self._keep_sound_manifests()
             sound = {info.log_index for info in self.all_sound()}
-            damaged = [index for index in self._indexes() if index not in sound]
+            damaged = [index for index in listed if index not in sound]
             for index in damaged:
                 self._delete(index)
             self.has_damage = False
@@ -383,16 +385,11 @@ class LmdbSnapshotStore:
             cursor = txn.cursor(self._manifests)
             return [key_u64(key) for key in cursor.iterprev(keys=True, values=False)]
 
-    # A scan also finds a manifest whose key has a damaged length, which a lookup misses.
-    def _is_listed(self, txn: lmdb.Transaction[bytes], log_index: int) -> bool:
-        keys = txn.cursor(self._manifests).iternext(keys=True, values=False)
-        return log_index in map(key_u64, keys)
-
     def _info(self, log_index: int) -> SnapshotInfo:
         key = u64_key(log_index)
         with self._env.read() as txn:
             record = txn.get(key, db=self._manifests)
-            if record is None and self._is_listed(txn, log_index):
+            if record is None and log_index in _listed(txn, self._manifests):
                 where = f"log index {log_index}"
                 raise corruption(self._env.file, DATABASE, where, "its key is damaged")
         if record is None:
@@ -417,19 +414,19 @@ class LmdbSnapshotStore:
 
     def _delete(self, log_index: int) -> None:
         with self._env.write() as txn:  # manifest first: a crash leaves only orphan chunks
-            is_deleted = txn.delete(u64_key(log_index), db=self._manifests)
-            if not is_deleted and self._is_listed(txn, log_index):
-                self._rewrite_manifests(txn)
+            txn.delete(u64_key(log_index), db=self._manifests)
         with self._env.write() as txn:
             self._delete_chunks(txn, log_index)
 
-    # Drops those with a damaged key. A deletion would shift their neighbours by the wrong length.
-    def _rewrite_manifests(self, txn: lmdb.Transaction[bytes]) -> None:
-        records = list(txn.cursor(self._manifests))
-        txn.drop(self._manifests, delete=False)
-        for key, record in records:
-            if key == u64_key(key_u64(key)):
-                txn.put(key, record, db=self._manifests)
+    # A damaged length misleads lookups, and a deletion would shift the neighbours by it.
+    def _keep_sound_manifests(self) -> None:
+        with self._env.write() as txn:
+            records = list(txn.cursor(self._manifests))
+            txn.drop(self._manifests, delete=False)
+            for key, record in records:
+                with suppress(CorruptionError):
+                    self._env.records.unseal(DATABASE, key, record, file=self._env.file, name="")
+                    txn.put(key, record, db=self._manifests)
 
     def _sweep(self) -> None:
         with self._env.read() as txn:
@@ -446,16 +443,22 @@ class LmdbSnapshotStore:
             found = cursor.delete()
 
 
+# By a scan, because one damaged key makes lookups miss its neighbours too.
+def _listed(txn: lmdb.Transaction[bytes], manifests: lmdb._Database) -> set[int]:
+    return {key_u64(key) for key in txn.cursor(manifests).iternext(keys=True, values=False)}
+
+
 def orphan_chunk_indexes(
     txn: lmdb.Transaction[bytes], manifests: lmdb._Database, chunks: lmdb._Database
 ) -> list[int]:
     """Return the log indexes that have chunks and no manifest, ascending."""
     orphans: list[int] = []
+    listed = _listed(txn, manifests)
     cursor = txn.cursor(chunks)
     found = cursor.first()
     while found:
         index = key_u64(cursor.key())
-        if txn.get(u64_key(index), db=manifests) is None:
+        if index not in listed:
             orphans.append(index)
         found = cursor.set_range(u64_key(index + 1))
     return orphans

@@ -155,7 +155,7 @@ def test_a_declined_loss_stays_visible(tmp_path):
         create_backup(tmp_path, tmp_path / "backup")
 
 
-@pytest.mark.parametrize("key_bytes", [9, 24])
+@pytest.mark.parametrize("key_bytes", [0, 9, 24])
 def test_a_snapshot_with_a_damaged_key_is_deleted_without_its_neighbours(tmp_path, key_bytes):
     with written(tmp_path) as data:
         snapshot(data, 15), snapshot(data, 20)

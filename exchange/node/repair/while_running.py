@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from exchange.cancellation import TaskGroup
 from exchange.node.repair.history import record_repair
-from exchange.node.repair.restart import may_restart
+from exchange.node.repair.restart import describe_damage, may_restart, request_repair
 from exchange.node.repair.scrub import Scrub
 from replication.links.port import Links
 from replication.log_view import PRIMARY
@@ -23,7 +23,7 @@ from replication.repair.link import RepairLink
 from replication.repair.segments import WholeLog, repair_segment
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
-from storage.errors import DiskFaultError
+from storage.errors import CorruptionError, DiskFaultError
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.tail_doubt import clear_doubt
 
@@ -140,7 +140,12 @@ class PeerRepair:
             for index in range(known + 1, journal.last_index + 1):
                 if index in journal.damaged or journal.sound_record(index):
                     break
-        return sum(repair_from(journal, ask)[0] for ask in self.link.peers().values())
+        try:
+            return sum(repair_from(journal, ask)[0] for ask in self.link.peers().values())
+        except CorruptionError as error:  # the entry's page is damaged too
+            request_repair(self._data.path, describe_damage(error))
+            self._scrub.needs_restart = describe_damage(error)
+            return 0
 
     def _serve(self, peer: str, want: Want) -> Have:
         data, status = self._data, self._replicator.status()
