@@ -128,7 +128,7 @@ class ScrubConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         pause_s: seconds between two passes. The first begins at most five minutes after the start.
     """
 
-    cpu_percent: Annotated[float, msgspec.Meta(ge=0, le=100)] = 2.0
+    cpu_percent: Annotated[float, msgspec.Meta(ge=0, le=100)] = 1.0
     pause_s: Annotated[float, msgspec.Meta(ge=1, le=30 * 86400)] = 6 * 3600.0
 
 
