@@ -149,7 +149,7 @@ def inspect_wal(path: Path, half_bytes: int = 0) -> Inspection:
     last = max([last, *frames.values()], key=lambda frame: frame[:2])
     lacks_durable = max(_durable(content, lap.salt, half_bytes).items(), default=(0, 0)) > last[:2]
     noted_lap, _ = _read_note(content, last.end, lap.salt) or (0, 0)
-    has_end = noted_lap == last.lap or (_has_plain_head(content[start:]) and not damage)
+    has_end = noted_lap == last.lap or (_is_legacy(content, lap, half_bytes) and not damage)
     # A newer lap could have begun only in the other half.
     is_newest = any(one.number and one.number % 2 != last.lap % 2 for one in (lap, before))
     bodies = [frame.body for frame in sorted(frames.values()) if frame.lap >= last.lap - 1]
@@ -175,7 +175,8 @@ def _read(path: Path, content: bytes, half_bytes: int) -> Lap:
         if lap.number > LAPS_MADE or lap.bodies:
             raise _corrupt(path, "", f"of two laps only lap {lap.number} can be read")
         return Lap(0, [], _BEGIN)  # creation of the file was interrupted
-    if _is_end_damaged(path, content[lap.number % 2 * half_bytes :][:half_bytes], lap):
+    half = content[lap.number % 2 * half_bytes :][:half_bytes]
+    if not _is_legacy(content, lap, half_bytes) and _is_end_damaged(path, half, lap):
         raise _corrupt(path, f"lap {lap.number}, offset {lap.end}", "its last blocks are damaged")
     if before.number != lap.number - 1:
         return lap
@@ -212,7 +213,7 @@ def _check(path: Path, lap: Lap, durable: int) -> None:
 
 def _is_end_damaged(path: Path, half: bytes, lap: Lap) -> bool:
     """Whether what follows the last valid frame is neither its note nor a torn write."""
-    if _has_plain_head(half) or _ends_in_part_of_a_note(half, lap):
+    if _ends_in_part_of_a_note(half, lap):
         return False
     unwritten = unwritten_sectors(path, lap.salt, lap.number, half)
     frames, end = len(lap.bodies), lap.end + _FRAME.size
@@ -246,9 +247,11 @@ def _ends_in_part_of_a_note(half: bytes, lap: Lap) -> bool:
     return has_fields or half.startswith(tuple(checksums), lap.end)
 
 
-def _has_plain_head(half: bytes) -> bool:
-    """Whether a release up to 0.4.0 wrote the lap last."""
-    return not any(half[_SALTED_NOTE_AT:_BEGIN])
+def _is_legacy(content: bytes, lap: Lap, half_bytes: int) -> bool:
+    """Whether a release up to 0.4.0 wrote the lap last, so that it may end without a note."""
+    is_plain = [not any(content[at + _SALTED_NOTE_AT : at + _BEGIN]) for at in (0, half_bytes)]
+    # Zeros over a salted note and the frames behind it would look like an empty legacy lap.
+    return is_plain[lap.number % 2] if lap.bodies else all(is_plain)
 
 
 def _left_in_sector(at: int) -> int:
@@ -399,12 +402,14 @@ class WriteAheadLog:
         if split < len(note):
             self._write(start + self._end, note)
             flush_data(self._fd)
-        self._write(start, self._head())
+        self._write(start, self._head(self._lap))
         self._write(start + self._end, note, _filler(start + self._end + len(note), start + size))
         other = size - start
         half = os.pread(self._fd, size, other)
-        kept = half[: _read_half(half, self._salt).end + _NOTE.size]
-        self._write(other, kept, _filler(other + len(kept), other + size))
+        before = _read_half(half, self._salt)
+        kept = bytearray(half[: before.end + _NOTE.size])
+        kept[_NOTE.size : _BEGIN] = self._head(before.number)[_NOTE.size :]  # see `_is_legacy`
+        self._write(other, bytes(kept), _filler(other + len(kept), other + size))
         flush_data(self._fd)
         self.note_durable()
 
@@ -434,7 +439,7 @@ class WriteAheadLog:
         rest = _FRAME.pack(0, len(body), self._lap, number)[_CRC_BYTES:]
         frame = crc32c_extend(crc32c(rest), body).to_bytes(_CRC_BYTES, "little") + rest
         if number == 1:  # with the head of the lap, in one write: they begin in one sector
-            self._write(self._half(), self._head(), frame, body, note)
+            self._write(self._half(), self._head(self._lap), frame, body, note)
         else:
             self._write(self._half() + self._end, frame, body, note)
         if flush:
@@ -489,7 +494,7 @@ class WriteAheadLog:
     def _begin_empty_laps(self) -> None:
         for _ in range(LAPS_MADE):
             self._begin_lap()
-            self._write(self._half(), self._head(), self._end_note(0))
+            self._write(self._half(), self._head(self._lap), self._end_note(0))
         flush_data(self._fd)
 
     def close(self) -> None:
@@ -512,9 +517,9 @@ class WriteAheadLog:
     def _half(self) -> int:
         return self._lap % 2 * self._half_bytes
 
-    def _head(self) -> bytes:
-        plain = (_note(self._lap, 0) + self._salt).ljust(_SALTED_NOTE_AT, b"\0")
-        return (plain + self._end_note(0)).ljust(_BEGIN, b"\0")
+    def _head(self, lap: int) -> bytes:
+        plain = (_note(lap, 0) + self._salt).ljust(_SALTED_NOTE_AT, b"\0")
+        return (plain + _note(lap, 0, self._salt)).ljust(_BEGIN, b"\0")
 
     def _end_note(self, durable: int) -> bytes:
         return _note(self._lap, durable, self._salt)

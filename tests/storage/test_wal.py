@@ -473,3 +473,23 @@ def test_frames_from_before_a_restart_do_not_count_as_former_content(tmp_path):
         content = file.read_bytes()
         file.write_bytes(content[: 3 * SECTOR] + b"?" * SECTOR + content[4 * SECTOR :])
         assert inspect_wal(file).damage
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_no_run_of_zeros_passes_for_the_empty_lap_of_an_older_release(tmp_path, is_upgraded):
+    file = tmp_path / WAL_FILE
+    with mock.patch.object(wal, "HALF_BYTES", HALF):
+        WriteAheadLog(file, read_wal(file)).close()
+        if is_upgraded:
+            content = file.read_bytes()
+            file.write_bytes(b"".join(content[at : at + 32].ljust(HALF, b"\0") for at in (0, HALF)))
+            assert inspect_wal(file) == (None, [], True)
+        log = WriteAheadLog(file, read_wal(file))
+        log.append(b"acknowledged")
+        log.close()
+        content = file.read_bytes()
+        for start, end in itertools.product(range(64), (68, 80, 100, SECTOR, HALF)):
+            file.write_bytes(content[:start] + bytes(end - start) + content[end:])
+            found = inspect_wal(file)
+            assert not found.is_end_proven, (start, end)
+            assert found.damage or not read_wal(file).number, (start, end)
