@@ -177,20 +177,22 @@ def expire(directory: Path, most_bytes: int, before: int) -> None:
         raise ArchiveError(str(error)) from error
 
 
-def prune(data: DataDirectory, before: int, *, skip_damaged: bool = False) -> Iterator[int]:
+def prune(data: DataDirectory, before: int) -> Iterator[int]:
     """Archive and delete the entries below `before`, and delete their events.
 
     For offline use only. Yields the first remaining index after each segment. On CorruptionError or
-    DiskFaultError, completed segments stay pruned. `skip_damaged` moves damaged entries to gap
-    files; the entry before `before` must be sound.
+    DiskFaultError, completed segments stay pruned.
     """
-    for stop in archive_log(data, before, skip_damaged=skip_damaged):
+    for stop in archive_log(data, before):
         data.events.delete_before(data.events.first_seq_from(stop))
         yield stop
 
 
 def archive_log(data: DataDirectory, before: int, *, skip_damaged: bool = False) -> Iterator[int]:
-    """Archive and delete entries below `before`, keeping events; yield each new first index."""
+    """Archive and delete entries below `before`, keeping events; yield each new first index.
+
+    `skip_damaged` moves damaged entries to gap files; the entry before `before` must be sound.
+    """
     journal = data.journal
     while journal.first_index < before:
         try:

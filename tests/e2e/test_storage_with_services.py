@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hmac
+from unittest import mock
 
 import msgspec
 
@@ -11,9 +12,11 @@ from exchange.gateway.services.runtime.runtime_servicer import consumer_position
 from exchange.model.store.histories import distance
 from exchange.node.market import pruner
 from exchange.services.runtime import Service
+from storage.data_directory import DataDirectory
 from tests.e2e.checked_load import exctl
 from tests.e2e.test_backup import offline
 from tests.service_rig import venue
+from tests.storage.test_archive_gap import damage
 from tests.waiting import eventually
 
 
@@ -81,4 +84,32 @@ async def test_retention_keeps_the_events_of_a_stopped_service(tmp_path, monkeyp
         wanted, held = checks[-1]
         assert held < wanted
         await rig.restart("counter")
+        await counted_all(rig)
+
+
+async def test_skipping_a_damaged_entry_keeps_its_events_for_a_stopped_service(
+    tmp_path, monkeypatch
+):
+    node, backup = tmp_path / "node", tmp_path / "backup"
+    async with venue(tmp_path, counter=COUNTER) as rig:
+        core, alice = rig.node.core, rig.client("alice")
+        await eventually(lambda: "counter" in consumer_positions(core.directory.records))
+        await rig.stop("counter")
+        for _ in range(80):
+            await alice.submit_order("ABC", "buy", 1, "99.00")
+        lost = (await core.create_snapshot()).log_index - 70
+    with DataDirectory.open(node, create=False) as data:
+        damage(data, [lost])
+    done = await exctl("journal", "prune", "--data", node, "--skip-damaged", "--yes")
+    assert done["first_index"] == lost + 2
+
+    await exctl("backup", "create", backup, "--data", node)
+    offline("backup", "restore", backup, "--data", tmp_path / "new")
+    gap = f"archive/log-{lost}-{lost + 1}.gap"
+    assert (tmp_path / "new" / gap).read_bytes() == (node / gap).read_bytes()
+
+    monkeypatch.setattr(pruner.Pruner, "_bound_archive", ends_a_round := mock.Mock())
+    async with venue(tmp_path, demo=False, node={"retention": RetentionConfig(bytes=1)}):
+        await eventually(lambda: ends_a_round.called)
+    async with venue(tmp_path, demo=False, counter=COUNTER) as rig:
         await counted_all(rig)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from storage import archive
-from storage.archive import archive_segment, prune, scan_all
+from storage.archive import archive_log, archive_segment, prune, scan_all
 from storage.archive_gap import gaps, write_gap
 from storage.data_directory import DataDirectory
 from storage.encryption.files import decrypted
@@ -44,7 +44,7 @@ def test_no_readable_entry_is_lost(data, lost, monkeypatch):
     assert (journal.first_index, gaps(place)) == (lost[0], [])
 
     write_gap(journal, place, 30)  # an attempt that was cut short
-    assert list(prune(data, 30, skip_damaged=True))[-1] == 30
+    assert list(archive_log(data, 30, skip_damaged=True))[-1] == 30
     sound = [one for one in entries(1, 140) if one[0] not in lost]
     assert list(scan_all(journal, place, 1, 141)) == sound
     aside = b"".join(part for *_, path in gaps(place) for part in decrypted(path, journal.cipher))
@@ -57,5 +57,5 @@ def test_a_segment_from_before_the_damage_still_counts(data, lost, monkeypatch):
     monkeypatch.setattr(archive, "DELETE_ENTRIES", 10)
     archive_segment(data.journal, data.archive_path, 21)
     damage(data, [lost])
-    list(prune(data, 30, skip_damaged=True))
+    list(archive_log(data, 30, skip_damaged=True))
     assert list(scan_all(data.journal, data.archive_path, 1, 141)) == entries(1, 140)

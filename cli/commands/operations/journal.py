@@ -132,7 +132,8 @@ def prune(
     prunes itself if [retention] is configured.
 
     A damaged entry stops pruning. If no node has a copy, --skip-damaged prunes just past the last
-    such entry. The archive then has a gap, so services can no longer be rebuilt from it.
+    such entry, and keeps the events for services that have not read them. The archive then has a
+    gap, so services can no longer be rebuilt from it.
 
     \b
     Examples:
@@ -141,6 +142,7 @@ def prune(
     """
     from exchange.config.node_config import RetentionConfig
     from exchange.node.data.retention import damaged_before, first_kept, first_needed
+    from storage.archive import archive_log
     from storage.archive import prune as remove
     from storage.data_directory import DataDirectory
 
@@ -165,7 +167,11 @@ def prune(
             if damaged:
                 impact += ", with a gap: services can no longer be rebuilt from that archive"
             confirm(impact, data.resolve().name, yes=yes)
-            for _ in remove(opened, kept, skip_damaged=skip_damaged):
+            # No replay can make the events of a gap again, and a service may not have read them.
+            steps = (
+                archive_log(opened, kept, skip_damaged=True) if damaged else remove(opened, kept)
+            )
+            for _ in steps:
                 _give_back(opened)
         facts = {"data": str(data), "entries": went, "first_index": kept, "last_index": last}
     if skip_damaged:

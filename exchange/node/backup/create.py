@@ -22,6 +22,7 @@ from exchange.node.backup.layout import BackupError, Manifest, framed, write_par
 from exchange.node.data import node_identity as identity
 from replication.register import REGISTER_KEY, SingleRegister
 from storage.archive import archived, export_segment
+from storage.archive_gap import gaps
 from storage.data_directory import (
     INDEX_DATABASES,
     LOG_DATABASES,
@@ -207,7 +208,7 @@ def _events(store: LmdbEventStore) -> Iterator[bytes]:
 def _copy_log(data: Path, journal: LmdbJournal, last: int, target: Path) -> None:
     target.mkdir()
     start = journal.first_index
-    for low, _, path in archived(archive_path(data)):
+    for low, _, path in archived(archive_path(data)) + gaps(archive_path(data)):
         if low < start:
             with suppress(FileNotFoundError):  # moved to S3 or expired meanwhile
                 copy_file(path, target / path.name, journal.cipher, journal.cipher)

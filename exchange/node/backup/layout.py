@@ -2,6 +2,7 @@
 
 manifest.json       what the backup holds, with the SHA-256 of every file and of itself
 log/log-A-B.gz      the committed log, as archive segments
+log/log-A-B.gap     the archive's damaged entries, if any were set aside
 snapshots/INDEX     records: the snapshot's manifest, then its chunks
 events              records: event batches; their index is rebuilt on restore
 files/NUMBER        service databases and credentials
@@ -19,6 +20,7 @@ from typing import Final
 import msgspec
 
 from storage.archive import archived
+from storage.archive_gap import gaps
 from storage.durable import write_durably
 from storage.encryption.cipher import Cipher
 from storage.encryption.files import FRAME_BYTES, decrypted, encrypted
@@ -138,9 +140,9 @@ class Backup:
         self._check_events()  # also unlocks the data key
         if self.cipher and self.cipher.decrypt(envelope.signature, bytes(envelope.backup)) is None:
             raise self._damaged(MANIFEST, "it fails authentication")
-        self.segments = [
-            one for one in archived(path / LOG) if f"{LOG}/{one[2].name}" in self.manifest.files
-        ]
+        listed = {path / name for name in self.manifest.files}
+        self.segments = [one for one in archived(path / LOG) if one[2] in listed]
+        self.gaps = [one for one in gaps(path / LOG) if one[2] in listed]
         self.snapshots = [self._check_snapshot(index) for index in self.manifest.snapshots]
         self.oldest_index = self._check_log()
         """From this entry on the log has no gap."""

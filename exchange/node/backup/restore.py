@@ -140,7 +140,7 @@ def _restore_log(backup: Backup, data: DataDirectory, first: int, last: int) -> 
         data.journal.begin_after(first - 1, digest)
     for group in _groups(backup.entries(first, last), lambda row: len(row[1])):
         data.journal.append([row[:2] for row in group], committed=group[-1][0])
-    for low, high, path in backup.segments:
+    for low, high, path in backup.segments + backup.gaps:
         if low < first and high <= last:
             data.archive_path.mkdir(exist_ok=True)
             copy_file(path, data.archive_path / path.name, backup.cipher, data.journal.cipher)

@@ -153,7 +153,8 @@ class Pruner:
                 self._held_at = self._log.first_index
                 break  # the log wants to keep the rest for now
             log.info("entries before %d are in %s", stop, self._data.archive_path)
-        seq = await self._history.first_seq_from(self._log.first_index)
+        # Events can be older than the log, as after `prune --skip-damaged`.
+        seq = await self._history.first_seq_from(min(kept, self._log.first_index))
         while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
             pass
         await self._do(self._bound_archive)
