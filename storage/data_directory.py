@@ -180,6 +180,12 @@ class DataDirectory:
             env.close()
         self._lock.release()
 
+    @property
+    def page_damage(self) -> str:
+        """A damaged page that has stopped a write; "" if there is none."""
+        log_env, index_env = self._envs
+        return log_env.page_damage or index_env.page_damage
+
     def log_bytes(self) -> int:
         """Return the bytes used by the log, its events and the event index."""
         log_env, index_env = self._envs

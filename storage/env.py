@@ -31,6 +31,7 @@ import os
 import resource
 import time
 from collections.abc import Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Literal
@@ -42,6 +43,7 @@ from storage.encryption.cipher import Cipher
 from storage.encryption.keyring import load_cipher, refuse_unfinished_rewrite
 from storage.encryption.records import EncryptedRecords, PlainRecords
 from storage.errors import CorruptionError, DiskFaultError, OutOfResourcesError, StorageError
+from storage.page_layout import KeyRange, LayoutError, PageLayout
 from storage.pages import DATA_FILE, quick_check, way_out
 
 MAP_BYTES_LEAST: Final = 64 * 1024**3
@@ -54,6 +56,9 @@ LIVE_PAUSE_S: Final = 0.02
 
 _CORRUPT_ACTION: Final = "Refused. Run `exctl journal verify`. {}"
 _CORRUPT_ERRORS: Final = (
+    LayoutError,
+    lmdb.BadTxnError,  # how LMDB reports some of the pages that it rejects
+    lmdb.CursorFullError,
     lmdb.CorruptedError,
     lmdb.PageNotFoundError,
     lmdb.PageFullError,
@@ -86,10 +91,14 @@ class LmdbEnv:
         """If set, all reads share one transaction, giving a single reader a consistent view."""
         self.pinned: lmdb.Transaction[bytes] | None = None
         self.file = str(path / DATA_FILE)
+        self.page_damage = ""
+        """The damaged page that last stopped a write. Only a salvage repairs it."""
         self._mark: CommitMark | None = None
         self._fault: DiskFaultError | None = None
         create &= not readonly  # a database with a damaged name must not come back empty
         self._databases = {name: raw.open_db(name.encode(), create=create) for name in names}
+        self._page_bytes = raw.stat()["psize"]
+        self._data_file = (path / DATA_FILE).open("rb", buffering=0)
 
     def database(self, name: str) -> lmdb._Database:
         """Return the handle of a database named at opening."""
@@ -102,17 +111,25 @@ class LmdbEnv:
         """
         return ReadTransaction(self)
 
-    def write(self) -> WriteTransaction:
+    def write(self, *ranges: KeyRange) -> WriteTransaction:
         """Return a write transaction for a `with` statement.
 
         Leaving the block commits (durable when `with` is left); an exception in the block aborts,
         and nothing of it is visible.
 
+        Args:
+            ranges: the keys to be written. Their pages are checked first, so that damage in them
+                does not spread.
+
         Raises:
             DiskFaultError: the write or an earlier one failed. The caller must stop the process.
-            CorruptionError: LMDB met a damaged page.
+            CorruptionError: a page is damaged; nothing is written.
         """
-        return WriteTransaction(self)
+        return WriteTransaction(self, ranges)
+
+    def check_layout(self, txn_id: int, ranges: Sequence[KeyRange]) -> None:
+        """Check the pages of those keys in a commit. Raises LayoutError, OSError."""
+        PageLayout(self._data_file.fileno(), self._page_bytes, txn_id).check(ranges)
 
     def sync(self) -> None:
         """Flush data and meta page. Raises DiskFaultError."""
@@ -164,6 +181,7 @@ class LmdbEnv:
     def fault(self, error: BaseException) -> StorageError:
         """Translate a write error. Unless it is corruption, all later writes are rejected."""
         if isinstance(error, _CORRUPT_ERRORS):
+            self.page_damage = f"{self.file}: {error}"
             return self.corrupt(error)
         what = f"{type(error).__name__}: {error}"
         if isinstance(error, lmdb.MapFullError):
@@ -179,6 +197,7 @@ class LmdbEnv:
     def close(self) -> None:
         """Close; no transaction may be open."""
         self.raw.close()
+        self._data_file.close()
         if self._mark is not None:
             self._mark.close()
             self._mark = None
@@ -224,17 +243,23 @@ class ReadTransaction:
 class WriteTransaction:
     """Context manager of one write transaction; see `LmdbEnv.write`."""
 
-    __slots__ = ("_env", "_txn")
+    __slots__ = ("_env", "_ranges", "_txn")
 
-    def __init__(self, env: LmdbEnv) -> None:
+    def __init__(self, env: LmdbEnv, ranges: Sequence[KeyRange] = ()) -> None:
         self._env = env
+        self._ranges = ranges
         self._txn: lmdb.Transaction[bytes] | None = None
 
     def __enter__(self) -> lmdb.Transaction[bytes]:
         self._env.refuse_after_fault()
         try:
-            self._txn = self._env.raw.begin(write=True)
-        except (lmdb.Error, OSError) as error:
+            with ExitStack() as on_error:
+                self._txn = self._env.raw.begin(write=True)
+                on_error.callback(self._txn.abort)
+                if self._ranges:
+                    self._env.check_layout(self._txn.id() - 1, self._ranges)
+                on_error.pop_all()
+        except (lmdb.Error, LayoutError, OSError) as error:
             raise self._env.fault(error) from error
         return self._txn
 

@@ -266,7 +266,8 @@ class LmdbEventStore:
                 owned = txn.get(name, db=self._index)
                 if owned is not None and self._index_value(name, owned)[0] == batch.first_seq:
                     txn.delete(name, db=self._index)
-            cursor.delete()
+            cursor.next()  # `cursor.delete` raises SystemError if the next one is damaged
+            txn.delete(key, db=self._db)
         return key_u64(cursor.key())
 
     def _decode(self, key: bytes, record: bytes) -> tuple[EventBatchRecord, list[bytes]]:

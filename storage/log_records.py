@@ -7,17 +7,22 @@ its end backwards, each entry may come from another copy, and a copy of another 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import groupby
 from typing import Final, NamedTuple, Protocol
 
 from storage.env import LmdbEnv
 from storage.errors import CorruptionError
-from storage.format import corruption, next_chain_digest, u64_key
+from storage.format import next_chain_digest, u64_key
 from storage.meta import LmdbMeta
+from storage.page_layout import KeyRange
 
 HOLE: Final = b"LSHOLE1\0"
 """Begins a record that is known to be damaged. Whatever was left of it follows."""
 
 LAST_HOLE_KEY: Final = "last_hole"
+
+_RANGE_ENTRIES: Final = 256
+"""Patches that lie this close share one check of their pages."""
 
 
 class LogRecord(NamedTuple):
@@ -73,17 +78,20 @@ def decoded(env: LmdbEnv, index: int, stored: bytes | None) -> LogRecord | None:
         return None
 
 
+def entry_range(first: int, last: int) -> KeyRange:
+    """The keys of those entries; 0 is the base record."""
+    return KeyRange("log", u64_key(first), u64_key(last))
+
+
 def patch_records(env: LmdbEnv, records: Mapping[int, LogRecord]) -> None:
     """Overwrite damaged records, except those that were pruned or rewritten meanwhile.
 
-    Raises CorruptionError if a record's length is damaged: LMDB would shift its neighbours by it.
+    Raises CorruptionError if the layout of their pages is damaged.
     """
     database = env.database("log")
-    with env.write() as txn:
+    groups = [list(near) for _, near in groupby(sorted(records), lambda at: at // _RANGE_ENTRIES)]
+    with env.write(*(entry_range(near[0], near[-1]) for near in groups)) as txn:
         for index, record in records.items():
             stored = txn.get(u64_key(index), db=database)
             if stored is not None and not decoded(env, index, stored):
-                good = env.records.encode_log(index, *record)
-                if len(good) != len(stored) and not stored.startswith(HOLE):
-                    raise corruption(env.file, "log", f"index {index}", "its page is damaged")
-                txn.put(u64_key(index), good, db=database)
+                txn.put(u64_key(index), env.records.encode_log(index, *record), db=database)

@@ -38,7 +38,7 @@ from storage.format import (
     u64_key,
     unseal,
 )
-from storage.log_records import HOLE, LogRecord, patch_records
+from storage.log_records import HOLE, LogRecord, entry_range, patch_records
 from storage.pacing import paced
 from storage.segment import QUARANTINE, SegmentHeader, check_removable, write_segment
 
@@ -158,7 +158,7 @@ class LogTable:
 
     def _put(self, records: Records, committed: int) -> None:
         """Write records and the commit index in one transaction; durable on return."""
-        with self._env.write() as txn:
+        with self._env.write(entry_range(records[0][0], records[-1][0]), meta.ALL_KEYS) as txn:
             for index, record in paced(records):
                 if not txn.put(u64_key(index), record, append=True, db=self._db):
                     what = "an entry that is not known is stored at or after this index"
@@ -260,7 +260,7 @@ class LogTable:
         path = write_segment(
             quarantine_dir, QUARANTINE, header, self._raw(first_removed), self.cipher
         )
-        with self._env.write() as txn:
+        with self._env.write(entry_range(first_removed, header.last_index)) as txn:
             for index in range(first_removed, header.last_index + 1):
                 txn.delete(u64_key(index), db=self._db)
             self._last_index = first_removed - 1  # before the commit, as in delete_prefix
@@ -284,7 +284,7 @@ class LogTable:
             return
         digest = self.chain_digest(before - 1)
         first = self.first_index
-        with self._env.write() as txn:
+        with self._env.write(entry_range(0, before - 1)) as txn:
             write_base(self._env, txn, before - 1, digest)
             for index in range(first, before):
                 txn.delete(u64_key(index), db=self._db)
@@ -310,7 +310,7 @@ class LogTable:
                 f"cannot begin after {index} ({len(chain_digest)} digest bytes): the log ends at "
                 f"{self._last_index}"
             )
-        with self._env.write() as txn:
+        with self._env.write(meta.ALL_KEYS) as txn:
             txn.drop(self._db, delete=False)
             write_base(self._env, txn, index, chain_digest)
             self._note_committed(txn, index)

@@ -11,8 +11,10 @@ from typing import Final
 
 from storage.env import LmdbEnv
 from storage.format import corruption, seal, unseal
+from storage.page_layout import KeyRange
 
 DATABASE: Final = "meta"
+ALL_KEYS: Final = KeyRange(DATABASE)
 
 KEY_BYTES_MAX: Final = 200
 """Longest name, UTF-8 bytes; LMDB's own bound is 511."""
@@ -60,7 +62,7 @@ class LmdbMeta:
         records = [(key, seal(DATABASE, key, body)) for key, body in encode_values(values)]
         if not records:
             return
-        with self._env.write() as txn:
+        with self._env.write(ALL_KEYS) as txn:
             for key, record in records:
                 txn.put(key, record, db=self._db)
 

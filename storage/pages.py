@@ -31,6 +31,7 @@ from lmdb import verify as lmdb_verify
 
 from storage.errors import REBUILD, RENEW, CorruptionError
 from storage.format import crc32c
+from storage.page_layout import LayoutError, PageLayout
 
 DATA_FILE: Final = "data.mdb"
 LMDB_LOCK_FILE: Final = "lock.mdb"
@@ -111,14 +112,27 @@ def read_meta_pages(path: Path) -> tuple[MetaPage, MetaPage]:
 def structure_faults(environment: Path) -> list[str]:
     """Walk every page of the data file and return what is wrong, [] when sound.
 
-    Cost: about one read per page. The file must not change meanwhile, or a read transaction must
+    Cost: about two reads per page. The file must not change meanwhile, or a read transaction must
     be held in it. Never raises for damage.
     """
     try:
         found: list[str] = lmdb_verify.verify(os.fspath(environment), subdir=True)  # type: ignore[no-untyped-call]
     except (lmdb_verify.VerifyError, OSError, ValueError, IndexError, struct.error) as error:
         return [str(error) or type(error).__name__]
-    return found
+    return found or _layout_faults(environment / DATA_FILE)
+
+
+# LMDB's verifier accepts records that overlap.
+def _layout_faults(path: Path) -> list[str]:
+    try:
+        newest, _ = read_meta_pages(path)
+        with path.open("rb") as file:
+            PageLayout(file.fileno(), newest.page_bytes, newest.txn_id).check_all()
+    except CorruptionError as error:
+        return [error.what]
+    except (LayoutError, OSError) as error:
+        return [str(error)]
+    return []
 
 
 def way_out(environment: Path) -> str:

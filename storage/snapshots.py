@@ -22,7 +22,7 @@ from typing import Final, TypeVar
 import lmdb
 
 from storage.durable import write_durably
-from storage.env import LmdbEnv
+from storage.env import LmdbEnv, WriteTransaction
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.format import (
     StreamedDigest,
@@ -33,6 +33,7 @@ from storage.format import (
     u64_key,
 )
 from storage.log_records import RecordSource
+from storage.page_layout import KeyRange
 from storage.snapshot_layout import (
     CHUNK_BYTES,
     RefusedSnapshot,
@@ -45,6 +46,7 @@ from storage.snapshot_layout import (
 DATABASE: Final = "snapshots"
 CHUNK_DATABASE: Final = "snapshot_chunks"
 _FOREIGN: Final = ".foreign"
+_MANIFESTS: Final = KeyRange(DATABASE)
 
 # Names for list types: inside of the class, `list` is its method.
 _Infos = list[SnapshotInfo]
@@ -119,7 +121,7 @@ class LmdbSnapshotStore:
             self._sweep()
             self._write_chunks(info, payload, pace_bytes_per_s)
             key = u64_key(log_index)
-            with self._env.write() as txn:
+            with self._env.write(_MANIFESTS) as txn:
                 txn.put(
                     key,
                     self._env.records.seal(DATABASE, key, encode_manifest(info)),
@@ -137,7 +139,7 @@ class LmdbSnapshotStore:
         """
         key = u64_key(info.log_index)
         with self._writing:
-            with self._env.write() as txn:
+            with self._transaction_on(info.log_index) as txn:
                 self._delete_chunks(txn, info.log_index)
                 for number in range(info.chunks):
                     txn.put(*self._sealed_chunk(info, payload, number), db=self._chunks)
@@ -196,7 +198,7 @@ class LmdbSnapshotStore:
                 self._sweep()
             self._coming = log_index
             key = chunk_key(log_index, number)
-            with self._env.write() as txn:
+            with self._env.write(KeyRange(CHUNK_DATABASE, key, key)) as txn:
                 txn.put(key, self._env.records.seal(CHUNK_DATABASE, key, data), db=self._chunks)
 
     def adopt(self, manifest: bytes) -> SnapshotInfo:
@@ -212,7 +214,7 @@ class LmdbSnapshotStore:
         with self._writing:
             self._check_payload(info)
             key = u64_key(info.log_index)
-            with self._env.write() as txn:
+            with self._env.write(_MANIFESTS) as txn:
                 txn.put(key, self._env.records.seal(DATABASE, key, manifest), db=self._manifests)
             self._env.sync()
             self._coming = 0
@@ -304,7 +306,7 @@ class LmdbSnapshotStore:
         """Delete the snapshots that do not verify; return their log indexes."""
         with self._writing:
             listed = self._indexes()
-            self._keep_sound_manifests()
+            self._delete_damaged_manifests()
             sound = {info.log_index for info in self.all_sound()}
             damaged = [index for index in listed if index not in sound]
             for index in damaged:
@@ -315,11 +317,12 @@ class LmdbSnapshotStore:
     def delete_older_than_newest(self, keep: int) -> _Indexes:
         """Delete all but the newest `keep` (1 or more); return their log indexes, newest first.
 
-        Damaged ones count; verify what you keep before you delete.
+        One with a damaged manifest is deleted and does not count. Payloads are not verified.
         """
         if keep < 1:
             raise ValueError(f"keep is {keep}, at least one snapshot must stay")
         with self._writing:
+            self._delete_damaged_manifests()
             old = self._indexes()[keep:]
             for index in old:
                 self._delete(index)
@@ -367,7 +370,7 @@ class LmdbSnapshotStore:
         started = time.monotonic()
         for number in range(info.chunks):
             key, record = self._sealed_chunk(info, payload, number)
-            with self._env.write() as txn:
+            with self._env.write(KeyRange(CHUNK_DATABASE, key, key)) as txn:
                 txn.put(key, record, db=self._chunks)
             if pace is not None:
                 due = started + (number + 1) * CHUNK_BYTES / pace
@@ -412,35 +415,39 @@ class LmdbSnapshotStore:
             raise corruption(self._env.file, CHUNK_DATABASE, name, "the chunk is missing")
         return self._env.records.unseal(CHUNK_DATABASE, key, record, file=self._env.file, name=name)
 
+    def _transaction_on(self, log_index: int) -> WriteTransaction:
+        prefix = u64_key(log_index)
+        return self._env.write(_MANIFESTS, KeyRange(CHUNK_DATABASE, prefix, prefix + b"\xff" * 4))
+
     def _delete(self, log_index: int) -> None:
-        with self._env.write() as txn:  # manifest first: a crash leaves only orphan chunks
+        with self._transaction_on(log_index) as txn:
             txn.delete(u64_key(log_index), db=self._manifests)
-        with self._env.write() as txn:
             self._delete_chunks(txn, log_index)
 
-    # A damaged length misleads lookups, and a deletion would shift the neighbours by it.
-    def _keep_sound_manifests(self) -> None:
-        with self._env.write() as txn:
-            records = list(txn.cursor(self._manifests))
-            txn.drop(self._manifests, delete=False)
-            for key, record in records:
-                with suppress(CorruptionError):
+    # By the stored key, which may itself be damaged.
+    def _delete_damaged_manifests(self) -> None:
+        with self._env.write(_MANIFESTS) as txn:
+            for key, record in list(txn.cursor(self._manifests)):
+                try:
                     self._env.records.unseal(DATABASE, key, record, file=self._env.file, name="")
-                    txn.put(key, record, db=self._manifests)
+                except CorruptionError:
+                    self.has_damage = True
+                    txn.delete(key, db=self._manifests)
 
     def _sweep(self) -> None:
         with self._env.read() as txn:
             orphans = orphan_chunk_indexes(txn, self._manifests, self._chunks)
         for index in orphans:
             if index != self._coming:
-                with self._env.write() as txn:
+                with self._transaction_on(index) as txn:
                     self._delete_chunks(txn, index)
 
     def _delete_chunks(self, txn: lmdb.Transaction[bytes], log_index: int) -> None:
         cursor = txn.cursor(self._chunks)
         found = cursor.set_range(u64_key(log_index))
-        while found and key_u64(cursor.key()) == log_index:
-            found = cursor.delete()
+        while found and key_u64(key := cursor.key()) == log_index:
+            found = cursor.next()  # `cursor.delete` raises SystemError if the next one is damaged
+            txn.delete(key, db=self._chunks)
 
 
 # By a scan, because one damaged key makes lookups miss its neighbours too.

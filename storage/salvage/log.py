@@ -56,9 +56,6 @@ def salvage_log(directory: Path, snapshots: Mapping[int, bytes]) -> DamagedLog:
 def _is_table_sound(path: Path) -> bool:
     if not has_sound_pages(path):
         return False
-    with closing(RawLmdb(path)) as raw:
-        if not raw.has_packed_leaves(raw.tree(DATABASE)):
-            return False
     try:
         with closing(open_environment(path, LOG_DATABASES, readonly=True)) as env:
             log = DamagedLog(env)

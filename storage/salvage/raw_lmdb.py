@@ -1,33 +1,31 @@
 """Read what is left of an LMDB file, with plain reads: no damaged byte can crash the process.
 
 Nothing read here is verified. The caller checks each record's own checksum.
-
-    page   u64 page number, u16 unused, u16 flags, u16 end of the node offsets, u16 unused, offsets
-    node   u32 size of the value (leaf) or child page (branch), u16 flags, u16 size of the key, key,
-           value or the number of its first overflow page
-    tree   32 bytes of statistics, u64 number of records, u64 root page
 """
 
 from __future__ import annotations
 
 import errno
 import os
-import struct
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from storage.format import ENTRY_BYTES_MAX
+from storage.page_layout import (
+    BRANCH,
+    LEAF,
+    MAIN_TREE_AT,
+    META,
+    NO_PAGE,
+    NODE,
+    NODE_OVERFLOWS,
+    PAGE,
+    TREE,
+    U64,
+)
 from storage.pages import DATA_FILE, META_BYTES, TXN_ID_OFFSET
 
-_PAGE = struct.Struct("=Q2xHH2x")
-_NODE = struct.Struct("=IHH")
-_TREE = struct.Struct("=32xQQ")
-_U64 = struct.Struct("=Q")
-_MAIN_TREE_AT: Final = 88
-_BRANCH, _LEAF, _META = 1, 2, 8
-_OVERFLOWS: Final = 1
-_NO_PAGE: Final = (1 << 64) - 1
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768)
 _PROBED_PAGES: Final = range(1, 64)
 
@@ -41,7 +39,7 @@ class Tree(NamedTuple):
     @property
     def is_empty(self) -> bool:
         """Whether both fields say so; zeros are damage."""
-        return self == (0, _NO_PAGE)
+        return self == (0, NO_PAGE)
 
 
 class Node(NamedTuple):
@@ -71,12 +69,12 @@ class RawLmdb:
         commits = []
         for number in (0, 1):
             page = self._read(number, 0, META_BYTES)
-            if _PAGE.unpack_from(page)[:2] == (number, _META):
-                main = Tree(*_TREE.unpack_from(page, _MAIN_TREE_AT))
-                commits.append((_U64.unpack_from(page, TXN_ID_OFFSET), main))
+            if PAGE.unpack_from(page)[:2] == (number, META):
+                main = Tree(*TREE.unpack_from(page, MAIN_TREE_AT))
+                commits.append((U64.unpack_from(page, TXN_ID_OFFSET), main))
         for key, value in self.records(max(commits)[1] if commits else None):
-            if key == name.encode() and len(value) == _TREE.size:
-                return Tree(*_TREE.unpack(value))
+            if key == name.encode() and len(value) == TREE.size:
+                return Tree(*TREE.unpack(value))
         return None
 
     def records(self, tree: Tree | None) -> Iterator[tuple[bytes, bytes]]:
@@ -85,18 +83,6 @@ class RawLmdb:
             for node in self.leaf(number):
                 yield node.key, self.value(node)
 
-    def has_packed_leaves(self, tree: Tree | None) -> bool:
-        """Whether each record ends where the next begins. Otherwise a write damages others."""
-        for number in self._pages_of(tree):
-            used = 0
-            for node in sorted(self.leaf(number), key=lambda node: len(node.rest)):
-                head = _NODE.size + len(node.key)
-                size = head + (_U64.size if node.flags & _OVERFLOWS else node.size)
-                used += size + size % 2
-                if used != head + len(node.rest):
-                    return False
-        return True
-
     def _pages_of(self, tree: Tree | None) -> Iterator[int]:
         waiting, seen = [tree.root] if tree else [], set()
         while waiting:
@@ -104,7 +90,7 @@ class RawLmdb:
             if number in seen:
                 continue
             seen.add(number)
-            waiting += [node.size for node in reversed(self._nodes(number, _BRANCH))]
+            waiting += [node.size for node in reversed(self._nodes(number, BRANCH))]
             yield number
 
     def all_leaves(self) -> Iterator[tuple[int, Node]]:
@@ -115,33 +101,33 @@ class RawLmdb:
 
     def leaf(self, number: int) -> list[Node]:
         """The records in a page; none unless it is a leaf."""
-        return self._nodes(number, _LEAF)
+        return self._nodes(number, LEAF)
 
     def value(self, node: Node) -> bytes:
         """The value of a record."""
-        if not node.flags & _OVERFLOWS or len(node.rest) < _U64.size:
+        if not node.flags & NODE_OVERFLOWS or len(node.rest) < U64.size:
             return bytes(node.rest[: node.size])
-        (first_page,) = _U64.unpack_from(node.rest)
+        (first_page,) = U64.unpack_from(node.rest)
         is_plausible = node.size <= min(2 * ENTRY_BYTES_MAX, self._pages * self._page_bytes)
-        return self._read(first_page, _PAGE.size, node.size) if is_plausible else b""
+        return self._read(first_page, PAGE.size, node.size) if is_plausible else b""
 
     def _nodes(self, number: int, kind: int) -> list[Node]:
         page = memoryview(self._read(number, 0, self._page_bytes))
-        stated, flags, offsets_end = _PAGE.unpack_from(page)
+        stated, flags, offsets_end, _ = PAGE.unpack_from(page)
         if (stated, flags) != (number, kind):
             return []
         nodes = []
-        for at in page[_PAGE.size : offsets_end & ~1].cast("H"):
-            if _PAGE.size <= at <= self._page_bytes - _NODE.size:
-                size, node_flags, key_size = _NODE.unpack_from(page, at)
-                rest = page[at + _NODE.size :]
+        for at in page[PAGE.size : offsets_end & ~1].cast("H"):
+            if PAGE.size <= at <= self._page_bytes - NODE.size:
+                size, node_flags, key_size = NODE.unpack_from(page, at)
+                rest = page[at + NODE.size :]
                 nodes.append(Node(bytes(rest[:key_size]), size, node_flags, rest[key_size:]))
         return nodes
 
     # The host that made the file chose the page size, and the meta pages that say it may be lost.
     def _numbered_pages(self, page_bytes: int) -> int:
         """How many of the first pages begin with their number, if they have that size."""
-        return sum(self._read_at(n * page_bytes, _U64.size) == _U64.pack(n) for n in _PROBED_PAGES)
+        return sum(self._read_at(n * page_bytes, U64.size) == U64.pack(n) for n in _PROBED_PAGES)
 
     def _read(self, page: int, offset: int, size: int) -> bytes:
         return self._read_at(min(page, self._pages) * self._page_bytes + offset, size)

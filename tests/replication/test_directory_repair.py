@@ -161,11 +161,10 @@ def test_a_snapshot_with_a_damaged_key_is_deleted_without_its_neighbours(tmp_pat
         snapshot(data, 15), snapshot(data, 20)
     file, key = tmp_path / "index/data.mdb", (15).to_bytes(8, "big")
     file.write_bytes(file.read_bytes().replace(b"\x08\0" + key, bytes([key_bytes, 0]) + key))
+    with pytest.raises(CorruptionError), DataDirectory.open(tmp_path, create=False) as data:
+        data.snapshots.delete_older_than_newest(1)
+    DirectoryRepair(tmp_path, "c", 1).close()
     with DataDirectory.open(tmp_path, create=False) as data:
-        assert data.snapshots.newest_verified()[0][0].log_index == 20
-        with pytest.raises(CorruptionError, match="its key is damaged"):
-            data.snapshots.list()
-        data.snapshots.delete_damaged()
         assert data.snapshots.list() == data.snapshots.all_sound()
         assert data.snapshots.newest_index == 20
         assert data.snapshots.oldest_index == 10
@@ -182,7 +181,7 @@ def test_a_damaged_record_length_costs_no_other_entry(tmp_path, bit):
     content[content.index(stored) - 16 + bit // 8] ^= 1 << bit % 8  # before its flags and key
     file.write_bytes(content)
     with DataDirectory.open(tmp_path, create=False) as data:
-        with pytest.raises(CorruptionError, match="its page is damaged"):
+        with pytest.raises(CorruptionError, match="overlap or leave a gap"):
             data.journal.patch({30: good})
         assert data.journal.read(29) == b"entry 0029"
     with closing(DirectoryRepair(tmp_path, "c", 1)) as repair:

@@ -58,7 +58,7 @@ class Scrub:
         self._config, self._data, self._alarm = config, data, alarm
         self._renew_snapshot = renew_snapshot
         self.finished_s = 0.0
-        self.needs_restart = ""
+        self.needs_restart = self._found_by_pass = ""
         self.segments: list[str] = []
         self.wants_snapshot = False
 
@@ -90,6 +90,7 @@ class Scrub:
         seen: set[int] = set()
         while True:
             await asyncio.sleep(LOOK_PERIOD_S)
+            self._update_repair_request()
             found = journal.damaged.copy()
             kept = range(journal.first_index, journal.last_index + 1)
             journal.damaged.difference_update([index for index in found if index not in kept])
@@ -142,9 +143,15 @@ class Scrub:
         segments = {ARCHIVE, QUARANTINE}
         self.segments = [one.file for one in faults if Path(one.file).suffix in segments]
         others = [f"{one.file}: {one.what}" for one in faults if one.file not in self.segments]
-        self.needs_restart = others[0] if others else ""
-        request_repair(self._data.path, self.needs_restart)
+        self._found_by_pass = others[0] if others else ""
+        self._update_repair_request()
         self.finished_s = time.time()
+
+    def _update_repair_request(self) -> None:
+        damage = self._data.page_damage or self._found_by_pass
+        if damage != self.needs_restart:
+            request_repair(self._data.path, damage)
+            self.needs_restart = damage
 
     # Returns one fault for each file whose damage the running node cannot repair.
     async def _one_pass(self) -> list[Fault]:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from exchange.cancellation import TaskGroup
 from exchange.node.repair.history import record_repair
-from exchange.node.repair.restart import describe_damage, may_restart, request_repair
+from exchange.node.repair.restart import may_restart
 from exchange.node.repair.scrub import Scrub
 from replication.links.port import Links
 from replication.log_view import PRIMARY
@@ -142,9 +142,9 @@ class PeerRepair:
                     break
         try:
             return sum(repair_from(journal, ask)[0] for ask in self.link.peers().values())
-        except CorruptionError as error:  # the entry's page is damaged too
-            request_repair(self._data.path, describe_damage(error))
-            self._scrub.needs_restart = describe_damage(error)
+        except CorruptionError:
+            if not self._data.page_damage:  # for which the scrub requests a restart
+                raise
             return 0
 
     def _serve(self, peer: str, want: Want) -> Have:
