@@ -17,7 +17,7 @@ from pathlib import Path
 
 from cli.local.cluster_files import LocalNode, read_nodes
 from cli.local.detached import environment
-from cli.local.local_exchange import POLL_S, Running, is_alive, running, stop
+from cli.local.local_exchange import POLL_S, Running, is_alive, read_endpoint, running, stop
 from exchange.config.cluster_config import VOTER_KINDS
 from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
@@ -69,10 +69,7 @@ class Watched:
         if self.ended is not None:
             return self._taken_over()
         if self._process is None:
-            if running(self.node.data) is None:
-                self.ended, self.restart_at = -signal.SIGKILL, now + RESTART_S
-                return f"{name}: pid {self.pid} has ended; starts again in {RESTART_S:g} s"
-            return ""
+            return "" if running(self.node.data) else self._adopted_one_ended(now)
         code = self._process.poll()
         if code is None:
             return ""
@@ -82,6 +79,15 @@ class Watched:
             why = signal.Signals(-code).name
             return f"{name}: pid {self.pid} was ended by {why}; starts again in {RESTART_S:g} s"
         return f"{name}: pid {self.pid} ended with status {code}:\n{self.last_words()}"
+
+    # Only a node that died leaves its endpoint behind. An offline tool holds the same lock.
+    def _adopted_one_ended(self, now: float) -> str:
+        left = read_endpoint(self.node.data)
+        if left is None or left.pid != self.pid:
+            self.ended = 0
+            return f"{self.node.name}: pid {self.pid} has ended"
+        self.ended, self.restart_at = -signal.SIGKILL, now + RESTART_S
+        return f"{self.node.name}: pid {self.pid} has ended; starts again in {RESTART_S:g} s"
 
     # The lock of a process that ended may be held a moment longer, by a child that it had forked.
     def _taken_over(self) -> str:

@@ -16,7 +16,7 @@ import pytest
 from cli.local import supervisor as module
 from cli.local import up_cluster
 from cli.local.cluster_files import LocalNode, lay_out
-from cli.local.local_exchange import Running, is_alive, running
+from cli.local.local_exchange import Running, is_alive, running, write_endpoint
 from cli.local.ports import free_port
 from cli.local.supervisor import Supervisor, stop_orphans
 from cli.local.up_cluster import start_stopped, tell_stopped
@@ -290,3 +290,15 @@ async def test_a_start_waits_for_nodes_that_replay_their_log(
         await up_cluster.wait_for_primary(nobody, 0.1, starting)
     assert asked > 5
     assert "still starting, the log is replayed: n1, n2" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("has_served", [False, True])
+def test_an_offline_tool_does_not_bring_a_stopped_node_back(nodes, has_served):
+    watched, data = module.Watched(nodes[0], STILL), nodes[0].data
+    watched.ended = 0
+    with DataDirectory.open(data, create=True):
+        watched.poll(0)
+        if has_served:
+            write_endpoint(data, "127.0.0.1:1")
+    watched.poll(0)
+    assert (watched.restart_at is not None) == has_served
