@@ -5,15 +5,15 @@ one does not block log commits. A lock serializes writers; any thread may read.
 
 Each chunk has its own transaction, so other writers wait for one chunk at most. The manifest is
 written last. A crash before that leaves orphan chunks, which are deleted on opening and by the next
-write.
+write. A write to a damaged page raises CorruptionError.
 """
 
 from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from io import BytesIO
 from pathlib import Path
@@ -179,13 +179,8 @@ class LmdbSnapshotStore:
             EntryNotFoundError: there is no such snapshot.
             CorruptionError: the chunk is damaged or missing.
         """
-        info = self._info(log_index)
-        try:
+        with self._reading(log_index) as info:
             return self._chunk(info, number)
-        except CorruptionError:
-            self._info(log_index)  # it may have been deleted between the two reads
-            self.has_damage = True
-            raise
 
     def put_chunk(self, log_index: int, number: int, data: bytes) -> None:
         """Stage a chunk of an incoming snapshot; chunk 0 restarts the transfer.
@@ -235,10 +230,10 @@ class LmdbSnapshotStore:
             EntryNotFoundError: there is none.
             CorruptionError: manifest, a chunk, or the payload as a whole is damaged.
         """
-        info = self._info(log_index)
         whole = BytesIO()  # joining a list of chunks would double the memory
-        for number in range(info.chunks):
-            whole.write(self._chunk(info, number))
+        with self._reading(log_index) as info:
+            for number in range(info.chunks):
+                whole.write(self._chunk(info, number))
         payload = whole.getvalue()
         digest = payload_digest(payload)
         if digest != info.payload_digest:
@@ -337,6 +332,8 @@ class LmdbSnapshotStore:
                 continue
             try:
                 return read(index), refused
+            except EntryNotFoundError:
+                continue  # deleted concurrently
             except CorruptionError as error:
                 self.has_damage = True
                 refused.append(RefusedSnapshot(index, str(error)))
@@ -344,9 +341,19 @@ class LmdbSnapshotStore:
 
     def check(self, log_index: int) -> SnapshotInfo:
         """Verify a snapshot like `read`, one chunk at a time."""
-        info = self._info(log_index)
-        self._check_payload(info)
+        with self._reading(log_index) as info:
+            self._check_payload(info)
         return info
+
+    @contextmanager
+    def _reading(self, log_index: int) -> Iterator[SnapshotInfo]:
+        info = self._info(log_index)
+        try:
+            yield info
+        except CorruptionError:
+            self._info(log_index)  # raises EntryNotFoundError if it was deleted meanwhile
+            self.has_damage = True
+            raise
 
     def _check_payload(self, info: SnapshotInfo) -> None:
         digest = StreamedDigest()

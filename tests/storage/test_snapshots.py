@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from storage.data_directory import DataDirectory
+from storage.errors import EntryNotFoundError
 from storage.memory_index import MemorySnapshotStore
 from storage.snapshot_layout import CHUNK_BYTES, SnapshotInfo, describe
 from storage.snapshots import LmdbSnapshotStore
@@ -58,3 +59,20 @@ def test_replace_is_atomic(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
 
 def _end(_: SnapshotInfo) -> bytes:
     raise KeyboardInterrupt
+
+
+@pytest.mark.parametrize("read", [LmdbSnapshotStore.check, LmdbSnapshotStore.read])
+def test_a_snapshot_that_is_deleted_during_a_read_is_not_damaged(damaged, read, monkeypatch):
+    with DataDirectory.open(damaged, create=False) as data:
+        store = data.snapshots
+        read_chunk = store._chunk  # noqa: SLF001
+
+        def delete_and_read(info, number):
+            if number:
+                store.delete_older_than_newest(1)
+            return read_chunk(info, number)
+
+        monkeypatch.setattr(store, "_chunk", delete_and_read)
+        with pytest.raises(EntryNotFoundError):
+            read(store, 100)
+        assert not store.has_damage
