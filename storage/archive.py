@@ -17,6 +17,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
+from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
@@ -87,8 +88,9 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
     try:
         return export_segment(journal, directory, first, before)
     except CorruptionError:
-        damaged = journal.damaged if isinstance(journal, LmdbJournal) else set()
-        stop = min((index for index in damaged if first <= index < before), default=first)
+        if not isinstance(journal, LmdbJournal):
+            raise
+        stop = next(filterfalse(journal.sound_record, range(first, before)), first)
         if stop == first:
             raise
     return export_segment(journal, directory, first, stop)

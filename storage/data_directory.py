@@ -182,7 +182,7 @@ class DataDirectory:
 
     @property
     def page_damage(self) -> str:
-        """A damaged page that has stopped a write; "" if there is none."""
+        """The error of a read or write that met a damaged page; "" if there is none."""
         log_env, index_env = self._envs
         return log_env.page_damage or index_env.page_damage
 

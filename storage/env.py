@@ -92,7 +92,7 @@ class LmdbEnv:
         self.pinned: lmdb.Transaction[bytes] | None = None
         self.file = str(path / DATA_FILE)
         self.page_damage = ""
-        """The damaged page that last stopped a write. Only a salvage repairs it."""
+        """The last error that a damaged page has caused. Only a salvage repairs such a page."""
         self._mark: CommitMark | None = None
         self._fault: DiskFaultError | None = None
         create &= not readonly  # a database with a damaged name must not come back empty
@@ -127,9 +127,9 @@ class LmdbEnv:
         """
         return WriteTransaction(self, ranges)
 
-    def check_layout(self, txn_id: int, ranges: Sequence[KeyRange]) -> None:
-        """Check the pages of those keys in a commit. Raises LayoutError, OSError."""
-        PageLayout(self._data_file.fileno(), self._page_bytes, txn_id).check(ranges)
+    def check_layout(self, txn: lmdb.Transaction[bytes], ranges: Sequence[KeyRange]) -> None:
+        """Check the pages of those keys as a write transaction found them."""
+        PageLayout(self._data_file.fileno(), self._page_bytes, txn.id() - 1).check(ranges)
 
     def sync(self) -> None:
         """Flush data and meta page. Raises DiskFaultError."""
@@ -181,7 +181,6 @@ class LmdbEnv:
     def fault(self, error: BaseException) -> StorageError:
         """Translate a write error. Unless it is corruption, all later writes are rejected."""
         if isinstance(error, _CORRUPT_ERRORS):
-            self.page_damage = f"{self.file}: {error}"
             return self.corrupt(error)
         what = f"{type(error).__name__}: {error}"
         if isinstance(error, lmdb.MapFullError):
@@ -191,6 +190,8 @@ class LmdbEnv:
 
     def corrupt(self, error: BaseException) -> CorruptionError:
         """Translate an LMDB error into a CorruptionError with recovery advice."""
+        if isinstance(error, _CORRUPT_ERRORS):
+            self.page_damage = f"{self.file}: {error}"
         action = _CORRUPT_ACTION.format(way_out(self.path))
         return CorruptionError(self.file, "", "", what=str(error), action=action)
 
@@ -257,7 +258,7 @@ class WriteTransaction:
                 self._txn = self._env.raw.begin(write=True)
                 on_error.callback(self._txn.abort)
                 if self._ranges:
-                    self._env.check_layout(self._txn.id() - 1, self._ranges)
+                    self._env.check_layout(self._txn, self._ranges)
                 on_error.pop_all()
         except (lmdb.Error, LayoutError, OSError) as error:
             raise self._env.fault(error) from error
@@ -275,7 +276,7 @@ class WriteTransaction:
         self._txn = None
         if error is not None:
             txn.abort()
-            if isinstance(error, (lmdb.Error, OSError)):
+            if isinstance(error, (lmdb.Error, LayoutError, OSError)):
                 raise self._env.fault(error) from error
             return False
         try:

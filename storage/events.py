@@ -29,6 +29,7 @@ from storage.event_layout import (
 )
 from storage.format import corruption, key_u64, u64_key
 from storage.pacing import paced
+from storage.page_layout import KeyRange
 
 DATABASE: Final = "events"
 INDEX_DATABASE: Final = "event_index"
@@ -193,7 +194,7 @@ class LmdbEventStore:
 
         Used when a node installs a snapshot beyond the stored events; history then starts there.
         """
-        with self._env.write() as txn:
+        with self._env.write(KeyRange(DATABASE), KeyRange(INDEX_DATABASE)) as txn:
             txn.drop(self._db, delete=False)
             txn.drop(self._index, delete=False)
             self._first_seq = self._last_seq = 0  # before the commit, as in delete_before
@@ -268,6 +269,8 @@ class LmdbEventStore:
                     txn.delete(name, db=self._index)
             cursor.next()  # `cursor.delete` raises SystemError if the next one is damaged
             txn.delete(key, db=self._db)
+        # A damaged header could free the pages of a snapshot. The range is known only now.
+        self._env.check_layout(txn, [KeyRange(DATABASE, last=cursor.key())])
         return key_u64(cursor.key())
 
     def _decode(self, key: bytes, record: bytes) -> tuple[EventBatchRecord, list[bytes]]:

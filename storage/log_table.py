@@ -8,7 +8,8 @@ Invariants
     - each record carries its CRC32C and a digest chained over all entries before it, also over
       those dropped by `delete_prefix`: the base record keeps the digest of the last one dropped;
     - a removed tail is in a flushed quarantine file before it leaves the log;
-    - what is noted as committed is never removed from the end.
+    - what is noted as committed is never removed from the end;
+    - a write to a damaged page raises CorruptionError and changes nothing.
 
 Threads: `append`, `truncate_suffix`, `delete_prefix` and `begin_after` belong to the one writer
 thread; reads may run in any thread. The base record is the sealed record of key 0: u64 index, 16
@@ -40,6 +41,7 @@ from storage.format import (
 )
 from storage.log_records import HOLE, LogRecord, entry_range, patch_records
 from storage.pacing import paced
+from storage.page_layout import KeyRange
 from storage.segment import QUARANTINE, SegmentHeader, check_removable, write_segment
 
 DATABASE: Final = "log"
@@ -310,7 +312,7 @@ class LogTable:
                 f"cannot begin after {index} ({len(chain_digest)} digest bytes): the log ends at "
                 f"{self._last_index}"
             )
-        with self._env.write(meta.ALL_KEYS) as txn:
+        with self._env.write(KeyRange(DATABASE), meta.ALL_KEYS) as txn:
             txn.drop(self._db, delete=False)
             write_base(self._env, txn, index, chain_digest)
             self._note_committed(txn, index)

@@ -91,13 +91,7 @@ def read_meta_pages(path: Path) -> tuple[MetaPage, MetaPage]:
     Raises:
         CorruptionError: either page is damaged, or the two are not of successive commits.
     """
-    try:
-        with path.open("rb") as file:
-            first = _parse(path, file.read(META_BYTES), 0)
-            file.seek(first.page_bytes)
-            second = _parse(path, file.read(META_BYTES), 1)
-    except FileNotFoundError as error:
-        raise _corrupt(path, "the file is missing") from error
+    first, second = _read_both(path)
     if first.page_bytes != second.page_bytes:
         sizes = f"{first.page_bytes} and {second.page_bytes}"
         raise _corrupt(path, f"the meta pages disagree on the page size: {sizes}")
@@ -125,7 +119,7 @@ def structure_faults(environment: Path) -> list[str]:
 # LMDB's verifier accepts records that overlap.
 def _layout_faults(path: Path) -> list[str]:
     try:
-        newest, _ = read_meta_pages(path)
+        newest = max(_read_both(path), key=lambda page: page.txn_id)  # a node may commit meanwhile
         with path.open("rb") as file:
             PageLayout(file.fileno(), newest.page_bytes, newest.txn_id).check_all()
     except CorruptionError as error:
@@ -138,6 +132,16 @@ def _layout_faults(path: Path) -> list[str]:
 def way_out(environment: Path) -> str:
     """Return recovery advice for a corrupt environment; an index can be rebuilt from the log."""
     return REBUILD if environment.name == DERIVED else RENEW
+
+
+def _read_both(path: Path) -> tuple[MetaPage, MetaPage]:
+    try:
+        with path.open("rb") as file:
+            first = _parse(path, file.read(META_BYTES), 0)
+            file.seek(first.page_bytes)
+            return first, _parse(path, file.read(META_BYTES), 1)
+    except FileNotFoundError as error:
+        raise _corrupt(path, "the file is missing") from error
 
 
 def _parse(path: Path, page: bytes, place: int) -> MetaPage:
