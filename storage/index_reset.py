@@ -30,7 +30,7 @@ class LogIsCutError(StorageError):
         super().__init__(
             f"{path}: the log begins at entry {first_index}, so the snapshots in the index are "
             "needed: those before it are in the archive, or were never here. Restore the index "
-            "from a copy, or empty the directory and let the node catch up from its peer."
+            "from a copy, or start the node, which repairs its index from its peers or its archive."
         )
 
 

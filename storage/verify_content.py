@@ -17,7 +17,7 @@ import lmdb
 
 from storage import events, meta, snapshots
 from storage.archive import archived
-from storage.archive_gap import gaps
+from storage.archive_gap import entry_after_gap, gaps
 from storage.commit_mark import MARK_FILE, read_mark
 from storage.data_directory import (
     INDEX_DATABASES,
@@ -142,6 +142,7 @@ def run_stage(path: Path, stage: str, findings: Findings) -> None:
             case "log and index":
                 with _opened(log, LOG_DATABASES) as env, _opened(index, INDEX_DATABASES) as derived:
                     check_reach(env, derived, findings.fault)
+                    _note_missing_snapshot(env, derived, findings)
             case "quarantine":
                 _check_quarantine(quarantine, findings)
             case "archive":
@@ -215,6 +216,16 @@ def _check_snapshots(env: LmdbEnv, findings: Findings) -> None:
     for index in orphans:
         findings.note(f"snapshot at log index {index}: unfinished, the next start removes it")
     findings.fact("snapshots", len(keys))
+
+
+def _note_missing_snapshot(log: LmdbEnv, index: LmdbEnv, findings: Findings) -> None:
+    with log.read() as txn:
+        base, _ = read_base(log, txn)
+    if LmdbSnapshotStore(index, sweep=False).newest_index < base:
+        findings.note(
+            f"the log begins after entry {base} and no snapshot reaches that far, so a start needs "
+            "a peer or the whole archive"
+        )
 
 
 def _check_events(env: LmdbEnv, findings: Findings) -> None:
@@ -300,6 +311,10 @@ def _check_archive(env: LmdbEnv, directory: Path, findings: Findings) -> None:
         ends[segment.first_index - 1] = segment.previous_chain_digest
     for first, after, file in gaps(directory):
         findings.note(f"the archive lacks the damaged entries {first} to {after - 1}; see {file}")
+        try:
+            entry_after_gap(file, after, env.cipher)
+        except CorruptionError as error:
+            findings.fault(Fault(str(file), "", "", error.what, "Restore it or move it away."))
     findings.fact("archive_files", len(files))
 
 

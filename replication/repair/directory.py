@@ -10,10 +10,13 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from replication.repair.copies import Ask, Have, Want, answer, copy_snapshot, repair_from
+from replication.repair.segments import LocalArchive
+from storage.data_directory import archive_path
 from storage.encryption.keyring import read_keyring
 from storage.env import LmdbEnv
 from storage.errors import CorruptionError
@@ -116,6 +119,16 @@ class DirectoryRepair:
             self.give_up()
             if self.log and self._store:  # the primary may have begun another history
                 self._store.delete_foreign(self.log, self.log.last_index)
+
+    def try_archive(self) -> None:
+        """Without a snapshot, take the pruned entries back if the local archive has them all."""
+        if self.log is None or self._snapshots or self.log.base[0] > REACH_BACK_MAX:
+            return
+        archive = LocalArchive(archive_path(self._path), self.log.env.cipher)
+        if all(map(archive.sound_record, range(1, self.log.base[0] + 1))):
+            ask = partial(answer, archive, None)
+            self._reach_back(ask)
+            self.repaired += repair_from(self.log, ask)[0]
 
     def skip_to_snapshot(self) -> None:
         """Begin the log after the newest snapshot, if the entry of that snapshot is lost."""

@@ -11,6 +11,7 @@ from replication.repair.copies import Ask, repair_from
 from storage.archive import REASON, SEGMENT_NAME, archived
 from storage.data_directory import DataDirectory
 from storage.durable import move_durably
+from storage.encryption.cipher import Cipher
 from storage.errors import CorruptionError
 from storage.format import GENESIS_DIGEST, encode_log_record, next_chain_digest
 from storage.log_records import LogRecord
@@ -18,11 +19,11 @@ from storage.salvage.replacement import STAGING
 from storage.segment import ARCHIVE, SegmentHeader, read_segment, write_segment
 
 
-class WholeLog:
-    """A node's log together with its local archive. It keeps the segment that it last read."""
+class LocalArchive:
+    """The records in a node's archive segments. It keeps the segment that it last read."""
 
-    def __init__(self, data: DataDirectory) -> None:
-        self._data = data
+    def __init__(self, directory: Path, cipher: Cipher | None) -> None:
+        self._directory, self._cipher = directory, cipher
         self._cached: tuple[range, dict[int, LogRecord]] = range(0), {}
 
     def forget(self) -> None:
@@ -31,8 +32,6 @@ class WholeLog:
 
     def sound_record(self, index: int) -> LogRecord | None:
         """The record at `index`; None if it is damaged or not here."""
-        if index >= self._data.journal.first_index:
-            return self._data.journal.sound_record(index)
         span, records = self._cached
         if index not in span:
             self._cached = span, records = self._read(index)
@@ -41,16 +40,30 @@ class WholeLog:
     def _read(self, index: int) -> tuple[range, dict[int, LogRecord]]:
         span = range(index, index + 1)
         records: dict[int, LogRecord] = {}
-        for first, last, path in archived(self._data.archive_path):
+        for first, last, path in archived(self._directory):
             if first <= index <= last and not records:
                 span = range(first, last + 1)
                 with suppress(CorruptionError, FileNotFoundError):  # or moved to S3 meanwhile
-                    segment = read_segment(path, self._data.journal.cipher)
+                    segment = read_segment(path, self._cipher)
                     digest = segment.previous_chain_digest
                     for at, entry in segment.entries:
                         digest = next_chain_digest(digest, entry)
                         records[at] = LogRecord(digest, entry)
         return span, records
+
+
+class WholeLog(LocalArchive):
+    """A node's log together with its local archive."""
+
+    def __init__(self, data: DataDirectory) -> None:
+        super().__init__(data.archive_path, data.journal.cipher)
+        self._journal = data.journal
+
+    def sound_record(self, index: int) -> LogRecord | None:
+        """The record at `index`; None if it is damaged or not here."""
+        if index >= self._journal.first_index:
+            return self._journal.sound_record(index)
+        return super().sound_record(index)
 
 
 class _Fetched:

@@ -80,7 +80,7 @@ class RawLmdb:
     def records(self, tree: Tree | None) -> Iterator[tuple[bytes, bytes]]:
         """The keys and values of a database in order, without those below an unreadable page."""
         for number in self._pages_of(tree):
-            for node in self.leaf(number):
+            for node in self._nodes(number, LEAF):
                 yield node.key, self.value(node)
 
     def _pages_of(self, tree: Tree | None) -> Iterator[int]:
@@ -100,8 +100,18 @@ class RawLmdb:
                 yield number, node
 
     def leaf(self, number: int) -> list[Node]:
-        """The records in a page; none unless it is a leaf."""
-        return self._nodes(number, LEAF)
+        """Whatever may be a record of a leaf page, also if one field of its layout is damaged."""
+        page = memoryview(self._read(number, 0, self._page_bytes))
+        stated, flags, _, at = PAGE.unpack_from(page)
+        if (stated ^ number).bit_count() + (flags ^ LEAF).bit_count() > 1:
+            return []
+        nodes = _listed_nodes(page)
+        while node := nodes.get(at) or _node_at(page, at):  # each begins where the last one ends
+            nodes[at] = node
+            at += NODE.size + len(node.key)
+            at += U64.size if node.flags & NODE_OVERFLOWS else node.size
+            at += at % 2
+        return list(nodes.values())
 
     def value(self, node: Node) -> bytes:
         """The value of a record."""
@@ -113,16 +123,8 @@ class RawLmdb:
 
     def _nodes(self, number: int, kind: int) -> list[Node]:
         page = memoryview(self._read(number, 0, self._page_bytes))
-        stated, flags, offsets_end, _ = PAGE.unpack_from(page)
-        if (stated, flags) != (number, kind):
-            return []
-        nodes = []
-        for at in page[PAGE.size : offsets_end & ~1].cast("H"):
-            if PAGE.size <= at <= self._page_bytes - NODE.size:
-                size, node_flags, key_size = NODE.unpack_from(page, at)
-                rest = page[at + NODE.size :]
-                nodes.append(Node(bytes(rest[:key_size]), size, node_flags, rest[key_size:]))
-        return nodes
+        is_of_kind = PAGE.unpack_from(page)[:2] == (number, kind)
+        return list(_listed_nodes(page).values()) if is_of_kind else []
 
     # The host that made the file chose the page size, and the meta pages that say it may be lost.
     def _numbered_pages(self, page_bytes: int) -> int:
@@ -141,3 +143,17 @@ class RawLmdb:
                 raise
             data = b""
         return data.ljust(size, b"\0")
+
+
+def _listed_nodes(page: memoryview) -> dict[int, Node]:
+    _, _, offsets_end, _ = PAGE.unpack_from(page)
+    offsets = page[PAGE.size : offsets_end & ~1].cast("H")
+    return {at: node for at in offsets if (node := _node_at(page, at))}
+
+
+def _node_at(page: memoryview, at: int) -> Node | None:
+    if not PAGE.size <= at <= len(page) - NODE.size:
+        return None
+    size, flags, key_size = NODE.unpack_from(page, at)
+    rest = page[at + NODE.size :]
+    return Node(bytes(rest[:key_size]), size, flags, rest[key_size:])

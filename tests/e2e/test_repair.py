@@ -11,6 +11,7 @@ from chaos.rig.cluster import Cluster
 from chaos.rig.process import NodeProcess
 from exchange.client import AsyncClient, instrument
 from exchange.node.repair.history import count_repairs
+from exchange.node.repair.restart import request_repair
 from storage.data_directory import DataDirectory
 from storage.encryption.master_key import master_key
 from storage.format import u64_key
@@ -234,6 +235,33 @@ async def test_a_read_of_damaged_events_has_them_rebuilt(single):
     assert "its events are rebuilt" in single.last_output(10**6)
     assert verify(single.data_dir).ok
     await eventually(lambda: count_repairs(single.data_dir) == 1)
+
+
+@pytest.mark.slow
+async def test_a_single_node_without_snapshots_replays_its_archive(single):
+    async with AsyncClient(single.endpoint, operator="test") as client:
+        await client.create_snapshot()
+    single.stop()
+    assert (await exctl("journal", "prune", "--data", single.data_dir, "--yes"))["entries"]
+    file = single.data_dir / "index/data.mdb"
+    file.write_bytes(bytes(file.stat().st_size))
+    single.start()
+    assert await reported(single.endpoint) == list(map(name, range(ORDERS)))
+    assert verify(single.data_dir).ok
+
+
+@pytest.mark.slow
+async def test_a_single_node_rewrites_a_log_page_with_a_damaged_header(single):
+    single.stop()
+    file = single.data_dir / "log/data.mdb"
+    content = bytearray(file.read_bytes())
+    content[content.index(name(20).encode()) // 4096 * 4096 + 12] ^= 4  # the number of records
+    file.write_bytes(content)
+    request_repair(single.data_dir, "the scrub found it")
+    single.start()
+    assert await reported(single.endpoint) == list(map(name, range(ORDERS)))
+    assert file.with_name("data.mdb.damaged").exists()
+    assert verify(single.data_dir).ok
 
 
 async def assert_forked(endpoints, orders):

@@ -188,3 +188,9 @@ def test_a_damaged_record_length_costs_no_other_entry(tmp_path, bit):
         assert (tmp_path / "log/data.mdb.damaged").exists()
         repair.log.patch({30: good})
         assert [at for at in range(1, 1100) if not repair.log.sound_record(at)] == []
+
+
+def test_an_old_entry_that_stays_damaged_is_reported(tmp_path):
+    written(tmp_path).close()
+    garble(tmp_path, b"entry 5;")
+    assert accept_loss(tmp_path, pytest.fail) == (20, False, 5)

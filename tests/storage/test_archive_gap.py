@@ -59,3 +59,11 @@ def test_a_segment_from_before_the_damage_still_counts(data, lost, monkeypatch):
     damage(data, [lost])
     list(archive_log(data, 30, skip_damaged=True))
     assert list(scan_all(data.journal, data.archive_path, 1, 141)) == entries(1, 140)
+
+
+def test_a_damaged_gap_file_is_reported(data):
+    damage(data, [1])
+    write_gap(data.journal, data.archive_path, 30)
+    ((*_, file),) = gaps(data.archive_path)
+    file.write_bytes(file.read_bytes()[:-1])
+    assert str(file) in [fault.file for fault in verify(data.path).faults]

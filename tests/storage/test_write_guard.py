@@ -20,6 +20,7 @@ from storage.env import open_environment
 from storage.errors import CorruptionError
 from storage.format import key_u64, u64_key
 from storage.page_layout import KeyRange
+from storage.salvage.index import open_index
 from storage.salvage.raw_lmdb import RawLmdb
 from storage.salvage.replacement import has_sound_pages
 from tests.effort import often
@@ -188,3 +189,15 @@ async def test_a_clean_scrub_keeps_the_request_of_a_refused_write(original, tmp_
         await asyncio.wait([task])
     assert "has a damaged header" in scrub.needs_restart
     assert requested_repair(path) == scrub.needs_restart
+
+
+@pytest.mark.parametrize("field", [0, 10, 12, 14, 16])
+def test_a_flipped_bit_in_the_header_of_a_leaf_costs_no_record(original, tmp_path, field, seed):
+    path, bit = shutil.copytree(original, tmp_path / "copy"), seed % 8
+    whole = readable(path / "index")
+    content = (path / "index/data.mdb").read_bytes()
+    for start in range(0, len(content), PAGE):
+        if u64_key(28) in content[start : start + PAGE]:
+            flip(path / "index/data.mdb", start + field, bit)
+    open_index(path).close()
+    assert readable(path / "index") == whole

@@ -250,10 +250,11 @@ def rebuild_index(app: App, data: Path, yes: bool) -> None:
 def accept_loss(app: App, data: Path, yes: bool) -> None:
     """Let a stopped node go on without damaged entries that no other node can supply.
 
-    A last resort: acknowledged orders may be lost. The log is cut before the first damaged entry
-    that recovery needs, and what follows is kept in log/entries-*.damaged. The node then starts a
-    new history with the market halted, as after a restore. Run it on one in-sync node only, such
-    as the last primary, after all nodes that are left have had time to repair each other.
+    It first rewrites damaged pages, and stops there if the node can then start. Otherwise it asks,
+    because acknowledged orders may be lost. The log is cut before the first damaged entry that
+    recovery needs, and what follows is kept in log/entries-*.damaged. The node then starts a new
+    history with the market halted, as after a restore. Run it on one in-sync node only, such as
+    the last primary, after all nodes that are left have had time to repair each other.
 
     \b
     Examples:
@@ -266,8 +267,16 @@ def accept_loss(app: App, data: Path, yes: bool) -> None:
         confirm(impact, data.resolve().name, yes=yes)
 
     with told(data), keeping_owner(data):
-        last, forks = repair.accept_loss(data, ask)
-    outcome = "a new history, with the market halted" if forks else "nothing was lost"
+        last, forks, last_damaged = repair.accept_loss(data, ask)
+    outcome = "nothing was lost"
+    if last_damaged:
+        outcome = "the market's state is whole, but the log is not"
+        warn(
+            f"old entries stay damaged; the last is {last_damaged}. Unless another node has them, "
+            f"run `exctl journal prune --data {data} --skip-damaged`"
+        )
+    if forks:
+        outcome = "a new history, with the market halted"
     facts = {"data": str(data), "last_index": last, "new_history": forks}
     app.output.record(facts, {"goes on after": last, "outcome": outcome})
 

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
@@ -17,11 +18,20 @@ from replication.repair.directory import DirectoryRepair
 from storage.data_directory import DataDirectory
 from storage.errors import ForeignDataError, StorageError
 from storage.lock import DirectoryLock
+from storage.log_records import last_hole
 from storage.marker import read_marker
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.tail_doubt import TailDoubt, add_doubt, clear_doubt, read_doubt
 
 log = logging.getLogger("lockstep.node")
+
+
+class Outcome(NamedTuple):
+    """`last_damaged` is an old entry that stays unreadable but that no start needs, or 0."""
+
+    last_index: int
+    forks: bool
+    last_damaged: int
 
 
 def settle_doubt_alone(data: DataDirectory) -> None:
@@ -38,8 +48,8 @@ def settle_doubt_alone(data: DataDirectory) -> None:
         keep_meta_copy(data.path, data.meta.items())
 
 
-def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:
-    """Let a stopped node lead with what it can replay; return its last entry, and if it forks.
+def accept_loss(path: Path, confirm: Callable[[str], None]) -> Outcome:
+    """Let a stopped node lead with what it can replay.
 
     If entries may be lost, its next leadership starts a new history under a halt, as after a
     restore. It first calls `confirm` with the entries to be discarded; if that raises, every
@@ -51,6 +61,7 @@ def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:
     lock = DirectoryLock.acquire(path)
     try:
         with closing(DirectoryRepair(path, marker.cluster_id, 0)) as repair:
+            repair.try_archive()
             loss = repair.describe_loss()
             if loss is None:
                 why = repair.problem or "the first entry is lost"
@@ -67,7 +78,7 @@ def accept_loss(path: Path, confirm: Callable[[str], None]) -> tuple[int, bool]:
     with DataDirectory.open(path, create=False) as data:
         if may_have_lost := read_doubt(data.meta) is not None:
             _fork(data)
-        return data.journal.last_index, may_have_lost
+        return Outcome(data.journal.last_index, may_have_lost, last_hole(data.meta))
 
 
 def _fork(data: DataDirectory) -> None:

@@ -21,9 +21,13 @@ from replication.links.tls import TlsEndpoint
 from replication.register import RegisterError
 from replication.repair.directory import DirectoryRepair
 from replication.repair.link import REPAIR_PURPOSE, RepairLink
-from storage.data_directory import check_identity
+from storage.archive import archived
+from storage.data_directory import archive_path, check_identity, environment_paths
 from storage.lock import DirectoryLock
+from storage.pages import structure_faults
 from storage.salvage.index import open_index
+from storage.salvage.replacement import has_newest_commit
+from storage.snapshots import LmdbSnapshotStore
 
 log = logging.getLogger("lockstep.node")
 
@@ -40,10 +44,7 @@ WAITING: Final = (
 
 
 def repair_directory(config: NodeConfig, is_stopping: Callable[[], bool]) -> None:
-    """Repair what can be; a node without a cluster has only its index to rebuild.
-
-    Raises StorageError, OperatorFault.
-    """
+    """Repair what can be. Raises StorageError, OperatorFault."""
     path = Path(config.data_dir)
     refuse_superseded(path)
     check_identity(path, config.cluster_id, config.encryption.key)
@@ -51,13 +52,24 @@ def repair_directory(config: NodeConfig, is_stopping: Callable[[], bool]) -> Non
         with ExitStack() as stack:
             stack.callback(DirectoryLock.acquire(path).release)
             if config.cluster is None:
-                open_index(path).close()
+                _repair_alone(path, config)
             else:
                 _repair_from_peers(config, stack, is_stopping)
     except (LinkError, RegisterError, OSError) as error:
         raise OperatorFault(f"cannot repair {path}: {error}") from error
     if not is_stopping():
         request_repair(path, "")
+
+
+# Any other damage to the log leaves it untouched, for the operator to choose a way out.
+def _repair_alone(path: Path, config: NodeConfig) -> None:
+    with closing(open_index(path)) as index:
+        snapshot, _ = LmdbSnapshotStore(index).newest_sound()
+    log_path = environment_paths(path)[0]
+    needs_archive = snapshot is None and bool(archived(archive_path(path)))
+    if has_newest_commit(log_path) and (needs_archive or structure_faults(log_path)):
+        with closing(DirectoryRepair(path, config.cluster_id, 0, config.encryption.key)) as repair:
+            repair.try_archive()
 
 
 def _repair_from_peers(

@@ -18,6 +18,7 @@ from exchange.cancellation import TaskGroup
 from exchange.config.node_config import ScrubConfig
 from exchange.node.repair.history import count_repairs, record_repair
 from exchange.node.repair.restart import request_repair
+from storage.archive_gap import GAP
 from storage.child import child_environment
 from storage.data_directory import DataDirectory
 from storage.log_records import last_hole
@@ -140,7 +141,7 @@ class Scrub:
         if faults:  # a truncation or a snapshot install during a pass can look like damage
             places = {(one.file, one.database) for one in faults}
             faults = [one for one in await self._one_pass() if (one.file, one.database) in places]
-        segments = {ARCHIVE, QUARANTINE}
+        segments = {ARCHIVE, GAP, QUARANTINE}
         self.segments = [one.file for one in faults if Path(one.file).suffix in segments]
         others = [f"{one.file}: {one.what}" for one in faults if one.file not in self.segments]
         self._found_by_pass = others[0] if others else ""
