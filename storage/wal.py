@@ -251,8 +251,7 @@ def _is_legacy(content: bytes, lap: Lap, half_bytes: int) -> bool:
     """Whether a release up to 0.4.0 wrote the lap last, so that it may end without a note."""
     is_plain = [not any(content[at + _SALTED_NOTE_AT : at + _BEGIN]) for at in (0, half_bytes)]
     # Zeros over a salted note and the frames behind it would look like an empty legacy lap.
-    is_blank = not lap.bodies and content.startswith(b"\0", lap.number % 2 * half_bytes + _BEGIN)
-    return all(is_plain) if is_blank else is_plain[lap.number % 2]
+    return is_plain[lap.number % 2] if lap.bodies else all(is_plain)
 
 
 def _left_in_sector(at: int) -> int:
