@@ -20,9 +20,9 @@ from typing import Final
 RENEW: Final = (
     "A node of a cluster repairs this from its peers, so keep its data directory, and never put "
     "back an older copy, which has forgotten votes and promises. For a node that runs alone, "
-    "`exctl journal accept-loss` repairs what it can, and asks before it cuts the log; you can "
-    "then restore a backup instead. If an entry before the snapshots stays damaged after that, run "
-    "`exctl journal prune --skip-damaged`."
+    "`exctl journal accept-loss` repairs what it can, and asks before it gives up entries; you "
+    "can then restore a backup instead. If an entry before the snapshots stays damaged after that, "
+    "run `exctl journal prune --skip-damaged`."
 )
 
 REBUILD: Final = (

@@ -20,6 +20,8 @@ HOLE: Final = b"LSHOLE1\0"
 """Begins a record that is known to be damaged. Whatever was left of it follows."""
 
 LAST_HOLE_KEY: Final = "last_hole"
+REPLAYABLE_KEY: Final = "replayable"
+"""Set in the metadata if this build's rules are known to reach back to entry 1."""
 
 _RANGE_ENTRIES: Final = 256
 """Patches that lie this close share one check of their pages."""

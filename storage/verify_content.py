@@ -313,6 +313,8 @@ def _check_archive(env: LmdbEnv, directory: Path, findings: Findings) -> None:
         findings.note(f"the archive lacks the damaged entries {first} to {after - 1}; see {file}")
         try:
             entry_after_gap(file, after, env.cipher)
+        except FileNotFoundError:
+            continue  # moved away meanwhile
         except CorruptionError as error:
             findings.fault(Fault(str(file), "", "", error.what, "Restore it or move it away."))
     findings.fact("archive_files", len(files))

@@ -1,7 +1,8 @@
 """Start, monitor, restart and stop the node processes of a local cluster.
 
 A node killed by a signal restarts after RESTART_S. One that exits by itself stays down until an
-operator starts it, because it failed to start or found a broken invariant.
+operator starts it, because it failed to start or found a broken invariant. So does one that
+another process started, if it dies before it serves.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ class Watched:
         if self.ended is not None:
             return self._taken_over()
         if self._process is None:
-            return "" if running(self.node.data) else self._adopted_one_ended(now)
+            return self._poll_adopted(now)
         code = self._process.poll()
         if code is None:
             return ""
@@ -81,7 +82,10 @@ class Watched:
         return f"{name}: pid {self.pid} ended with status {code}:\n{self.last_words()}"
 
     # Only a node that died leaves its endpoint behind. An offline tool holds the same lock.
-    def _adopted_one_ended(self, now: float) -> str:
+    def _poll_adopted(self, now: float) -> str:
+        if found := running(self.node.data):
+            self.pid = found.pid
+            return ""
         left = read_endpoint(self.node.data)
         if left is None or left.pid != self.pid:
             self.ended = 0

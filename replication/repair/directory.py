@@ -16,13 +16,14 @@ from typing import Final
 
 from replication.repair.copies import Ask, Have, Want, answer, copy_snapshot, repair_from
 from replication.repair.segments import LocalArchive
+from storage.archive import archived
 from storage.data_directory import archive_path
 from storage.encryption.keyring import read_keyring
 from storage.env import LmdbEnv
 from storage.errors import CorruptionError
 from storage.events import LmdbEventStore
 from storage.format import GENESIS_DIGEST
-from storage.log_records import LAST_HOLE_KEY, LogRecord
+from storage.log_records import LAST_HOLE_KEY, REPLAYABLE_KEY, LogRecord
 from storage.salvage.damaged_log import DamagedLog
 from storage.salvage.fresh_start import restore_marker, start_afresh
 from storage.salvage.index import drop_events, open_index
@@ -122,13 +123,22 @@ class DirectoryRepair:
 
     def try_archive(self) -> None:
         """Without a snapshot, take the pruned entries back if the local archive has them all."""
-        if self.log is None or self._snapshots or self.log.base[0] > REACH_BACK_MAX:
+        if self.log is None or not self.problem or not archived(archive_path(self._path)):
+            return
+        base, digest = self.log.base
+        if base and any(index >= base for index in self._snapshots):
             return
         archive = LocalArchive(archive_path(self._path), self.log.env.cipher)
-        if all(map(archive.sound_record, range(1, self.log.base[0] + 1))):
+        if not self.log.meta.get(REPLAYABLE_KEY):
+            log.warning("the archive is not used: it may begin under rules older than version 8")
+        elif base > REACH_BACK_MAX:
+            log.warning("the archive is not used: it has over %d entries", REACH_BACK_MAX)
+        elif archive.chain_digest(base) != digest:
+            log.warning("the archive is not used: it lacks some of the entries 1 to %d", base)
+        else:  # with base 0, this finishes an attempt that was interrupted
             ask = partial(answer, archive, None)
             self._reach_back(ask)
-            self.repaired += repair_from(self.log, ask)[0]
+            log.warning("entries taken back from the archive: %d", repair_from(self.log, ask)[0])
 
     def skip_to_snapshot(self) -> None:
         """Begin the log after the newest snapshot, if the entry of that snapshot is lost."""

@@ -37,6 +37,15 @@ class LocalArchive:
             self._cached = span, records = self._read(index)
         return records.get(index)
 
+    def chain_digest(self, last: int) -> bytes | None:
+        """The digest of the entries from 1 to `last`; None if one is missing."""
+        digest = GENESIS_DIGEST
+        for record in map(self.sound_record, range(1, last + 1)):
+            if record is None:
+                return None
+            digest = next_chain_digest(digest, record.entry)
+        return digest
+
     def _read(self, index: int) -> tuple[range, dict[int, LogRecord]]:
         span = range(index, index + 1)
         records: dict[int, LogRecord] = {}

@@ -12,10 +12,12 @@ import pytest
 from exchange.node.backup.create import create_backup
 from exchange.node.repair.accept_loss import accept_loss
 from replication.repair.directory import DirectoryRepair
+from storage.archive import prune
 from storage.data_directory import DataDirectory
 from storage.encryption.master_key import master_key
 from storage.errors import CorruptionError, DataDirectoryAccessError, StorageError
 from storage.event_layout import EventBatchRecord
+from storage.log_records import REPLAYABLE_KEY
 from storage.salvage.index import drop_events
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.salvage.raw_lmdb import RawLmdb
@@ -194,3 +196,16 @@ def test_an_old_entry_that_stays_damaged_is_reported(tmp_path):
     written(tmp_path).close()
     garble(tmp_path, b"entry 5;")
     assert accept_loss(tmp_path, pytest.fail) == (20, False, 5)
+
+
+@pytest.mark.parametrize("obstacle", ["", "older rules", "missing segment"])
+def test_the_archive_is_taken_back_whole_or_not_at_all(tmp_path, obstacle):
+    with written(tmp_path) as data:  # its only snapshot is then too old
+        data.meta.put_many({REPLAYABLE_KEY: b"" if obstacle == "older rules" else b"1"})
+        for before in (5, 9, 13):
+            list(prune(data, before))
+    if obstacle == "missing segment":
+        (tmp_path / "archive/log-5-8.gz").unlink()
+    with closing(DirectoryRepair(tmp_path, "c", 1)) as repair:
+        repair.try_archive()
+        assert (repair.log.base[0], repair.is_whole) == ((12, False) if obstacle else (0, True))

@@ -19,6 +19,7 @@ from storage.data_directory import CREATING_FILE, DataDirectory
 from storage.durable import write_durably
 from storage.errors import DataDirectoryAccessError, ForeignDataError
 from storage.lock import DirectoryLock
+from storage.log_records import REPLAYABLE_KEY
 from storage.marker import MARKER_FILE, read_marker
 
 log = logging.getLogger("lockstep.node")
@@ -102,4 +103,5 @@ def _take_rules(data: DataDirectory) -> None:
             f"`exctl journal upgrade --data {data.path}` migrates it if it ends with a snapshot. "
             "Otherwise use the program that wrote it, or begin with an empty directory (--data).",
         )
+    data.meta.put_many({REPLAYABLE_KEY: b"1"})
     note_own_rules(data)

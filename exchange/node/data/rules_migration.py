@@ -24,6 +24,7 @@ from storage.archive import archive_log
 from storage.data_directory import DataDirectory
 from storage.errors import ForeignDataError
 from storage.format import payload_digest
+from storage.log_records import REPLAYABLE_KEY
 from storage.snapshot_layout import SnapshotInfo, describe
 
 
@@ -50,6 +51,7 @@ def upgrade(data: DataDirectory) -> Upgrade:
         return Upgrade(former, 0)
     first, end = journal.first_index, journal.last_index + 1
     told_anew = _see_state(data) if end > 1 else None
+    data.meta.put_many({REPLAYABLE_KEY: b""})
     for _ in archive_log(data, end):
         pass
     if told_anew is not None:

@@ -61,12 +61,13 @@ def repair_directory(config: NodeConfig, is_stopping: Callable[[], bool]) -> Non
         request_repair(path, "")
 
 
-# Any other damage to the log leaves it untouched, for the operator to choose a way out.
+# The log is salvaged only where that can help. If entries are lost, the start still refuses.
 def _repair_alone(path: Path, config: NodeConfig) -> None:
     with closing(open_index(path)) as index:
         snapshot, _ = LmdbSnapshotStore(index).newest_sound()
     log_path = environment_paths(path)[0]
-    needs_archive = snapshot is None and bool(archived(archive_path(path)))
+    last_archived = max((last for _, last, _ in archived(archive_path(path))), default=0)
+    needs_archive = (snapshot.log_index if snapshot else 0) < last_archived
     if has_newest_commit(log_path) and (needs_archive or structure_faults(log_path)):
         with closing(DirectoryRepair(path, config.cluster_id, 0, config.encryption.key)) as repair:
             repair.try_archive()
