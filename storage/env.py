@@ -54,6 +54,11 @@ MAP_BYTES_HALVED_MIN: Final = 256 << 20
 LIVE_ATTEMPTS: Final = 4
 LIVE_PAUSE_S: Final = 0.02
 
+CHECK_LASTS_S: Final = 1.0
+"""Pages that were checked this recently are taken to be in memory, out of the disk's reach."""
+
+_CHECKS_KEPT: Final = 32
+
 _CORRUPT_ACTION: Final = "Refused. Run `exctl journal verify`. {}"
 _CORRUPT_ERRORS: Final = (
     LayoutError,
@@ -97,6 +102,7 @@ class LmdbEnv:
         self._fault: DiskFaultError | None = None
         create &= not readonly  # a database with a damaged name must not come back empty
         self._databases = {name: raw.open_db(name.encode(), create=create) for name in names}
+        self._checked_at: dict[KeyRange, float] = {}
         self._page_bytes = raw.stat()["psize"]
         self._data_file = (path / DATA_FILE).open("rb", buffering=0)
 
@@ -127,9 +133,14 @@ class LmdbEnv:
         """
         return WriteTransaction(self, ranges)
 
-    def check_layout(self, txn: lmdb.Transaction[bytes], ranges: Sequence[KeyRange]) -> None:
-        """Check the pages of those keys as a write transaction found them."""
-        PageLayout(self._data_file.fileno(), self._page_bytes, txn.id() - 1).check(ranges)
+    def check_layout(self, commit: int, ranges: Sequence[KeyRange]) -> None:
+        """Check the pages of those keys, within a transaction that began after `commit`."""
+        now = time.monotonic()
+        recent = {keys: at for keys, at in self._checked_at.items() if now - at < CHECK_LASTS_S}
+        if due := [keys for keys in ranges if not any(one.covers(keys) for one in recent)]:
+            PageLayout(self._data_file.fileno(), self._page_bytes, commit).check(due)
+            newest = [*recent.items(), *((keys, now) for keys in due)][-_CHECKS_KEPT:]
+            self._checked_at = dict(newest)  # replaced whole, because other threads read it
 
     def sync(self) -> None:
         """Flush data and meta page. Raises DiskFaultError."""
@@ -236,7 +247,7 @@ class ReadTransaction:
         if self._txn is not None:
             self._txn.abort()
             self._txn = None
-        if isinstance(error, lmdb.Error):
+        if isinstance(error, (lmdb.Error, LayoutError)):
             raise self._env.corrupt(error) from error
         return False
 
@@ -258,7 +269,7 @@ class WriteTransaction:
                 self._txn = self._env.raw.begin(write=True)
                 on_error.callback(self._txn.abort)
                 if self._ranges:
-                    self._env.check_layout(self._txn, self._ranges)
+                    self._env.check_layout(self._txn.id() - 1, self._ranges)
                 on_error.pop_all()
         except (lmdb.Error, LayoutError, OSError) as error:
             raise self._env.fault(error) from error

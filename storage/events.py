@@ -270,7 +270,7 @@ class LmdbEventStore:
             cursor.next()  # `cursor.delete` raises SystemError if the next one is damaged
             txn.delete(key, db=self._db)
         # A damaged header could free the pages of a snapshot. The range is known only now.
-        self._env.check_layout(txn, [KeyRange(DATABASE, last=cursor.key())])
+        self._env.check_layout(txn.id() - 1, [KeyRange(DATABASE, last=cursor.key())])
         return key_u64(cursor.key())
 
     def _decode(self, key: bytes, record: bytes) -> tuple[EventBatchRecord, list[bytes]]:

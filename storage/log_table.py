@@ -160,7 +160,7 @@ class LogTable:
 
     def _put(self, records: Records, committed: int) -> None:
         """Write records and the commit index in one transaction; durable on return."""
-        with self._env.write(entry_range(records[0][0], records[-1][0]), meta.ALL_KEYS) as txn:
+        with self._env.write(KeyRange(DATABASE, u64_key(records[0][0])), meta.ALL_KEYS) as txn:
             for index, record in paced(records):
                 if not txn.put(u64_key(index), record, append=True, db=self._db):
                     what = "an entry that is not known is stored at or after this index"
@@ -268,6 +268,11 @@ class LogTable:
             self._last_index = first_removed - 1  # before the commit, as in delete_prefix
             self._last_digest = digest
         return path
+
+    def check_prefix(self, before: int) -> None:
+        """Check the pages of a coming `delete_prefix`, without holding up any writer."""
+        with self._env.read() as txn:
+            self._env.check_layout(txn.id(), [entry_range(0, before - 1)])
 
     def delete_prefix(self, before: int) -> None:
         """Drop the entries below `before`; the chain stays checkable. Durable on return.

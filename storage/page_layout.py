@@ -50,6 +50,12 @@ class KeyRange(NamedTuple):
     first: bytes = b""
     last: bytes = _AFTER_ALL_KEYS
 
+    def covers(self, other: KeyRange) -> bool:
+        """Whether it has all keys of the other range."""
+        return (
+            self.database == other.database and self.first <= other.first <= other.last <= self.last
+        )
+
 
 class _LargeValue(NamedTuple):
     key: bytes

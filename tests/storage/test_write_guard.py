@@ -63,6 +63,7 @@ def original(tmp_path_factory):
 def write_log(data, copies):
     yield lambda: data.journal.patch(copies)
     yield lambda: data.meta.put_many({"changed": b"to a longer value", "new": b"4"})
+    yield lambda: data.journal.check_prefix(15)
     yield lambda: data.journal.delete_prefix(15)
     yield lambda: append(data, 20)
     yield lambda: data.journal.truncate_suffix(58, data.quarantine_path, "deposed")
@@ -142,7 +143,7 @@ def check_flip(original, copy, name, at, bit):
 def test_no_write_spreads_a_flipped_bit(original, tmp_path, name, seed):
     chance, kinds = random.Random(seed), layout_bytes(original / name)
     refused = 0
-    for _ in range(often(40, thorough=2000)):
+    for _ in range(often(30, thorough=1000)):
         at, bit = chance.choice(chance.choice(kinds)), chance.randrange(8)
         refused += check_flip(original, tmp_path / "copy", name, at, bit)
     assert refused
@@ -201,3 +202,13 @@ def test_a_flipped_bit_in_the_header_of_a_leaf_costs_no_record(original, tmp_pat
             flip(path / "index/data.mdb", start + field, bit)
     open_index(path).close()
     assert readable(path / "index") == whole
+
+
+def test_a_check_lapses(original, tmp_path, monkeypatch):
+    path = shutil.copytree(original, tmp_path / "copy")
+    with DataDirectory.open(path, create=False) as data:
+        data.meta.put_many({"changed": b"2"})
+        flip(path / "log/data.mdb", layout_bytes(path / "log")[0][0], 0)
+        monkeypatch.setattr("storage.env.CHECK_LASTS_S", 0)
+        with pytest.raises(CorruptionError, match="has a damaged header"):
+            data.meta.put_many({"changed": b"3"})

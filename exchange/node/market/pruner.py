@@ -181,8 +181,11 @@ class Pruner:
 
     # How long the log was busy with it, seconds; 0 when nothing more can go.
     def _delete_some(self, stop: int) -> float:
-        first, began = self._log.first_index, time.monotonic()
-        self._log.delete_prefix(min(first + DELETE_ENTRIES, stop))
+        first = self._log.first_index
+        before = min(first + DELETE_ENTRIES, stop)
+        self._data.journal.check_prefix(before)
+        began = time.monotonic()
+        self._log.delete_prefix(before)
         return time.monotonic() - began if self._log.first_index > first else 0.0
 
     async def _do(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
