@@ -21,7 +21,7 @@ HOLE: Final = b"LSHOLE1\0"
 
 LAST_HOLE_KEY: Final = "last_hole"
 REPLAYABLE_KEY: Final = "replayable"
-"""Set in the metadata if this build's rules are known to reach back to entry 1."""
+"""Metadata: whether this build's rules reach back to entry 1. Empty = no, absent = unknown."""
 
 _RANGE_ENTRIES: Final = 256
 """Patches that lie this close share one check of their pages."""

@@ -122,19 +122,19 @@ class DirectoryRepair:
                 self._store.delete_foreign(self.log, self.log.last_index)
 
     def try_archive(self) -> None:
-        """Without a snapshot, take the pruned entries back if the local archive has them all."""
-        if self.log is None or not self.problem or not archived(archive_path(self._path)):
+        """Without a usable snapshot, take all pruned entries back from the local archive."""
+        if self.log is None or self.is_whole or not archived(archive_path(self._path)):
             return
         base, digest = self.log.base
         if base and any(index >= base for index in self._snapshots):
             return
         archive = LocalArchive(archive_path(self._path), self.log.env.cipher)
         if not self.log.meta.get(REPLAYABLE_KEY):
-            log.warning("the archive is not used: it may begin under rules older than version 8")
+            log.warning("the archive is not used: it may begin under rules that this build lacks")
         elif base > REACH_BACK_MAX:
             log.warning("the archive is not used: it has over %d entries", REACH_BACK_MAX)
         elif archive.chain_digest(base) != digest:
-            log.warning("the archive is not used: it lacks some of the entries 1 to %d", base)
+            log.warning("the archive is not used: it is no whole copy of the entries 1 to %d", base)
         else:  # with base 0, this finishes an attempt that was interrupted
             ask = partial(answer, archive, None)
             self._reach_back(ask)
@@ -212,6 +212,8 @@ class DirectoryRepair:
         infos = map(decode_manifest, status.snapshots)
         older = [(info.log_index, info.chain_digest) for info in infos if info.log_index < base]
         start, start_digest = max(older, default=(0, GENESIS_DIGEST))
+        if not start and self.log.meta.get(REPLAYABLE_KEY) == b"":
+            return False
         first = _copy_of(ask, start + 1)
         if not first or not first.follows(start_digest) or base - start > REACH_BACK_MAX:
             return False

@@ -28,6 +28,7 @@ from replication.register import REGISTER_KEY, RegisterValue
 from storage.data_directory import DataDirectory
 from storage.encryption.files import copy_file
 from storage.event_layout import EventBatchRecord
+from storage.log_records import REPLAYABLE_KEY
 
 T = TypeVar("T")
 
@@ -46,7 +47,8 @@ class Restored(NamedTuple):
 
 def earliest_index(backup: Backup) -> int:
     """The oldest entry that the backup can be restored to."""
-    return 1 if backup.oldest_index == 1 else backup.snapshots[0].log_index
+    is_migrated = backup.manifest.facts.get(REPLAYABLE_KEY) == b"" and bool(backup.snapshots)
+    return 1 if backup.oldest_index == 1 and not is_migrated else backup.snapshots[0].log_index
 
 
 def restore_point(

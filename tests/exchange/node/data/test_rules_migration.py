@@ -9,6 +9,8 @@ import pytest
 from exchange.config.node_config import NodeConfig
 from exchange.engine.port import PositionView
 from exchange.model.versions.engine_version import ENGINE_VERSION
+from exchange.node.backup.create import create_backup
+from exchange.node.backup.restore import earliest_index
 from exchange.node.data.open_data import ENGINE_VERSION_KEY, open_data
 from exchange.node.data.rules_migration import Upgrade, upgrade
 from storage.data_directory import DataDirectory
@@ -56,6 +58,7 @@ async def test_the_market_goes_on_where_it_was(tmp_path: Path) -> None:
         assert data.events.first_seq == 1
     report = verify(tmp_path / "data")
     assert report.ok, report.faults
+    assert earliest_index(create_backup(tmp_path / "data", tmp_path / "backup")) == last
 
     async with running(config(tmp_path)) as node:
         assert await node.core.query(lambda engine: engine.positions(1)) == positions
