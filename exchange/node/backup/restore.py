@@ -124,7 +124,8 @@ def _entry_of(backup: Backup, seq: int) -> int:
     if earlier := [info.log_index for info in backup.snapshots if info.next_event_seq <= seq]:
         engine.restore(b"".join(islice(backup.records(f"{SNAPSHOTS}/{max(earlier)}"), 1, None)))
     why = "the backup begins after it"
-    if backup.oldest_index <= engine.applied_index + 1:
+    has_start = bool(earlier) or earliest_index(backup) == 1
+    if has_start and backup.oldest_index <= engine.applied_index + 1:
         for index, entry, _ in backup.entries(engine.applied_index + 1, backup.manifest.last_index):
             count = EventBatch(engine.apply(entry)).head.event_count
             if engine.next_event_seq - count <= seq < engine.next_event_seq:

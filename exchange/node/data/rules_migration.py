@@ -51,7 +51,7 @@ def upgrade(data: DataDirectory) -> Upgrade:
         return Upgrade(former, 0)
     first, end = journal.first_index, journal.last_index + 1
     told_anew = _see_state(data) if end > 1 else None
-    data.meta.put_many({REPLAYABLE_KEY: b""})
+    data.meta.put_many({REPLAYABLE_KEY: b"" if end > 1 else b"1"})
     for _ in archive_log(data, end):
         pass
     if told_anew is not None:
