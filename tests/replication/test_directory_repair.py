@@ -13,14 +13,16 @@ from exchange.node.backup.create import create_backup
 from exchange.node.repair.accept_loss import accept_loss
 from replication.repair.directory import DirectoryRepair
 from storage.archive import prune
-from storage.data_directory import DataDirectory
+from storage.data_directory import INDEX_DATABASES, DataDirectory
 from storage.encryption.master_key import master_key
+from storage.env import open_environment
 from storage.errors import CorruptionError, DataDirectoryAccessError, StorageError
 from storage.event_layout import EventBatchRecord
 from storage.log_records import REPLAYABLE_KEY
 from storage.salvage.index import drop_events
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.salvage.raw_lmdb import RawLmdb
+from storage.snapshots import LmdbSnapshotStore
 from storage.tail_doubt import TailDoubt, add_doubt, read_doubt
 from storage.verify import verify
 
@@ -163,6 +165,11 @@ def test_a_snapshot_with_a_damaged_key_is_deleted_without_its_neighbours(tmp_pat
         snapshot(data, 15), snapshot(data, 20)
     file, key = tmp_path / "index/data.mdb", (15).to_bytes(8, "big")
     file.write_bytes(file.read_bytes().replace(b"\x08\0" + key, bytes([key_bytes, 0]) + key))
+    with closing(open_environment(file.parent, INDEX_DATABASES, readonly=True)) as env:
+        store = LmdbSnapshotStore(env, sweep=False)
+        assert store.newest_verified()[0][0].log_index == 20
+        with pytest.raises(CorruptionError, match="its key is damaged"):
+            store.list()
     with pytest.raises(CorruptionError), DataDirectory.open(tmp_path, create=False) as data:
         data.snapshots.delete_older_than_newest(1)
     DirectoryRepair(tmp_path, "c", 1).close()
