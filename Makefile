@@ -77,7 +77,7 @@ wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules into d
 
 ##@ Check
 .PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
-.PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim chaos chaos-netns chaos-power fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
+.PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim outages chaos chaos-netns chaos-power fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests; AREA=clearing runs all tests of an area instead
 	$(PYTEST) $(if $(AREA),--area="$(AREA)",--tier=quick) $(ARGS)
 
@@ -141,6 +141,9 @@ bench: $(STAMP) ## measure; prints a table, writes var/bench/latest.json
 
 sim: $(STAMP) ## simulate the replicated log: SEEDS=n (300), or SEED=k to replay one
 	$(BIN)/python -m chaos.sim $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),300)) $(ARGS)
+
+outages: $(STAMP) ## check that an outage changes no result: SEEDS=n (100), or SEED=k to replay one
+	$(BIN)/python -m chaos.outages $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),100)) $(ARGS)
 
 chaos: $(STAMP) ## break things on purpose and check what must hold
 	$(BIN)/python -m chaos $(ARGS)

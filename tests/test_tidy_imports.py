@@ -21,7 +21,8 @@ from tests.tidy_source import PACKAGES, ROOT, Source, parse, sources
 LIBRARIES: dict[str, str] = {
     "pysyncobj": r"replication\.raft\.\w+",
     "lmdb": r"storage(\.\w+)*",
-    "grpc": r"exchange\.(services|rpc|gateway|client|api|node)(\.\w+)*|replication(\.\w+)+",
+    "grpc": r"exchange\.(services|rpc|gateway|client|api|node)(\.\w+)*|replication(\.\w+)+"
+    r"|chaos\.outages\.virtual\.\w+",
     "grpc_health": r"exchange\.(services|rpc|gateway|client|node)(\.\w+)*",
     "grpc_reflection": r"exchange\.(services|rpc|gateway|node)(\.\w+)*",
     "grpc_status": r"exchange\.(services|rpc|gateway|client)(\.\w+)*",

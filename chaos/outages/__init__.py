@@ -1,0 +1,1 @@
+"""A seeded check that an outage may refuse a request, but never changes a result."""

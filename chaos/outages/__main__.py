@@ -1,0 +1,142 @@
+"""Check that an outage may refuse a request, but never changes a result."""
+
+from __future__ import annotations
+
+import argparse
+import gc
+import logging
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Collection, Sequence
+from functools import partial
+from pathlib import Path
+
+from chaos.outages.check import Verdict, check
+from chaos.outages.features import FEATURES
+from chaos.outages.generator import features_of, generate
+from chaos.outages.schedule import FAILURES, Step, parse
+from chaos.outages.shrink import shrink
+from chaos.outages.venue import Options
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_11
+
+
+def _say(line: str) -> None:
+    sys.stdout.write(f"{line}\n")
+    sys.stdout.flush()
+
+
+def _names(known: Collection[str], text: str) -> list[str]:
+    names = [] if text == "none" else text.split(",")
+    for name in names:
+        if name not in known:
+            raise argparse.ArgumentTypeError(f"{name!r} is not one of {', '.join(known)}")
+    return names
+
+
+def _schedule_file(path: str) -> list[Step]:
+    try:
+        return parse(Path(path).read_text(encoding="utf-8"))
+    except (OSError, ValueError) as error:
+        raise argparse.ArgumentTypeError(str(error)) from None
+
+
+def _parser() -> argparse.ArgumentParser:
+    epilog = f"Features: {', '.join(FEATURES)}."
+    parser = argparse.ArgumentParser("python -m chaos.outages", description=__doc__, epilog=epilog)
+    add = parser.add_argument
+    features = partial(_names, FEATURES)
+    add("--seeds", type=int, default=100, help="how many seeds to search")
+    add("--first", type=int, default=0, help="the first of them")
+    add("--seed", type=int, help="replay one seed, and print its schedule")
+    add("--replay", type=_schedule_file, metavar="FILE", help="replay a printed schedule")
+    add("--shrink", nargs="?", const="", metavar="KIND", help="shrink the replayed schedule")
+    add("--trace", action="store_true", help="print every step, and the services' commands")
+    add("--features", type=features, help="give every seed exactly these, separated by commas")
+    add("--without", type=features, default=[], help="give no seed these features")
+    add(
+        "--failures",
+        type=partial(_names, FAILURES),
+        default=FAILURES,
+        help="some of stop,kill,rewind; or none",
+    )
+    add("--rules", type=int, default=NEWEST_RULES, choices=range(RULES_11, NEWEST_RULES + 1))
+    add("--engine", default="auto", choices=("auto", "native", "reference"))
+    return parser
+
+
+def _features(args: argparse.Namespace, seed: int) -> list[str]:
+    return features_of(seed, args.without) if args.features is None else list(args.features)
+
+
+def _search(args: argparse.Namespace, options: Options) -> bool:
+    began_s = time.process_time()
+    seeds_by_kind = defaultdict(list)
+    failed = late = outages = 0
+    for seed in range(args.first, args.first + args.seeds):
+        features = _features(args, seed)
+        verdict = check(generate(seed, features, args.failures), options)
+        late += verdict.is_liquidation_late
+        outages += len(verdict.disturbed.outages)
+        for kind in verdict.kinds:
+            seeds_by_kind[kind].append(str(seed))
+        if verdict.findings:
+            failed += 1
+            kind, text = verdict.findings[0]
+            _say(f"seed {seed} [{','.join(features)}] {kind}: {text}")
+    for kind, seeds in sorted(seeds_by_kind.items()):
+        _say(f"{kind}: seeds {' '.join(seeds)}")
+    cpu_s = (time.process_time() - began_s) / max(args.seeds, 1)
+    _say(f"{failed} of {args.seeds} seeds fail; {outages} outages; {cpu_s:.2f} CPU s a seed")
+    if late:
+        _say(f"{late} seeds were compared only up to a liquidation that an outage put off")
+    return not failed
+
+
+def _replay(steps: list[Step], shrink_for: str | None, options: Options) -> bool:
+    verdict = check(steps, options)
+    if shrink_for is not None and verdict.findings:
+        kind = shrink_for or verdict.kinds[0]
+        if kind not in verdict.kinds:
+            sys.exit(f"--shrink {kind}: this schedule has only {', '.join(verdict.kinds)}")
+        quiet = options._replace(trace=Options().trace)
+        steps = shrink(steps, lambda candidate: kind in check(candidate, quiet).kinds)
+        verdict = check(steps, options)
+    _show(steps, verdict)
+    return not verdict.findings
+
+
+def _show(steps: list[Step], verdict: Verdict) -> None:
+    for number, step in enumerate(steps):
+        answer = verdict.disturbed.answers.get(number)
+        if answer and answer.refusal:
+            _say(f"{step}  # refused: {answer.refusal}")
+        elif answer and answer.step != step:
+            _say(f"{step}  # {answer.step.args[-1]}")
+        else:
+            _say(str(step))
+    for kind, text in verdict.findings:
+        _say(f"# {kind}: {text}")
+    if verdict.is_liquidation_late:
+        _say("# compared only up to a liquidation that an outage put off")
+    elif not verdict.findings:
+        _say("# the results are the same")
+
+
+def main(argv: Sequence[str] | None = None) -> int:
+    """Returns 1 if a schedule fails."""
+    args = _parser().parse_args(argv)
+    options = Options(args.rules, args.engine)
+    if args.trace:
+        options = options._replace(trace=_say)
+    steps = args.replay
+    if args.seed is not None:
+        steps = generate(args.seed, _features(args, args.seed), args.failures)
+    has_passed = _search(args, options) if steps is None else _replay(steps, args.shrink, options)
+    return 0 if has_passed else 1
+
+
+if __name__ == "__main__":
+    logging.basicConfig(level=logging.ERROR)
+    gc.set_threshold(200_000)
+    sys.exit(main())

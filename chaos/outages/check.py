@@ -1,0 +1,133 @@
+"""Play a schedule with its outages, give a calm venue the accepted requests, and compare."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from functools import partial
+from itertools import combinations
+from typing import NamedTuple
+
+from chaos.outages.deployment import services_for
+from chaos.outages.player import play
+from chaos.outages.result import Finding, Result
+from chaos.outages.schedule import Step
+from chaos.outages.venue import Options
+from chaos.outages.virtual.venue import run_virtual
+
+CALL_GRACE = timedelta(hours=2)
+"""A margin call from the end of an outage is liquidated within this time, at the next step."""
+
+
+class Verdict(NamedTuple):
+    """The outcome of one schedule.
+
+    Attributes:
+        is_liquidation_late: an outage put off a liquidation, which then meets another market.
+            Only the requests before it were compared, and not the final balances.
+    """
+
+    findings: list[Finding]
+    disturbed: Result
+    is_liquidation_late: bool = False
+
+    @property
+    def kinds(self) -> list[str]:
+        """The kinds of its findings, each once."""
+        return list(dict.fromkeys(finding.kind for finding in self.findings))
+
+
+def check(steps: list[Step], options: Options) -> Verdict:
+    """Check one schedule.
+
+    A request that lost its answer may take effect when it was sent or when it was retried, so the
+    calm venue gets to try both.
+    """
+    services = services_for(steps)
+    options.trace("== with outages")
+    disturbed = _run(steps, services, options)
+    if _is_stuck(disturbed):
+        return Verdict(disturbed.findings, disturbed)
+    retried = [n for n, one in disturbed.answers.items() if one.retried_at and not one.refusal]
+    verdicts = []
+    for count in range(len(retried) + 1):
+        for late in combinations(retried, count):
+            options.trace("== calm")
+            calm = _run(_calm_steps(steps, disturbed, late), services, options)
+            verdicts.append(_compare(disturbed, calm))
+            if not verdicts[-1].findings:
+                return verdicts[-1]
+    return min(verdicts, key=lambda verdict: len(verdict.findings))
+
+
+def _run(steps: list[Step], services: list[str], options: Options) -> Result:
+    return run_virtual(options, partial(play, steps, services))
+
+
+def _is_stuck(result: Result) -> bool:
+    return any(finding.kind == "stuck" for finding in result.findings)
+
+
+def _calm_steps(steps: list[Step], disturbed: Result, late: tuple[int, ...]) -> list[Step]:
+    """The accepted requests under their step numbers. At every other step, time only passes."""
+    calm = [Step(step.at, "wait") for step in steps]
+    for number, answer in disturbed.answers.items():
+        if answer.retried_at and number in late:
+            calm.append(calm[number])
+            calm[number] = answer.step._replace(at=answer.retried_at)
+        elif not answer.refusal:
+            calm[number] = answer.step
+    return calm
+
+
+def _compare(disturbed: Result, calm: Result) -> Verdict:
+    of_calm = [*calm.findings, *_overdrafts(calm)]
+    found = [one for one in [*disturbed.findings, *_overdrafts(disturbed)] if one not in of_calm]
+    found += [Finding(f"calm-{kind}", text) for kind, text in of_calm]
+    if _is_stuck(calm):
+        return Verdict(found, disturbed)
+    late_from = _late_liquidation(disturbed, calm)
+    for number, answer in calm.answers.items():
+        step = disturbed.answers[number].step
+        is_comparable = late_from is None or step.at < late_from
+        if is_comparable and (answer.refusal or answer.step.args != step.args):
+            why = answer.refusal or f"only {answer.step.args[-1]} traded"
+            found.append(Finding(f"accepted-{step.verb}", f"`{step}` fails when calm: {why}"))
+    if late_from is None:
+        found += _differences(disturbed, calm)
+    return Verdict(found, disturbed, late_from is not None)
+
+
+def _late_liquidation(disturbed: Result, calm: Result) -> datetime | None:
+    """When the calm venue liquidated during an outage, if that is the first difference."""
+    missing = set(calm.forced_trades) - set(disturbed.forced_trades)
+    extra = set(disturbed.forced_trades) - set(calm.forced_trades)
+    if not missing:
+        return None
+    first = min(missing).at
+    if any(trade.at <= first for trade in extra):
+        return None
+    is_in_outage = any(began <= first <= ended + CALL_GRACE for began, ended in disturbed.outages)
+    return first if is_in_outage else None
+
+
+def _differences(disturbed: Result, calm: Result) -> list[Finding]:
+    is_forced = disturbed.forced_trades != calm.forced_trades
+    kind = "liquidation" if is_forced else "balance"
+    found = []
+    for key in sorted({*disturbed.balances, *calm.balances}):
+        actual = disturbed.balances.get(key, 0)
+        expected = calm.balances.get(key, 0)
+        if actual != expected:
+            found.append(Finding(kind, f"{key[0]} has {actual} {key[1]}, but {expected} when calm"))
+    return found
+
+
+def _overdrafts(result: Result) -> list[Finding]:
+    """A bust takes back what may already be spent, so its account is exempt."""
+    cash_accounts = {step.args[0] for step in result.accepted("account") if step.args[1] == "cash"}
+    cash_accounts -= {step.args[0] for step in result.accepted("bust")}
+    return [
+        Finding("negative", f"cash account {who} ends with {amount} {unit}")
+        for (who, unit), amount in result.balances.items()
+        if who in cash_accounts and amount < 0
+    ]

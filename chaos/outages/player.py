@@ -1,0 +1,150 @@
+"""Play a schedule on a venue."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import AsyncExitStack
+from datetime import datetime
+
+from chaos.outages.amounts import resolved, with_amount
+from chaos.outages.bank import Bank
+from chaos.outages.deployment import Deployment, Interrupted
+from chaos.outages.requests import SERVED_BY, Refused, Requests
+from chaos.outages.result import (
+    Answer,
+    Finding,
+    Result,
+    audit_clearing,
+    read_balances,
+    read_forced_trades,
+)
+from chaos.outages.schedule import FAILURES, OUTAGE_VERBS, Step, due_times, moment
+from chaos.outages.venue import Failure, Stuck, Venue
+from exchange.client import ClientError, OutcomeUnknownError
+
+END = moment("Sat", "12:00")
+STEP_S = 60.0
+"""A venue that needs longer for one step is stuck."""
+
+
+async def play(steps: list[Step], services: list[str], venue: Venue) -> Result:
+    """Play the steps, start every service that is still down, and read the result."""
+    result = Result()
+    try:
+        async with AsyncExitStack() as cleanup:
+            deployment = Deployment(venue, cleanup)
+            async with asyncio.timeout(STEP_S):
+                await deployment.start(services)
+            await _Player(venue, deployment, result).play(steps)
+    except Stuck as error:
+        result.findings.append(Finding("stuck", str(error)))
+    return result
+
+
+class _Player:
+    def __init__(self, venue: Venue, deployment: Deployment, result: Result) -> None:
+        self._venue = venue
+        self._deployment = deployment
+        self._result = result
+        self._trace = venue.options.trace
+        self._admin = deployment.admin
+        self._bank = Bank(self._admin)
+        self._requests = Requests(self._admin, deployment.anonymous, self._bank)
+        self._unanswered: dict[int, Step] = {}
+        self._failures: dict[str, Step] = {}
+
+    async def play(self, steps: list[Step]) -> None:
+        waits = [Step(at, "wait") for at in due_times(steps)]
+        starts = [Step(END, "start", (name,)) for name in self._deployment.services]
+        numbered = sorted(enumerate([*steps, *waits, *starts]), key=lambda pair: pair[1].at)
+        times = [step.at for _, step in numbered]
+        for (number, step), next_at in zip(numbered, [*times[1:], None], strict=True):
+            self._venue.set_time(step.at)
+            self._trace(str(step))
+            try:
+                async with asyncio.timeout(STEP_S):
+                    await self._step(number, step)
+                    if next_at != step.at:
+                        await self._deployment.settle()
+                    if next_at is None:
+                        await self._read_result(times)
+            except TimeoutError:
+                raise Stuck(f"no rest within {STEP_S:g} s of `{step}`") from None
+            except ClientError as error:
+                raise Stuck(f"after `{step}`: {error.message}") from error
+
+    async def _step(self, number: int, step: Step) -> None:
+        if step.verb == "wait":
+            await self._deployment.tick()
+        elif step.verb in OUTAGE_VERBS:
+            await self._deployment.tick()
+            await self._disturb(step)
+        else:
+            await self._request(number, step)
+
+    async def _request(self, number: int, step: Step, retried_at: datetime | None = None) -> None:
+        service = SERVED_BY.get(step.verb, "")
+        self._requests.key = f"step-{number}"
+        refusal = ""
+        try:
+            if service and not self._deployment.is_up(service):
+                raise Refused(f"{service} is down")
+            step = await resolved(self._admin, step)
+            request = getattr(self._requests, step.verb)(*step.args)
+            part = await (self._deployment.while_up(service, request) if service else request)
+            step = with_amount(step, part) if part else step
+        except Interrupted:
+            self._trace("    unanswered")
+            self._unanswered[number] = step
+            return
+        except OutcomeUnknownError:
+            raise
+        except (Refused, ClientError) as error:
+            refusal = str(error)
+            self._trace(f"    refused: {refusal}")
+            await self._deployment.tick()  # as the calm venue does instead of this request
+        self._result.answers[number] = Answer(step, refusal, retried_at)
+
+    async def _disturb(self, step: Step) -> None:
+        """A failure of a service that is down starts it first, and so interrupts its recovery."""
+        name = step.args[0]
+        service = self._deployment.services[name]
+        if step.verb == "backup":
+            service.back_up()
+            return
+        failure = None
+        if step.verb in FAILURES:
+            failure = Failure(int(step.args[1]), is_kill=step.verb != "stop")
+        if self._deployment.is_up(name):
+            await service.plan(failure)
+        elif failure is None or failure.commands:
+            await self._restart(name, step.at, failure)
+        else:
+            return
+        self._failures[name] = step
+
+    async def _restart(self, name: str, now: datetime, failure: Failure | None) -> None:
+        service = self._deployment.services[name]
+        await service.close()
+        cause = self._failures[name]
+        self._result.outages.append((cause.at, now))
+        if cause.verb == "rewind":
+            service.restore()
+        await service.start(failure)
+        await self._deployment.settle()
+        for number, step in list(self._unanswered.items()):
+            if SERVED_BY[step.verb] == name and self._deployment.is_up(name):
+                del self._unanswered[number]
+                self._trace(f"    retry of {step}")
+                await self._request(number, step, now)
+        if name == "funding" and failure is None:
+            await self._bank.work_queue()
+
+    async def _read_result(self, times: list[datetime]) -> None:
+        result = self._result
+        result.findings += await audit_clearing(self._admin)
+        if "funding" in self._deployment.services:
+            result.findings += [Finding("bank", text) for text in await self._bank.problems()]
+        for shard in self._deployment.shards:
+            result.forced_trades += await read_forced_trades(shard, times)
+        result.balances = await read_balances(self._admin, result.accepted("account"))

@@ -1,0 +1,247 @@
+"""The requests of customers and staff. Each public method of `Requests` is a verb of a schedule."""
+
+from __future__ import annotations
+
+import json
+from decimal import Decimal
+from typing import Any
+
+from chaos.outages.bank import Bank
+from chaos.outages.schedule import EXPIRY_TIME, moment
+from exchange.client import AsyncClient, instrument
+from exchange.client.messages import AccountLimits, Instrument, Mark
+from exchange.model.units import NS_PER_S
+from exchange.rpc.catalogue import request_for
+
+HOME, SECOND = "s1", "s2"
+MARK_VALID_NS = 3 * 3600 * NS_PER_S
+PRICE_UNITS = 10**9
+
+SERVED_BY = {
+    **dict.fromkeys(("rule", "announce", "final", "exercise", "abandon", "default"), "clearing"),
+    **dict.fromkeys(("bank", "wire_in", "wire_out"), "funding"),
+}
+"""The verbs that need a service. A node answers the others."""
+
+
+class Refused(Exception):
+    """A request had no effect."""
+
+
+def holder(who: str) -> dict[str, Any]:
+    """The member and account of MEMBER or MEMBER/ACCOUNT."""
+    member, _, account = who.partition("/")
+    return {"member": member, "account": account or member}
+
+
+class Requests:
+    """A verb raises Refused or ClientError unless it takes effect.
+
+    An amount is the last argument. A verb that does only a part of it returns that part.
+
+    Attributes:
+        key: the request id of the running step, which its retry has too.
+    """
+
+    def __init__(self, admin: AsyncClient, anonymous: AsyncClient, bank: Bank) -> None:
+        self.key = ""
+        self._admin = admin
+        self._anonymous = anonymous
+        self._bank = bank
+        self._last_trades: dict[str, int] = {}
+
+    async def share(self, symbol: str, price: str, shard: str = HOME) -> None:
+        """List a share."""
+        await self._list(symbol, "equity", price, shard)
+
+    async def option(self, symbol: str, underlying: str, kind: str, strike: str, day: str) -> None:
+        """List an American call or put on 100 shares."""
+        await self._list(
+            symbol,
+            "option",
+            "3",
+            "",
+            underlying=underlying,
+            option_type=kind,
+            strike_price=strike,
+            style="american",
+            contract_multiplier=100,
+            expiry_time=moment(day, EXPIRY_TIME),
+        )
+
+    async def future(self, symbol: str, price: str, day: str) -> None:
+        """List a future on 10 units."""
+        expiry = moment(day, EXPIRY_TIME)
+        await self._list(symbol, "future", price, HOME, contract_multiplier=10, expiry_time=expiry)
+
+    async def bond(self, symbol: str, years_left: str, day: str) -> None:
+        """List a 6 % bond that pays a coupon on a day, and matures some years after it."""
+        coupon = moment(day)
+        await self._list(
+            symbol,
+            "bond",
+            "99",
+            HOME,
+            face_value=1000,
+            coupon="6",
+            coupons_per_year=2,
+            day_count="thirty_360",
+            issue_time=coupon.replace(year=coupon.year - 4),
+            expiry_time=coupon.replace(year=coupon.year + int(years_left)),
+        )
+
+    async def account(self, who: str, kind: str) -> None:
+        """Add a member or its client, with a cash, margin or unlimited account."""
+        member, account = holder(who).values()
+        if member == account:
+            await self._admin.create_member(member)
+        else:
+            await self._admin.create_account(member, account)
+        if kind != "cash":  # the edition's default
+            limits = AccountLimits(account_type="ACCOUNT_TYPE_MARGIN" if kind == "margin" else None)
+            await self._admin.set_account_limits(member, account, limits)
+
+    async def rule(self, path: str, value: str) -> None:
+        """Set a clearing rule, such as `interest.USD.debit_bp 900`."""
+        patch: object = value
+        for key in reversed(path.split(".")):
+            patch = {key: patch}
+        await self._ask("SetClearingRules", rules_json=json.dumps(patch))
+
+    async def announce(self, symbol: str, kind: str, day: str, *terms: str) -> None:
+        """Announce a corporate action with its ex-date, and terms as NAME=VALUE."""
+        action = dict(term.split("=") for term in terms)
+        action |= {"symbol": symbol, "kind": kind, "ex_date": day}
+        for name in action.keys() & {"ex_date", "record_date", "pay_date"}:
+            action[name] = moment(action[name]).date().isoformat()
+        await self._ask("AnnounceCorporateAction", action=action)
+
+    async def open(self) -> None:
+        """Open the market."""
+        await self._admin.open_session()
+
+    async def close(self) -> None:
+        """Close the market."""
+        await self._admin.close_session()
+
+    async def bid(self, who: str, symbol: str, price: str, qty: str) -> None:
+        """Enter a day order to buy."""
+        await self._order(who, symbol, "buy", qty, price, tif="DAY")
+
+    async def offer(self, who: str, symbol: str, price: str, qty: str) -> None:
+        """Enter a day order to sell."""
+        await self._order(who, symbol, "sell", qty, price, tif="DAY")
+
+    async def buy(self, who: str, symbol: str, price: str, qty: str) -> int:
+        """Buy, immediate or cancel."""
+        return await self._take(who, symbol, "buy", qty, price)
+
+    async def sell(self, who: str, symbol: str, price: str, qty: str) -> int:
+        """Sell, immediate or cancel."""
+        return await self._take(who, symbol, "sell", qty, price)
+
+    async def deposit(self, who: str, amount: str) -> None:
+        """Book a deposit in the engine."""
+        await self._admin.adjust_cash(**holder(who), currency="USD", amount=amount, reason="wire")
+
+    async def withdraw(self, who: str, amount: str) -> None:
+        """Book a withdrawal in the engine."""
+        await self.deposit(who, f"-{amount}")
+
+    async def bank(self) -> None:
+        """Connect funding to the bank."""
+        await self._bank.open()
+
+    async def wire_in(self, member: str, amount: str) -> None:
+        """Deposit through funding."""
+        await self._bank.deposit(self.key, member, amount)
+
+    async def wire_out(self, member: str, amount: str) -> None:
+        """Withdraw through funding."""
+        payment = await self._bank.withdraw(self.key, member, amount)
+        if payment.state != "completed":
+            raise Refused(f"{payment.state}: {payment.note}")
+
+    async def deliver_in(self, who: str, symbol: str, qty: str) -> None:
+        """Book securities that arrive."""
+        await self._admin.adjust_position(
+            **holder(who), symbol=symbol, qty=int(qty), price="30", reason="delivery"
+        )
+
+    async def deliver_out(self, who: str, symbol: str, qty: str) -> None:
+        """Book securities that leave."""
+        await self.deliver_in(who, symbol, f"-{qty}")
+
+    async def send(self, who: str, source: str, amount: str) -> None:
+        """Send cash to the other shard, where the courier credits it."""
+        target = SECOND if source == HOME else HOME
+        fields = {"request_id": self.key, "asset": "USD", "amount": amount, "to_shard": target}
+        request = request_for("SendFunds", reason="transfer", **holder(who), **fields)
+        shard = await self._admin.shard(source)
+        await shard.transfer_call("SendFunds", request, self.key)
+
+    async def exercise(self, who: str, symbol: str, qty: str) -> None:
+        """Exercise early, through clearing."""
+        await self._ask("ExerciseOption", **holder(who), symbol=symbol, qty=qty)
+
+    async def abandon(self, who: str, symbol: str, qty: str) -> None:
+        """Let options lapse at their expiry."""
+        await self._ask("ExerciseOption", **holder(who), symbol=symbol, qty=qty, abandon=True)
+
+    async def apply_exercise(self, who: str, symbol: str, settlement: str, qty: str) -> None:
+        """Exercise early in the engine, as staff; in `cash` or `shares`."""
+        fields = {"symbol": symbol, "qty": int(qty), "cash_settled": settlement == "cash"}
+        await self._ask("ApplyExercise", reason="instruction", **holder(who), **fields)
+
+    async def bust(self, who: str) -> None:
+        """Bust the trade of an account's last `buy` or `sell`."""
+        if who not in self._last_trades:
+            raise Refused(f"{who} has not traded")
+        await self._admin.bust_trade(self._last_trades[who], "error")
+
+    async def default(self, member: str, successor: str) -> None:
+        """Declare a member in default."""
+        await self._ask("DeclareDefault", member=member, successor=successor)
+
+    async def reference(self, symbol: str, price: str) -> None:
+        """Set a reference price."""
+        changed = Instrument(symbol=symbol, reference_price=int(Decimal(price) * PRICE_UNITS))
+        await self._admin.update_instrument(changed, ["reference_price"], confirm_far_price=True)
+
+    async def mark(self, symbol: str, price: str) -> None:
+        """Supply a mark price for three hours."""
+        await self._admin.set_marks([Mark(symbol=symbol, mark_price=price)], MARK_VALID_NS)
+
+    async def final(self, symbol: str, price: str) -> None:
+        """State the final price of an option's underlying, or of a future."""
+        await self._ask("SetFinalPrice", symbol=symbol, price=price)
+
+    async def unprotect(self, symbol: str) -> None:
+        """Turn price protection off."""
+        await self._admin.set_price_protection(symbol, 0)
+
+    async def _ask(self, rpc: str, **fields: Any) -> None:
+        await self._admin.call(request_for(rpc, request_id=self.key, **fields))
+
+    async def _list(self, symbol: str, kind: str, price: str, shard: str, **terms: Any) -> None:
+        terms |= {"currency": "USD", "mic": "XLOC", "tick_size": "0.01", "reference_price": price}
+        is_sharded = bool(self._admin.shard_directory.shards)
+        listed = instrument(symbol, kind, **terms)
+        await self._admin.create_instrument(listed, shard=shard if is_sharded else "")
+
+    async def _order(
+        self, who: str, symbol: str, side: str, qty: str, price: str, *, tif: str
+    ) -> Any:
+        member, account = holder(who).values()
+        client = self._anonymous.view(("lockstep-member", member))
+        outcome = await client.submit_order(symbol, side, int(qty), price, account=account, tif=tif)
+        if outcome.reject_reason:
+            raise Refused(outcome.reject_reason.name)
+        return outcome
+
+    async def _take(self, who: str, symbol: str, side: str, qty: str, price: str) -> int:
+        outcome = await self._order(who, symbol, side, qty, price, tif="IOC")
+        if not outcome.cum_qty:
+            raise Refused("nothing traded")
+        self._last_trades[who] = max(report.trade_id for report in outcome.reports)
+        return int(outcome.cum_qty)

@@ -1,0 +1,1 @@
+"""Real nodes and services on one thread, with a virtual clock and without sockets."""

@@ -1,0 +1,46 @@
+"""The node's committer, driven by the event loop instead of its worker threads."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, cast
+
+from exchange.sequencer.committer import Committer
+from exchange.sequencer.workers import Workers
+
+
+class _Idle(Exception):
+    """Leaves the work loop where a thread would block."""
+
+
+class _LoopWorkers:
+    """As `Workers`. The engine's timers need no wake-up: wall time moves only before a command."""
+
+    def __init__(self, work: Callable[[], None]) -> None:
+        self.join = work
+
+    def call_one(self) -> None:
+        asyncio.get_running_loop().call_soon(self.join)
+
+    start = call_one
+
+    def call_all(self) -> None:
+        """Only a stop wakes all workers, and its `join` does the remaining work."""
+
+    def rest(self, timeout_s: float | None) -> None:
+        raise _Idle
+
+
+class InlineCommitter(Committer):
+    """Writes and applies entries in callbacks of the running loop."""
+
+    def __init__(self, **parts: Any) -> None:
+        super().__init__(**parts)
+        self._workers = cast("Workers", _LoopWorkers(self._work_until_idle))
+
+    def _work_until_idle(self) -> None:
+        with suppress(_Idle):
+            while (work := self._next()) is not None:
+                work()

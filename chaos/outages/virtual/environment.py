@@ -1,0 +1,46 @@
+"""Replace the process's clocks, randomness, threads and gRPC transport for one run."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from types import SimpleNamespace
+from unittest.mock import patch
+
+from chaos.outages.virtual.committer import InlineCommitter
+from chaos.outages.virtual.loop import VirtualClock
+from chaos.outages.virtual.network import Network
+from exchange.node.market import snapshot_taker
+
+
+@contextmanager
+def virtual_environment(clock: VirtualClock, rules: int) -> Iterator[None]:
+    """Inside it, nodes and services run repeatably on a `VirtualLoop`. New markets have `rules`."""
+    network = Network()
+    entropy = random.Random(0)
+    jitter = SimpleNamespace(Random=partial(random.Random, 0))
+    node_clock = SimpleNamespace(now_ns=clock.time_ns, step_ns=0)
+    replacements = {
+        "exchange.client.transport.route.open_channel": network.open_channel,
+        "exchange.client.transport.caller.random": jitter,
+        "exchange.client.transport.streams.random": jitter,
+        "exchange.gateway.server.build_server": network.build_server,
+        "exchange.services.runtime.access.grpc_host.build_server": network.build_server,
+        "exchange.node.composition.refuse_busy_port": lambda *_: None,
+        "exchange.node.market.active_rules.ActiveRules.for_new_market": lambda _: rules,
+        "exchange.node.market.core.Committer": InlineCommitter,
+        "exchange.node.market.host.clock_of": lambda _: node_clock,
+        "exchange.node.market.snapshot_taker._begin": snapshot_taker._hold,  # noqa: SLF001 - no fork
+        "os.urandom": entropy.randbytes,
+        "random._urandom": entropy.randbytes,
+        "time.time": clock.time,
+        "time.time_ns": clock.time_ns,
+        "time.monotonic": clock.monotonic,
+        "time.monotonic_ns": clock.monotonic_ns,
+    }
+    with ExitStack() as stack:
+        for target, replacement in replacements.items():
+            stack.enter_context(patch(target, replacement))
+        yield
