@@ -5,18 +5,21 @@ from __future__ import annotations
 import argparse
 import gc
 import logging
+import os
 import sys
-import time
 from collections import defaultdict
 from collections.abc import Collection, Sequence
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 
 from chaos.outages.check import Verdict, check
 from chaos.outages.features import FEATURES
 from chaos.outages.generator import features_of, generate
+from chaos.outages.mutants import MUTANTS
 from chaos.outages.schedule import FAILURES, Step, parse
 from chaos.outages.shrink import shrink
+from chaos.outages.validation import validate
 from chaos.outages.venue import Options
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_11
 
@@ -36,9 +39,11 @@ def _names(known: Collection[str], text: str) -> list[str]:
 
 def _schedule_file(path: str) -> list[Step]:
     try:
-        return parse(Path(path).read_text(encoding="utf-8"))
+        steps = parse(Path(path).read_text(encoding="utf-8"))
+        validate(steps)
     except (OSError, ValueError) as error:
         raise argparse.ArgumentTypeError(str(error)) from None
+    return steps
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -62,7 +67,16 @@ def _parser() -> argparse.ArgumentParser:
     )
     add("--rules", type=int, default=NEWEST_RULES, choices=range(RULES_11, NEWEST_RULES + 1))
     add("--engine", default="auto", choices=("auto", "native", "reference"))
+    exclusive = parser.add_mutually_exclusive_group().add_argument
+    exclusive("--processes", action="store_true", help="run nodes and services as real processes")
+    faults = "; ".join(f"{name}: {mutant.what}" for name, mutant in MUTANTS.items())
+    exclusive("--mutant", choices=MUTANTS, metavar="NAME", help=f"plant a fault ({faults})")
     return parser
+
+
+def _cpu_s() -> float:
+    times = os.times()
+    return times.user + times.system + times.children_user + times.children_system
 
 
 def _features(args: argparse.Namespace, seed: int) -> list[str]:
@@ -70,7 +84,7 @@ def _features(args: argparse.Namespace, seed: int) -> list[str]:
 
 
 def _search(args: argparse.Namespace, options: Options) -> bool:
-    began_s = time.process_time()
+    began_s = _cpu_s()
     seeds_by_kind = defaultdict(list)
     failed = late = outages = 0
     for seed in range(args.first, args.first + args.seeds):
@@ -86,7 +100,7 @@ def _search(args: argparse.Namespace, options: Options) -> bool:
             _say(f"seed {seed} [{','.join(features)}] {kind}: {text}")
     for kind, seeds in sorted(seeds_by_kind.items()):
         _say(f"{kind}: seeds {' '.join(seeds)}")
-    cpu_s = (time.process_time() - began_s) / max(args.seeds, 1)
+    cpu_s = (_cpu_s() - began_s) / max(args.seeds, 1)
     _say(f"{failed} of {args.seeds} seeds fail; {outages} outages; {cpu_s:.2f} CPU s a seed")
     if late:
         _say(f"{late} seeds were compared only up to a liquidation that an outage put off")
@@ -125,14 +139,24 @@ def _show(steps: list[Step], verdict: Verdict) -> None:
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Returns 1 if a schedule fails."""
-    args = _parser().parse_args(argv)
-    options = Options(args.rules, args.engine)
+    parser = _parser()
+    args = parser.parse_args(argv)
+    options = Options(args.rules, args.engine, args.processes)
     if args.trace:
         options = options._replace(trace=_say)
+    mutant = MUTANTS.get(args.mutant)
+    if mutant and args.features is None:
+        args.features = mutant.features
     steps = args.replay
     if args.seed is not None:
         steps = generate(args.seed, _features(args, args.seed), args.failures)
-    has_passed = _search(args, options) if steps is None else _replay(steps, args.shrink, options)
+    if steps is None and args.shrink is not None:
+        parser.error("--shrink needs --seed or --replay")
+    with mutant.planted() if mutant else nullcontext():
+        if steps is None:
+            has_passed = _search(args, options)
+        else:
+            has_passed = _replay(steps, args.shrink, options)
     return 0 if has_passed else 1
 
 

@@ -9,7 +9,8 @@ from typing import NamedTuple
 
 from chaos.outages.deployment import services_for
 from chaos.outages.player import play
-from chaos.outages.result import Finding, Result
+from chaos.outages.processes.venue import run_on_processes
+from chaos.outages.result import SHEET, Finding, Result
 from chaos.outages.schedule import Step
 from chaos.outages.venue import Options
 from chaos.outages.virtual.venue import run_virtual
@@ -60,7 +61,8 @@ def check(steps: list[Step], options: Options) -> Verdict:
 
 
 def _run(steps: list[Step], services: list[str], options: Options) -> Result:
-    return run_virtual(options, partial(play, steps, services))
+    run = run_on_processes if options.on_processes else run_virtual
+    return run(options, partial(play, steps, services))
 
 
 def _is_stuck(result: Result) -> bool:
@@ -119,7 +121,7 @@ def _differences(disturbed: Result, calm: Result) -> list[Finding]:
         expected = calm.balances.get(key, 0)
         if actual != expected:
             found.append(Finding(kind, f"{key[0]} has {actual} {key[1]}, but {expected} when calm"))
-    return found
+    return sorted(found, key=lambda finding: finding.text.startswith(SHEET))
 
 
 def _overdrafts(result: Result) -> list[Finding]:

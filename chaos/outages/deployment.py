@@ -9,11 +9,12 @@ from typing import Any, TypeVar
 
 from chaos.outages.requests import HOME, SECOND, SERVED_BY
 from chaos.outages.schedule import OUTAGE_VERBS, Step
-from chaos.outages.venue import ServiceProcess, Venue
+from chaos.outages.venue import Failure, ServiceProcess, Venue
 from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient
+from exchange.client.calls.service import Api
 from exchange.model.venue.editions import NEWEST_EDITION, edition_under
-from exchange.rpc.catalogue import request_for
+from exchange.rpc.catalogue import request_for, rpc_of
 
 T = TypeVar("T")
 COURIER = "shards"
@@ -49,6 +50,7 @@ class Deployment:
         self.shards: list[AsyncClient] = []
         self._venue = venue
         self._cleanup = cleanup
+        self._clearing: Api | None = None
 
     async def start(self, services: list[str]) -> None:
         """Start an empty market with the newest edition that its rules allow."""
@@ -65,6 +67,16 @@ class Deployment:
         await self.admin.set_edition(edition_under(venue.options.rules, NEWEST_EDITION))
         for name in services:
             await self._start_service(name, home)
+
+    async def restart(self, name: str, failure: Failure | None, *, rewinds: bool) -> None:
+        """Start a service that is down, and wait until it has caught up or failed again."""
+        service = self.services[name]
+        await service.close()
+        if rewinds:
+            service.restore()
+        self._clearing = None
+        await service.start(failure)
+        await self.settle()
 
     def is_up(self, service: str) -> bool:
         """Whether a service runs."""
@@ -96,12 +108,18 @@ class Deployment:
     async def _is_clearing_busy(self) -> bool:
         if not self.is_up("clearing"):
             return False
-        request = request_for("GetClearingStatus")
         try:
-            status = await self.while_up("clearing", self.admin.call(request))
+            status = await self.while_up("clearing", self._clearing_status())
         except Interrupted:
             return False
         return bool(status.queued_commands)
+
+    async def _clearing_status(self) -> Any:
+        """Clearing first catches up with the log. Its port is looked up once a start."""
+        request = request_for("GetClearingStatus")
+        if self._clearing is None:
+            self._clearing = await self.admin.service("clearing", rpc_of(request).stub)
+        return await self._clearing.GetClearingStatus(request)
 
     async def _is_courier_busy(self) -> bool:
         return self.is_up(COURIER) and bool(await self.admin.funds_in_flight())

@@ -18,6 +18,8 @@ def _options(week: Week, suffix: str, day: str) -> tuple[str, str]:
     week.share("ABC")
     week.add(LISTING, "option", call, "ABC", "call", week.rng.choice((90, 97, 105)), day)
     week.add(LISTING, "option", put, "ABC", "put", week.rng.choice((104, 110)), day)
+    week.add(LISTING, "unprotect", call)  # they trade at 3, whatever they are worth
+    week.add(LISTING, "unprotect", put)
     week.customer(f"call-holder{suffix}", "cash", 22_000, ABC=0)
     week.customer(f"put-holder{suffix}", "cash", 2000, ABC=200)
     week.customer(f"covered{suffix}", "cash", 500, ABC=100)

@@ -124,14 +124,9 @@ class _Player:
         self._failures[name] = step
 
     async def _restart(self, name: str, now: datetime, failure: Failure | None) -> None:
-        service = self._deployment.services[name]
-        await service.close()
         cause = self._failures[name]
         self._result.outages.append((cause.at, now))
-        if cause.verb == "rewind":
-            service.restore()
-        await service.start(failure)
-        await self._deployment.settle()
+        await self._deployment.restart(name, failure, rewinds=cause.verb == "rewind")
         for number, step in list(self._unanswered.items()):
             if SERVED_BY[step.verb] == name and self._deployment.is_up(name):
                 del self._unanswered[number]

@@ -182,11 +182,11 @@ class Requests:
 
     async def exercise(self, who: str, symbol: str, qty: str) -> None:
         """Exercise early, through clearing."""
-        await self._ask("ExerciseOption", **holder(who), symbol=symbol, qty=qty)
+        await self._instruct(who, symbol=symbol, qty=qty)
 
     async def abandon(self, who: str, symbol: str, qty: str) -> None:
         """Let options lapse at their expiry."""
-        await self._ask("ExerciseOption", **holder(who), symbol=symbol, qty=qty, abandon=True)
+        await self._instruct(who, symbol=symbol, qty=qty, abandon=True)
 
     async def apply_exercise(self, who: str, symbol: str, settlement: str, qty: str) -> None:
         """Exercise early in the engine, as staff; in `cash` or `shares`."""
@@ -220,6 +220,13 @@ class Requests:
         """Turn price protection off."""
         await self._admin.set_price_protection(symbol, 0)
 
+    def _client_of(self, who: str) -> AsyncClient:
+        return self._anonymous.view(("lockstep-member", holder(who)["member"]))
+
+    async def _instruct(self, who: str, **fields: Any) -> None:
+        request = request_for("ExerciseOption", request_id=self.key, **holder(who), **fields)
+        await self._client_of(who).call(request)
+
     async def _ask(self, rpc: str, **fields: Any) -> None:
         await self._admin.call(request_for(rpc, request_id=self.key, **fields))
 
@@ -232,8 +239,8 @@ class Requests:
     async def _order(
         self, who: str, symbol: str, side: str, qty: str, price: str, *, tif: str
     ) -> Any:
-        member, account = holder(who).values()
-        client = self._anonymous.view(("lockstep-member", member))
+        account = holder(who)["account"]
+        client = self._client_of(who)
         outcome = await client.submit_order(symbol, side, int(qty), price, account=account, tif=tif)
         if outcome.reject_reason:
             raise Refused(outcome.reject_reason.name)

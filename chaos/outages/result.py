@@ -17,6 +17,7 @@ from exchange.model.orders.forced import LIQUIDATION
 from exchange.model.units import NS_PER_S
 from exchange.rpc.catalogue import request_for
 
+SHEET = "the balance sheet"
 _TRADES = kinds_of(Trade)
 
 
@@ -81,7 +82,7 @@ async def read_balances(admin: AsyncClient, accounts: list[Step]) -> dict[tuple[
                 found[who, holding.symbol] = Decimal(holding.qty)
     for sheet in (await admin.call(request_for("GetBalanceSheet", asset="USD"))).sheets:
         for line in sheet.lines:
-            key = "balance sheet", line.name
+            key = SHEET, line.name
             found[key] = found.get(key, 0) + Decimal(line.amount)
     return {key: amount for key, amount in found.items() if amount}
 

@@ -9,6 +9,7 @@ from contextvars import ContextVar
 from typing import Any
 from unittest.mock import patch
 
+from chaos.outages.venue import Failure
 from exchange.client.transport.caller import Caller
 from exchange.model.store.namespaces import COMMITS, CONSUMERS
 from exchange.rpc.catalogue import rpc_of
@@ -21,50 +22,47 @@ class Tripwire:
     """Counts the commands of one run of a service.
 
     Args:
-        on_trip: ends the service. No command is sent or answered afterwards.
+        on_trip: ends the service. No command is sent afterwards.
         trace: gets a line for each command.
     """
 
-    def __init__(self, on_trip: Callable[[], None], trace: Callable[[str], None]) -> None:
+    def __init__(self, on_trip: Callable[[Failure], None], trace: Callable[[str], None]) -> None:
         self.is_tripped = False
         self._on_trip = on_trip
         self._trace = trace
-        self._left: int | None = None
-        self._loses_answer = False
+        self._failure: Failure | None = None
+        self._sent = 0
 
-    def arm(self, commands: int, *, loses_answer: bool) -> None:
-        """Trip after so many commands: before the last one's answer, or before the next is sent."""
-        self._left = commands
-        self._loses_answer = loses_answer
-        if not commands:
-            self._trip()
-
-    def disarm(self) -> None:
-        """Let all further commands pass."""
-        self._left = None
+    def plan(self, failure: Failure | None) -> None:
+        """A kill comes before the last command's answer, and a stop before the next command."""
+        if self.is_tripped:
+            return
+        self._failure = failure
+        self._sent = 0
+        self._trip_if_due()
 
     async def before(self, request: Any) -> None:
         """Return if a command may be sent."""
-        if self._left == 0:
-            await self._trip_and_hang()
-        if self._left is not None:
-            self._left -= 1
+        await self._hang_if_due()
+        self._sent += 1
         details = (getattr(request, name, "") for name in ("symbol", "namespace", "key", "reason"))
         self._trace(" ".join([rpc_of(request).name, *filter(None, map(str, details))]))
 
     async def after(self) -> None:
         """Return if the service may see a command's answer."""
-        if self._left == 0 and self._loses_answer:
-            await self._trip_and_hang()
+        if self._failure and self._failure.is_kill:
+            await self._hang_if_due()
 
-    def _trip(self) -> None:
-        if not self.is_tripped:
+    def _trip_if_due(self) -> None:
+        if self._failure and self._sent == self._failure.commands and not self.is_tripped:
             self.is_tripped = True
-            self._on_trip()
+            self._trace("down")
+            self._on_trip(self._failure)
 
-    async def _trip_and_hang(self) -> None:
-        self._trip()
-        await asyncio.Event().wait()
+    async def _hang_if_due(self) -> None:
+        self._trip_if_due()
+        if self.is_tripped:
+            await asyncio.Event().wait()
 
 
 @contextmanager

@@ -1,0 +1,1 @@
+"""The same schedules on real processes, with their sockets, threads and disks."""
