@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 
 from exchange.api.v1 import clearing_service_pb2 as pb
@@ -28,6 +28,7 @@ from exchange.services.clearing.succession.account_view import (
     read,
     units,
 )
+from exchange.services.clearing.succession.pool_parts import PoolPart, pool_parts
 from exchange.services.clearing.succession.preview import preview
 from exchange.services.runtime import Shard
 
@@ -102,56 +103,61 @@ class DefaultCommands:
                 for key, view in views.items():
                     await self._empty_wallets(shard, key, view)
                 continue
-            groups, bought = [], Counter[int]()
+            sales, refunds = defaultdict[int, list[TransferLeg]](list), []
+            bought = Counter[int]()
             for key, view in views.items():
                 for listed, held in view.positions(market):
                     if price := at.get(listed.instrument_id):
-                        groups.append(self._position(key, successor, held.symbol, held.qty, price))
+                        sale = self._position(key, successor, held.symbol, held.qty, price)
+                        sales[listed.instrument_id] += sale
                         bought[listed.instrument_id] += held.qty
-                wallets, _ = self._pools(view, at)
-                groups += [self._margin(key, symbol, -n) for symbol, n in wallets.items()]
+                wallets = self._closed_wallets(view, at)
+                refunds += [self._margin(key, symbol, -n) for symbol, n in wallets.items()]
             view, terms = await read(shard, market, successor), await perpetual_terms(shard, market)
             needs = margins(market, view, terms, {key: (n, at[key]) for key, n in bought.items()})
-            debits = []
+            debits, groups = [], []
             for key, (cash, _) in needs.items():
-                groups.append(self._margin(successor, market.instruments[key].symbol, cash))
+                legs = sales[key] + self._margin(successor, market.instruments[key].symbol, cash)
+                groups += [legs[n : n + LEGS_MAX] for n in range(0, len(legs), LEGS_MAX)]
                 debits.append(Leg(successor, market.instruments[key].currency, -cash))
             await cover_debits(self._ctx, market, shard, debits, self._reason)
-            await self._transfer(shard, groups)
+            await self._transfer(shard, groups + refunds)
 
     async def port_balances(self, old: int, new: int, prices: list[tuple[int, int]]) -> None:
         """Move all that a customer has, shard by shard. Perpetuals keep entry price and margin."""
         market = self._market
         for shard in self._ctx.shards:
             view = await read(shard, market, old)
-            cash, perpetuals, others, entries = Counter(view.cash()), [], [], {}
-            moves_perpetuals = await self._moves_perpetuals(shard)
+            groups = [self._payment(old, new, unit, n) for unit, n in view.cash().items()]
+            perpetuals = {}
             for listed, held in view.positions(market):
-                key, price = listed.instrument_id, max(held.average_px, 0)
+                key, price, variation = listed.instrument_id, max(held.average_px, 0), 0
                 if key in market.perpetuals:
-                    price = entries[key] = max(price, 1)
-                elif listed.asset_class == AssetClass.FUTURE:
+                    perpetuals[held.symbol] = held
+                    continue
+                if listed.asset_class == AssetClass.FUTURE:
                     price = dict(prices).get(key) or held.mark_px
-                    cash[listed.currency] += gain(listed, held, price)
+                    variation = gain(listed, held, price)
                 legs = self._position(old, new, held.symbol, held.qty, price)
-                if key not in entries:
-                    others.append(legs)
-                elif moves_perpetuals:
-                    perpetuals.append(legs)
-            wallets, isolated = self._pools(view, entries) if moves_perpetuals else ({}, {})
-            for symbol, amount in (*wallets.items(), *isolated.items()):
-                cash[market.instrument(symbol).currency] += amount
-            groups = [
-                [self._cash(old, unit, -n), self._cash(new, unit, n)]
-                for unit, n in cash.items()
-                if n
-            ]
-            groups += [self._margin(new, symbol, n) for symbol, n in wallets.items()] + perpetuals
-            groups += [self._margin(new, symbol, n) for symbol, n in isolated.items()]
-            groups += [self._margin(old, symbol, -n) for symbol, n in wallets.items()]
-            await self._transfer(shard, groups + others)  # the pools move in one command
-            if not (moves_perpetuals or entries):
+                groups.append(self._payment(old, new, listed.currency, variation) + legs)
+            moves_perpetuals = await self._moves_perpetuals(shard)
+            if moves_perpetuals:
+                parts = pool_parts(market, view, perpetuals)
+                groups += [self._port_part(old, new, part) for part in parts]
+            await self._transfer(shard, groups)
+            if not (moves_perpetuals or perpetuals):
                 await self._empty_wallets(shard, old, view)
+
+    def _port_part(self, old: int, new: int, part: PoolPart) -> list[TransferLeg]:
+        """The order matters: a margin leg reaches an isolated pool only while it has a position."""
+        symbol, currency = part.symbol, self._market.instrument(part.symbol).currency
+        return [
+            *self._payment(old, new, currency, part.wallet + part.isolated),
+            *self._margin(new, symbol, part.wallet),
+            *(self._position(old, new, symbol, part.qty, part.price) if part.qty else ()),
+            *self._margin(new, symbol, part.isolated),
+            *self._margin(old, symbol, -part.wallet),
+        ]
 
     async def _moves_perpetuals(self, shard: Shard) -> bool:
         return await self._keeper.look(lambda b: b.engine_rules.get(shard.number, 0) >= RULES_11)
@@ -164,20 +170,18 @@ class DefaultCommands:
                     wallet.symbols[0], f"-{wallet.transferable}", member=member, account=name
                 )
 
-    def _pools(
-        self, view: AccountView, prices: Mapping[int, int]
-    ) -> tuple[dict[str, int], dict[str, int]]:
-        """What wallets and isolated margins hold once positions are closed, by a symbol of each."""
+    def _closed_wallets(self, view: AccountView, prices: Mapping[int, int]) -> dict[str, int]:
+        """What wallets hold once positions are closed, by a symbol of each."""
         symbols = {one.currency: one.symbols[0] for one in view.pools.wallets}
-        wallets, isolated = {one.symbols[0]: units(one.balance) for one in view.pools.wallets}, {}
+        wallets = {one.symbols[0]: units(one.balance) for one in view.pools.wallets}
         for listed, held in view.positions(self._market):
-            if price := prices.get(listed.instrument_id):
-                own, result = view.settings(held.symbol), gain(listed, held, price)
-                if own.mode == MARGIN_MODE_ISOLATED:
-                    isolated[held.symbol] = units(own.isolated_margin) + result
-                else:
-                    wallets[symbols[listed.currency]] += result
-        return wallets, isolated
+            price = prices.get(listed.instrument_id)
+            if price and view.settings(held.symbol).mode != MARGIN_MODE_ISOLATED:
+                wallets[symbols[listed.currency]] += gain(listed, held, price)
+        return wallets
+
+    def _payment(self, payer: int, payee: int, unit: str, amount: int) -> list[TransferLeg]:
+        return [self._cash(payer, unit, -amount), self._cash(payee, unit, amount)] if amount else []
 
     def _cash(self, account: int, unit: str, amount: int, symbol: str = "") -> TransferLeg:
         whose = owner(self._market, account)
@@ -196,12 +200,31 @@ class DefaultCommands:
         ]
 
     async def _transfer(self, shard: Shard, groups: Iterable[list[TransferLeg]]) -> None:
-        """Send groups of legs that each balance, in as few commands as possible."""
+        """Send groups of legs in as few commands as possible.
+
+        A crash can fall between any two groups, so each holds a position together with its margin.
+        """
         batches: list[list[TransferLeg]] = [[]]
         for group in groups:
             if len(batches[-1]) + len(group) > LEGS_MAX:
+                batches[-1] = _netted(batches[-1])
+            if len(batches[-1]) + len(group) > LEGS_MAX:
                 batches.append([])
             batches[-1] += group
-        for legs in filter(None, batches):
+        for legs in filter(None, map(_netted, batches)):
             key = fingerprint(b"".join([self._id.encode(), *(x.SerializeToString() for x in legs)]))
             await shard.client.transfer(legs, self._reason, allow_overdraft=True, request_id=key)
+
+
+def _netted(legs: list[TransferLeg]) -> list[TransferLeg]:
+    """The same transfer with one cash leg per balance, so that a coin's tax lots move once."""
+    sums = Counter[tuple[str, str, str]]()
+    for leg in legs:
+        if not leg.symbol:
+            sums[leg.member, leg.account, leg.asset] += units(leg.amount)
+    cash = [
+        TransferLeg(member=member, account=account, asset=asset, amount=text(amount))
+        for (member, account, asset), amount in sums.items()
+        if amount
+    ]
+    return cash + [leg for leg in legs if leg.symbol]

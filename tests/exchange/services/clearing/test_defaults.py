@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import pytest
 
 from exchange.api.v1 import clearing_service_pb2 as pb
@@ -11,7 +9,7 @@ from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.shard_service_pb2 import SymbolPlacement
 from exchange.client import AsyncClient, ClientError, kill_target
 from exchange.client.clearing_calls import Clearing
-from exchange.client.errors import ignoring
+from exchange.client.errors import Fault, UnavailableError, ignoring
 from exchange.client.messages import AccountLimits
 from exchange.model.store.namespaces import CLEARING_REQUESTS, OWN_ACCOUNTS, SUB_ACCOUNTS
 from exchange.model.versions.rules_version import RULES_10
@@ -457,34 +455,57 @@ async def test_a_default_that_a_release_logged_is_replayed_as_it_ran(desk_10):
     await assert_rebuilds(desk_10)
 
 
-@slow
-async def test_a_crash_between_the_transfers_of_a_large_customer_doubles_no_margin(
-    desk, monkeypatch
-):
-    await desk.add("S", "equity", "100")
-    await list_perpetual(desk.admin)
-    await account(desk, "ann", "50", independent=True)
-    for symbol in ("ABC", "S"):
-        await desk.admin.adjust_position("bob", "ann", symbol, 1, price="20", reason="delivery")
-    await fund(desk.admin, "bob", "300", account="ann")
-    await fund(desk.admin, "alice", "1000")
-    await desk.trade(f"bob alice 10 {PERP} 100", "ann")
+async def three_perpetuals(desk, name, modes):
+    """An account of Bob's has 400 of margin, and 10 of each: one gains 30, and one loses 20."""
+    for number, (mode, index) in enumerate(zip(modes.split(), ("103", "98", "100"), strict=True)):
+        symbol = f"P{number}"
+        await list_perpetual(desk.admin, symbol)
+        if not number:
+            await fund(desk.admin, "bob", "400", symbol, name)
+            await fund(desk.admin, "alice", "1000", symbol)
+        await desk.admin.set_leverage(symbol, 10, mode=mode, member="bob", account=name)
+        await desk.trade(f"bob alice 10 {symbol} 100", name)
+        await set_index(desk.admin, index, symbol)
+
+
+def interrupt_transfers(monkeypatch, legs_max):
+    """Lose the answer to each transfer, so that its command starts over as after a crash."""
     transfer = AsyncClient.transfer
 
-    async def crash(*arguments, **options):
-        monkeypatch.setattr(AsyncClient, "transfer", transfer)
-        await transfer(*arguments, **options)
-        sent.set()
-        await asyncio.Event().wait()
+    async def interrupted(*arguments, **options):
+        answer = await transfer(*arguments, **options)
+        if not answer.poss_dup:
+            raise UnavailableError(Fault("UNAVAILABLE", "NOT_REACHED", "interrupted"))
+        return answer
 
-    sent = asyncio.Event()
-    monkeypatch.setattr("exchange.services.clearing.succession.commands.LEGS_MAX", 8)
-    monkeypatch.setattr(AsyncClient, "transfer", crash)
-    await desk.call("DeclareDefault", **BOB)
-    await sent.wait()
-    await desk.venue.restart("clearing")
-    await desk.idle()
-    assert lines(await on_shards(desk, "mm1", "ann"), "cash in_perpetuals") == ["350 300"]
+    monkeypatch.setattr("exchange.services.clearing.succession.commands.LEGS_MAX", legs_max)
+    monkeypatch.setattr(AsyncClient, "transfer", interrupted)
+
+
+@slow
+@pytest.mark.parametrize("modes", ["isolated isolated isolated", "cross cross isolated"])
+async def test_a_crash_between_the_transfers_of_a_large_customer_doubles_no_margin(
+    desk, monkeypatch, modes
+):
+    await account(desk, "ann", "50", independent=True)
+    await desk.admin.adjust_position("bob", "ann", "ABC", 1, price="20", reason="delivery")
+    await three_perpetuals(desk, "ann", modes)
+    pools = await desk.admin.perpetual_account("ann", member="bob")
+    interrupt_transfers(monkeypatch, 9)
+    await desk.do("DeclareDefault", **BOB)
+    assert lines(await on_shards(desk, "mm1", "ann"), "cash in_perpetuals") == ["450 400"]
+    ported = await desk.admin.perpetual_account("ann", member="mm1")
+    assert (ported.wallets, ported.positions) == (pools.wallets, pools.positions)
+
+
+@slow
+async def test_a_crash_in_the_close_out_leaves_no_position_without_margin(desk, monkeypatch):
+    await three_perpetuals(desk, "bob", "cross cross isolated")
+    await desk.cash("mm1", "500")
+    interrupt_transfers(monkeypatch, 4)
+    await desk.do("DeclareDefault", **BOB)
+    assert lines(await on_shards(desk, "mm1"), "cash in_perpetuals") == ["500 301"]
+    assert await desk.balances("bob") == {"USD": "410"}
 
 
 @slow
