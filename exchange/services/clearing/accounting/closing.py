@@ -17,6 +17,7 @@ from exchange.services.clearing.books.general_ledger import VALUATION, Amounts
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.books.tables import CLOSINGS
+from exchange.services.clearing.defaults import insured_losses
 
 
 class Closing(NamedTuple):
@@ -102,6 +103,7 @@ def end_day(books: Books) -> None:
         parts = (sorted((*k, x) for k, x in y.items()) for y in (general.balances, general.earned))
         books.history.add(CLOSINGS, books.head.date, json_text(StoredClosing(*parts)))
     general.end_day()
+    insured_losses.end_day(books)
     if general.reversed:
         held = books.totals(list(general.reversed)).items()
         owing = {key for (key, unit), x in held if x < 0 and not unit.startswith("#")}

@@ -7,6 +7,7 @@ from exchange.model.money.perpetual import MarginMoved, PaymentCause
 from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
 from exchange.services.clearing.amounts import value_at
 from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.defaults import insured_losses
 
 PAYMENTS = {cause.value: cause.name.lower().replace("_", " ") for cause in PaymentCause}
 """The journal kind of each cause."""
@@ -18,6 +19,7 @@ class MarginPools:
     def __init__(self, books: Books) -> None:
         self._books = books
         self._is_funds_turn = False
+        self._pool_owner = 0
 
     def follow(self, event: Event) -> None:
         """Apply an event that has the books' ids."""
@@ -30,6 +32,9 @@ class MarginPools:
                 books.count_perpetual(event.account_id, key, cost, 0)
             case VariationSettled() if self._is_funds_turn:  # the fund is ordinary cash
                 self._is_funds_turn = False
+                if event.cause == PaymentCause.INSURANCE:
+                    insured_losses.note(books, self._pool_owner, event)
             case VariationSettled(instrument_id=key, amount=amount):
+                self._pool_owner = event.account_id
                 self._is_funds_turn = event.cause not in {0, PaymentCause.FUNDING}
                 books.count_perpetual(event.account_id, key, 0 if event.cause else amount, amount)

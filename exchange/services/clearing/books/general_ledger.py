@@ -62,6 +62,7 @@ class GeneralLedger:
         reversed: the accounts that have had a deposit reversed, until a day ends without debt.
         losses: what staff have moved to `house:other`, by custody account and asset.
         funds: the insurance account of each perpetual.
+        insured: the deficits that a default would reclaim, by account, fund and asset.
         declared: the accounts that staff have declared the venue's own.
     """
 
@@ -77,6 +78,7 @@ class GeneralLedger:
         self.reversed = Stored(db, "ledger_reversed", int, int)
         self.losses = Stored(db, "ledger_loss", tuple[str, str], int)
         self.funds = Stored(db, "ledger_fund", int, int)
+        self.insured = Stored(db, "ledger_insured", tuple[int, int, str], int)
         self.declared = Stored(db, "ledger_declared", int, int)
         self._insuring = set(self.funds.values())
         self._entry: Amounts | None = None

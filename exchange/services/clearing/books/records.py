@@ -226,11 +226,15 @@ class Cover(msgspec.Struct):
 
 
 class Claim(msgspec.Struct):
-    """What a layer of the waterfall has paid and not got back, by member; 0 is the house."""
+    """What a layer of the waterfall has paid and not got back, by member; 0 is the house.
+
+    `account` is that of an insurance fund, and 0 for the other layers.
+    """
 
     layer: str
     currency: str
     amounts: dict[int, int]
+    account: int = 0
 
 
 class DefaultCase(msgspec.Struct):
@@ -242,7 +246,7 @@ class DefaultCase(msgspec.Struct):
         with_investor: the accounts that had one then, independent or not.
         opened: the new account of each customer that has yet to move.
         unvalued: the new accounts of each customer whose deficit is still to be found.
-        claims: what the defaulter owes, oldest first.
+        claims: what the defaulter owes. The last is repaid first.
         is_recovery: the next run of the waterfall only uses money that has come in since.
         is_settled: it owes nothing, so its money is its own again.
         awaits_refunds: others are charged once its withdrawals have been taken back.

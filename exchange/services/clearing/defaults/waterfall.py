@@ -9,7 +9,7 @@ from typing import NamedTuple
 from exchange.services.clearing.amounts import apportion
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Claim, Cover, House, Leg
-from exchange.services.clearing.defaults import porting
+from exchange.services.clearing.defaults import insured_losses, porting
 from exchange.services.clearing.defaults.parties import holdings, house_accounts, name_of
 from exchange.services.clearing.defaults.prices import Prices
 
@@ -53,6 +53,26 @@ class Waterfall:
             self._pool_debts(unit)
             self._collect(unit, self._claimed(unit))
             self._repay(unit)
+        self._convert_all()
+        if not self.missing:
+            self._repay_insurance()
+
+    def _repay_insurance(self) -> None:
+        """A fund gets only what the defaulter has left, so nobody else pays for its claim."""
+        claims = insured_losses.take_claims(self._books, self._accounts)
+        if not claims:
+            return
+        self._case.claims = claims + self._case.claims
+        for claim in claims:
+            fund = name_of(self._books.market, claim.account)
+            self._note(claim.layer, fund, claim.currency, sum(claim.amounts.values()))
+        for unit in sorted({claim.currency for claim in claims}):
+            self._units.add(unit)
+            self._collect(unit, self._claimed(unit))
+            self._repay(unit)
+        self._convert_all()
+
+    def _convert_all(self) -> None:
         for debt in sorted(self._units):
             for asset in sorted(self._units - {debt}):
                 self._convert(asset, debt)
@@ -171,7 +191,7 @@ class Waterfall:
         layer = claim.layer if sign > 0 else f"{claim.layer} repaid"
         house = {CAPITAL: House.CAPITAL, FUND: House.DEFAULT_FUND}.get(claim.layer)
         for key, amount in parts.items():
-            sources[house or market.accounts_of[key][0]] += sign * amount
+            sources[house or claim.account or market.accounts_of[key][0]] += sign * amount
             if claim.layer == FUND:
                 self._cover(key, claim.currency).default_fund -= sign * amount
             self._note(layer, market.members.get(key, ""), claim.currency, amount)

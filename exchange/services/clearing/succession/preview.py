@@ -75,14 +75,13 @@ async def preview(
             parties.note_investors(copy, defaulter, invested)
         trial = _Trial(copy, defaulter, shards)
         answer = trial.describe()
-        if own := set(invested).intersection(parties.house_accounts(copy, defaulter)):
-            names = some_of([parties.name_of(market, key) for key in own])
-            answer.notes.append(f"despite an investor, {names} counts as the member's own")
         if down:
             answer.notes.append(f"the loss is unknown and the close-out waits, as {down}")
             answer.shortfall = "" if request else down
         else:
             trial.run()
+        if defaulter not in books.default_cases:
+            answer.shortfall = _unclear_owner(copy, defaulter, invested) or answer.shortfall
         answer.summary = _summary(answer, member, firm)
         return answer
 
@@ -92,6 +91,19 @@ async def preview(
 def outages(keeper: Bookkeeper) -> str:
     """The shards that hold up every default; "" if all are up."""
     return some_of([f"shard {one.name} is down" for one in keeper.ctx.shards if one.is_down])
+
+
+def _unclear_owner(books: Books, member: int, invested: list[int]) -> str:
+    """Why a default must not start: it would sell what may be an investor's. "" if it would not."""
+    shared = set(invested).intersection(parties.house_accounts(books, member))
+    if not shared:
+        return ""
+    names = some_of([parties.name_of(books.market, key) for key in shared])
+    return (
+        f"{names} has an investor, but would be closed out as the member's own; transfer what is "
+        "the investor's to another account, and attach the investor there with "
+        "`exctl user set-role`, or make that user a trader. Use a kill switch meanwhile"
+    )
 
 
 def _accounts(name: str, request: pb.ClearingDefault | None, books: Books) -> tuple[int, list[int]]:

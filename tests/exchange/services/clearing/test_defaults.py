@@ -12,14 +12,14 @@ from exchange.client.clearing_calls import Clearing
 from exchange.client.errors import Fault, UnavailableError, ignoring
 from exchange.client.messages import AccountLimits
 from exchange.model.store.namespaces import CLEARING_REQUESTS, OWN_ACCOUNTS, SUB_ACCOUNTS
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_11, RULES_12
 from exchange.node.market.active_rules import ActiveRules
 from exchange.services.clearing.succession.commands import DefaultCommands
 from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.exchange.services.clearing.test_operator_guards import run
 from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.exchange.services.clearing.test_risk import post
-from tests.exchange.services.perpetuals.rig import fund, list_perpetual
+from tests.exchange.services.perpetuals.rig import closed, fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index
 from tests.service_rig import venue
 from tests.shard_rig import sharded
@@ -229,6 +229,49 @@ async def test_perpetuals_go_to_the_successor_and_their_margin_to_the_waterfall(
     held = (await desk.admin.perpetual_account(member="mm1")).positions
     assert lines(held, "qty entry_price") == ["10 80"]
     assert lines(await on_shards(desk, "mm1"), "cash in_perpetuals") == ["100 100"]
+
+
+async def insured_loss(desk):
+    """The fund, mm2, pays 30 for Bob's liquidation."""
+    await list_perpetual(desk.admin)
+    await desk.cash("mm2", "1000")
+    await fund(desk.admin, "bob", "100")
+    await fund(desk.admin, "alice", "1000")
+    await desk.trade(f"bob alice 10 {PERP} 100")
+    await desk.client("alice").submit_order(PERP, "buy", 10, "87")
+    await set_index(desk.admin, "87")
+    await closed(desk.admin, "bob")
+    assert await desk.balances("mm2") == {"USD": "970"}
+
+
+@slow
+async def test_the_defaulter_repays_the_insurance_fund_and_nobody_else_does(desk):
+    await insured_loss(desk)
+    await post(desk, "", "500", "capital")
+    await account(desk, "second", "20")
+    assert await shares(desk, **BOB) == [
+        "insurance fund mm2/mm2 30 USD",
+        "defaulter's cash bob/second 20 USD",
+        "insurance fund repaid mm2 20 USD",
+    ]
+    await desk.do("DeclareDefault", **BOB)
+    assert await debts(desk) == ["insurance fund mm2 10 USD"]
+    await desk.cash("bob", "15")
+    assert await debts(desk) == []
+    assert await desk.balances("mm2") == {"USD": "1000"}
+    await assert_rebuilds(desk)
+
+
+@slow
+@pytest.mark.parametrize(("rules", "day"), [(RULES_11, 9), (RULES_12, 10)])
+async def test_an_insured_loss_of_older_rules_or_days_stays_with_the_fund(
+    tmp_path, monkeypatch, rules, day
+):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: rules)
+    async with open_desk(tmp_path, edition=None) as desk:
+        await insured_loss(desk)
+        await desk.go(january(day, 16))
+        assert await shares(desk, **BOB) == []
 
 
 @slow
@@ -534,7 +577,9 @@ async def test_an_investor_makes_a_customer_also_of_an_account_that_is_not_indep
         await desk.admin.set_independent("bob", "ann", independent=False)
         found = await desk.call("PreviewDefault", **BOB)
         assert found.customers == {"ann": "ann"}
-        assert "bob/bob counts as the member's own" in found.summary
+        assert "bob/bob has an investor" in found.shortfall
+        await desk.refused("not stopped, as bob/bob has an investor", "DeclareDefault", **BOB)
+        await desk.admin.update_user("bob1", role="trader", member="bob")
         await desk.do("DeclareDefault", **BOB)
         assert await desk.balances("mm1", account="ann") == {"ABC": "5", "USD": "500"}
         assert await desk.lots("mm1", account="ann") == ["ABC 5 100"]

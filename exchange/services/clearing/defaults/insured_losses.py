@@ -1,0 +1,36 @@
+"""What insurance funds have paid for a member's margin pools, which it owes if it defaults."""
+
+from __future__ import annotations
+
+from exchange.model.money.risk_event import VariationSettled
+from exchange.model.versions.rules_version import RULES_12
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.records import Claim
+
+INSURANCE = "insurance fund"
+
+
+def note(books: Books, account: int, debit: VariationSettled) -> None:
+    """Apply a fund's `debit` for the deficit of an account's pool."""
+    shard = books.market.traded_on.get(debit.instrument_id, 0)
+    if books.engine_rules.get(shard, 0) >= RULES_12 and account != debit.account_id:
+        books.general.insured.add((account, debit.account_id, debit.currency), -debit.amount)
+
+
+def end_day(books: Books) -> None:
+    """The day's losses become the funds' own, except those of members in default."""
+    liable = {key for case in books.default_cases.values() for key in case.accounts}
+    insured = books.general.insured
+    insured.drop(*[key for key in insured if key[0] not in liable])
+
+
+def take_claims(books: Books, accounts: list[int]) -> list[Claim]:
+    """Turn the losses of a defaulter's own accounts into claims of the funds."""
+    insured, claims = books.general.insured, []
+    for key, amount in sorted(insured.items()):
+        account, fund, currency = key
+        if account in accounts:
+            owner = books.market.accounts[fund].member_id
+            claims.append(Claim(INSURANCE, currency, {owner: amount}, fund))
+            insured.drop(key)
+    return claims
