@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from exchange.engine.port import Engine
 from exchange.feeds.refdata.directory_parts import Part, split
 from exchange.feeds.refdata.instrument_versions import InstrumentVersions
-from exchange.feeds.refdata.records import Record, Records
+from exchange.feeds.refdata.records import Record, Records, UnreadableRecord
 from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, ShardMap
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import Kinds, kinds_of
@@ -185,6 +185,8 @@ class Directory:
                         self.shards.note(seq, record.namespace, record.key)
                     elif record.namespace == SELF:
                         self.shards.reload()
+                    elif record.namespace == FORMER_TERMS:
+                        self.versions.add_record(self.records, record.key)
                 case _:
                     self.shards.note(seq, RISK)
 
@@ -237,13 +239,19 @@ class Directory:
 
         Instrument 0 stands for any: a former symbol is unknown without its record.
         """
+        for last_seq, why in self.lost_terms(instrument_id).items():
+            if seq <= last_seq:
+                raise UnreadableRecord(why)
 
-        def ends_later(key: str) -> bool:
+    def lost_terms(self, instrument_id: int) -> dict[int, str]:
+        """Why former terms cannot be read, by their last event. Instrument 0 stands for any."""
+        lost = {}
+        for (namespace, key), why in self.records.unreadable.items():
             number, _, end = key.partition(".")
             is_its = not instrument_id or number == str(instrument_id)
-            return is_its and end.isdecimal() and seq <= int(end)
-
-        self.records.require(FORMER_TERMS, ends_later)
+            if namespace == FORMER_TERMS and is_its and end.isdecimal():
+                lost[min(int(end), self.records.version(namespace, key))] = why
+        return lost
 
     def named_at(self, symbol: str, seq: int) -> Instrument | None:
         """As `instrument_at`, for the instrument that has a symbol or else had it last."""

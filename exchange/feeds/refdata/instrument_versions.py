@@ -4,12 +4,21 @@ from __future__ import annotations
 
 from bisect import bisect_right, insort
 from operator import itemgetter
+from typing import Annotated
+
+import msgspec
 
 from exchange.feeds.refdata.records import Records
 from exchange.model.market.instrument import Instrument
 from exchange.model.store.namespaces import FORMER_TERMS as NAMESPACE
 
 _until = itemgetter(0)
+
+
+class _Repair(msgspec.Struct):
+    """Terms end where their record is written, so a rewritten record states its first version."""
+
+    until_seq: Annotated[int, msgspec.Meta(ge=0)] = 0
 
 
 class InstrumentVersions:
@@ -28,8 +37,14 @@ class InstrumentVersions:
         """Replace the contents."""
         self._versions, self._by_symbol, self.changed_seq = {}, {}, 0
         for key, record in sorted(records.items(NAMESPACE), key=lambda one: one[1].version):
-            if former := records.decoded(NAMESPACE, key, Instrument):
-                self.add(record.version, former)
+            self.add_record(records, key, record.version)
+
+    def add_record(self, records: Records, key: str, written_seq: int = 0) -> None:
+        """Keep a record's version. Without `written_seq`, only that of a repaired record."""
+        former = records.decoded(NAMESPACE, key, Instrument)
+        repair = records.decoded(NAMESPACE, key, _Repair) if former else None
+        if former and repair and (until_seq := repair.until_seq or written_seq):
+            self.add(min(until_seq, records.version(NAMESPACE, key)), former)
 
     def add(self, until_seq: int, former: Instrument) -> None:
         """Keep the version that was in force before an event."""

@@ -24,7 +24,10 @@ _VERSION_BYTES = 8
 """Version and value share one object: fewer cache misses, and no work for the garbage collector."""
 
 _FIX = "`exctl record put` replaces a record, and `exctl record delete` removes it"
-_TERMS_FIX = "After `exctl record delete`, earlier events show the next symbol and decimals"
+_TERMS_FIX = (
+    "Copy it from a backup: see docs/back-office/former-terms.md. After `exctl record delete`, "
+    "earlier events show the next symbol and decimals"
+)
 _FORK_FIX = (
     "Without it, readers never learn of lost events. Copy the fork from the event whose seq is the "
     "key, or from a backup, with `exctl record put`: see docs/internals/formats.md"

@@ -73,7 +73,7 @@ class Stream:
     def __init__(self, core: Core, reports: Reports, login: Login, config: OuchConfig) -> None:
         self._core, self._reports = core, reports
         self._key = f"{reports.port.member_id}/{reports.port.prefix}"
-        self.is_live = False
+        self.is_live, self._wanted = False, login.sequence
         self._saved_index, self._saved_at = core.applied_index, time.monotonic()
         day, now = core.statistics.trading_day, core.last_seq + 1
         gone = Session("", 0, [])  # an unreadable session cannot be resumed, only replaced
@@ -126,6 +126,8 @@ class Stream:
         for seq in starts:
             batch = self._core.feeds.history.batch_at(seq)
             packets = self._reports.packets(batch)
+            if packets and 0 < self._wanted < self.number + len(packets):  # else only counted
+                self._core.directory.require_terms(0, batch.head.first_seq)
             self.number, self._seq = self.number + len(packets), batch.head.last_seq + 1
             yield packets
 

@@ -115,9 +115,9 @@ HISTORIES = _add("history", "node", CLOSED)
 streams from before it are refused, retention waits for consumers from before it, `cluster.given_up`
 starts no history, and no service process starts. Never delete it."""
 FORMER_TERMS = _add("instrument.former", "node", SKIPPED)
-"""If unreadable, earlier trades are refused in lists, streams and FIX trade capture, and so are
-ledger entries. Order reports show the next terms. A Kafka sink with earlier events to send stops:
-rebuild it. Then delete the record: a rewrite would extend the terms to the time of the rewrite."""
+"""If unreadable, earlier trades, order reports, finished orders and ledger entries are refused,
+until it is [repaired](../back-office/former-terms.md#repairing-a-record). A Kafka sink with earlier
+events to send stops."""
 OUCH_SESSIONS = _add("ouch.session", "node", CLOSED, DISK_FULL_PUT)
 """If unreadable, the session cannot be resumed. Log in to a new one."""
 SESSION_SCOPES = _add("fix.scope", "fix", OPAQUE, DISK_FULL_PUT)

@@ -18,8 +18,12 @@ Encode = Callable[[Excerpt, Directory], bytes]
 
 
 def with_former_terms(row: Row, directory: Directory, seq: int) -> Row:
-    """The same message, with `former_terms` if they differed at its event."""
-    if seq < directory.versions.changed_seq and (now := directory.instrument_by_symbol(row.symbol)):
+    """The same message, with `former_terms` if they differed at its event.
+
+    Raises UnreadableRecord if those terms are lost.
+    """
+    if _may_differ(directory, seq) and (now := directory.instrument_by_symbol(row.symbol)):
+        directory.require_terms(now.instrument_id, seq)
         former = directory.versions.at(now.instrument_id, seq)
         if former and (terms := _message(former)) != _message(now):
             row.former_terms.CopyFrom(terms)
@@ -32,10 +36,8 @@ def marking(
     """A stream's encoder, with the marks. Only events before the last change cost extra."""
 
     def marked(excerpt: Excerpt, directory: Directory) -> bytes:
-        if response is SubscribeTradesResponse:  # refusing reports would end trading sessions
-            directory.require_terms(excerpt.owner_id, excerpt.first_seq)
         raw = encode(excerpt, directory)
-        if excerpt.first_seq >= directory.versions.changed_seq:
+        if not _may_differ(directory, excerpt.first_seq):
             return raw
         part = response.FromString(raw)
         if isinstance(part, SubscribeTradesResponse):
@@ -47,6 +49,12 @@ def marking(
         return part.SerializeToString()
 
     return marked
+
+
+def _may_differ(directory: Directory, seq: int) -> bool:
+    if directory.records.unreadable and seq <= max(directory.lost_terms(0), default=0):
+        return True
+    return seq < directory.versions.changed_seq
 
 
 def _message(terms: Instrument) -> FormerTerms:

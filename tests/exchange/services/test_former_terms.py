@@ -152,7 +152,23 @@ async def test_the_terms_outlive_pruning(tmp_path):
         assert directory.named_at("OLD", v.node.core.last_seq).symbol == "NEW"
 
 
-async def test_fix_reports_that_are_sent_late(tmp_path):
+async def lose_terms(v):
+    """Returns the records as a backup has them."""
+    records = await v.admin.list_records("instrument.former")
+    for record in records:
+        await v.admin.put_record(record.namespace, record.key, b"?")
+    await v.restart_node()
+    return records
+
+
+async def repair_terms(v, records):
+    for record in records:
+        value = json.loads(record.value) | {"until_seq": record.version}
+        await v.admin.put_record(record.namespace, record.key, json.dumps(value).encode())
+
+
+@pytest.mark.parametrize("is_damaged", [False, pytest.param(True, marks=pytest.mark.slow)])
+async def test_fix_reports_that_are_sent_late(tmp_path, is_damaged):
     config = {"fix": {"listen": f"127.0.0.1:{free_port()}"}}
     async with venue(tmp_path, "fix", secure=True, config=config) as v:
         await listed(v)
@@ -162,8 +178,14 @@ async def test_fix_reports_that_are_sent_late(tmp_path):
         await v.client("bob").submit_order("OLD", "sell", 500, "100")
         await trade(v, "bob", "alice")
         await change_terms(v)
+        records = await lose_terms(v) if is_damaged else []
         await v.restart("fix")
         await eventually(lambda: v.context("fix").directory.instrument_by_symbol("NEW"))
+        if is_damaged:
+            await fix.logon()
+            assert "instrument.former" in await fix.ended()
+            await repair_terms(v, records)
+            await v.caught_up()
         await fix.logon()
         await fix.expect("150=F|11=a|55=OLD|32=500|38=500|14=500")
         await fix.ask("35=D|55=NEW|54=1|40=2|38=0.5|44=100|11=b", "150=0|55=NEW|38=0.5")
@@ -177,6 +199,14 @@ async def test_an_ouch_replay_repeats_the_former_symbol(tmp_path):
         start_of_day = await first.next()
         accepted = await first.ask(enter("a", "B", 100))
         await v.admin.rename_instrument("ABC", "NEW")
+        records = await lose_terms(v)
+        refused = await Ouch.connect(
+            await ouch_endpoint(v.admin), "alice", session=first.session, sequence=1
+        )
+        v.cleanup.callback(refused.close)
+        with pytest.raises(ConnectionAbortedError, match=r"instrument\.former"):
+            await refused.take(2)
+        await repair_terms(v, records)
         await v.restart_node()
         again = await Ouch.connect(
             await ouch_endpoint(v.admin), "alice", session=first.session, sequence=1

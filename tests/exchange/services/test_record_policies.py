@@ -260,10 +260,12 @@ async def test_earlier_trades_need_their_terms(tmp_path, problem, value):
             assert f"instrument.former '{key}' {problem}" in await exctl(v, *command, code=1)
         assert problem in await eventually(lambda: node_alarm(v))
         assert await refusal(first_of(v.admin.trades("NEW", 1))) == UNREADABLE
-        assert await first_of(v.client("alice").executions(1))
+        assert await refusal(first_of(v.client("alice").executions(1))) == UNREADABLE
+        assert await refusal(v.client("alice").list_orders()) == UNREADABLE
         seq = v.node.core.last_seq
         await trade(v, "alice", "bob", "NEW", "1")
         assert await first_of(v.admin.trades("NEW", seq))
+        assert await first_of(v.client("alice").executions(seq))
         await exctl(v, "trades", "ABC")
 
         await exctl(v, "record", "delete", "instrument.former", key, "--yes")

@@ -10,6 +10,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Order
 from exchange.engine.port import OrderView, PositionView
 from exchange.errors import ClientFault, invalid
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.gateway.services.orders.order_scan import (
     SLICE,
     Scope,
@@ -162,6 +163,9 @@ class OrderQueries:
 
     def _as_entered(self, order: Order, view: OrderView) -> Order:
         directory, seq = self._core.directory, 0
+        for last_seq, why in directory.lost_terms(view.order.instrument_id).items():
+            if view.entry_ts_ns <= self._core.feeds.retired.time_of(last_seq):
+                raise UnreadableRecord(why)
         for until_seq, _ in reversed(directory.versions.since(view.order.instrument_id, 0)):
             if self._core.feeds.retired.time_of(until_seq) <= view.entry_ts_ns:
                 break
