@@ -1,6 +1,6 @@
 """Turns the archived log back into events, in a low-priority process beside the node.
 
-    python -m exchange.node.archive_replay DIRECTORY URL ENDPOINT REGION REQUEST
+    python -m exchange.node.archive_replay DIRECTORY URL ENDPOINT REGION REQUEST [ENGINE]
 
 The archive holds commands and no state, so a replay starts at the first entry. Segments are chosen
 by following the digest chain back from the log, which leaves out those of a lost history.
@@ -46,9 +46,10 @@ _REFUSALS = {3: "HISTORY_DIVERGED", 4: "SEQ_NOT_AVAILABLE"}
 
 
 class ArchiveReplays:
-    """Starts the replays of one node."""
+    """Starts the replays of one node, on its own engine: under old rules the two can differ."""
 
-    def __init__(self, data_dir: Path, retention: RetentionConfig) -> None:
+    def __init__(self, data_dir: Path, retention: RetentionConfig, engine: str = AUTO) -> None:
+        self._engine = engine
         remote = retention.archive_url, retention.archive_endpoint, retention.archive_region
         self._command = [sys.executable, "-P", "-m", __name__, str(data_dir), *remote]
         self._turns = asyncio.Semaphore(REPLAYS_MAX)
@@ -78,7 +79,7 @@ class ArchiveReplays:
         self, request: pb.SubscribeEventsRequest, errors: IO[bytes]
     ) -> subprocess.Popen[bytes]:
         return subprocess.Popen(  # noqa: S603 - our own interpreter and module
-            [*self._command, request.SerializeToString().hex()],
+            [*self._command, request.SerializeToString().hex(), self._engine],
             env=child_environment(),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -200,7 +201,9 @@ class _Archive:
             yield from (one for one in self._listings[number] if one.first <= index <= one.last)
 
 
-def _batches(data: Path, url: str, endpoint: str, region: str) -> Iterator[EventBatch]:
+def _batches(
+    data: Path, url: str, endpoint: str, region: str, engine_name: str = AUTO
+) -> Iterator[EventBatch]:
     env = open_environment(environment_paths(data)[0], LOG_DATABASES, readonly=True)
     try:
         journal = LmdbJournal(env)
@@ -214,7 +217,7 @@ def _batches(data: Path, url: str, endpoint: str, region: str) -> Iterator[Event
         places.append(partial(_remote_sources, location, cipher))
         # Before a restore the cluster had other ids. The chain's digests pick its own segments.
         places.append(partial(_remote_sources, (url, endpoint, region), cipher))
-    engine = build_engine(AUTO)
+    engine = build_engine(engine_name)
     for index, entry in _Archive(places, gaps(archive_path(data))).entries(1, last, digest):
         batch = EventBatch(engine.apply(entry))
         if batch.head.status != BatchStatus.APPLIED:
@@ -250,11 +253,11 @@ def _pages(
 
 
 def _main(arguments: Sequence[str]) -> int:
-    data, url, endpoint, region, asked = arguments
+    data, url, endpoint, region, asked, *engine = arguments
     request = pb.SubscribeEventsRequest.FromString(bytes.fromhex(asked))
     lower_priority()
     try:
-        for page in _pages(_batches(Path(data), url, endpoint, region), request):
+        for page in _pages(_batches(Path(data), url, endpoint, region, *engine), request):
             frame = page.SerializeToString()
             sys.stdout.buffer.write(len(frame).to_bytes(_LENGTH_BYTES) + frame)
             sys.stdout.buffer.flush()

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final, NamedTuple, TypeVar
 
-from exchange.engine.build import AUTO, build_engine
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import AccountChanged
@@ -32,7 +31,8 @@ from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_moves import Debit, Move, Step, Total
 from exchange.model.store.shards import HOME_KEY, SELF_KEY, Placement
 from exchange.model.versions.stored_format import decode_stored
-from exchange.node.backup.layout import SNAPSHOTS, Backup, BackupError
+from exchange.node.backup.layout import Backup, BackupError
+from exchange.node.backup.replay_engine import replay_engine
 from exchange.node.backup.restore import earliest_index
 
 T = TypeVar("T")
@@ -58,10 +58,8 @@ class Timeline:
 
     def __init__(self, backup: Backup, floor: int, last: int) -> None:
         floor = max(min(floor, last), earliest_index(backup))
-        engine = build_engine(AUTO)
-        if bases := [info.log_index for info in backup.snapshots if info.log_index <= floor]:
-            _, *chunks = backup.records(f"{SNAPSHOTS}/{max(bases)}")
-            engine.restore(b"".join(chunks))
+        bases = [info.log_index for info in backup.snapshots if info.log_index <= floor]
+        engine = replay_engine(backup, max(bases, default=0), last)
         self.records = {
             name: {row.key: row.value for row in engine.records(name, "", 0)}
             for name in _NAMESPACES

@@ -7,18 +7,19 @@ recovered here exactly as a node would recover it, which proves that it starts.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple, TypeVar
 
 import msgspec
 
-from exchange.engine.build import AUTO, build_engine
+from exchange.engine.build import AUTO, BUILT_ENGINES, build_engine
+from exchange.engine.port import Engine
 from exchange.feeds.index.history import History
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.packed_batch import unpack
 from exchange.model.wire.codec import decode_entry_head
 from exchange.node.backup.layout import SNAPSHOTS, Backup, BackupError
+from exchange.node.backup.replay_engine import replay_engine
 from exchange.node.data.forking import halt_fact
 from exchange.node.data.node_identity import PROMISED_KEY
 from exchange.node.market.engine_recovery import recover_engine
@@ -102,9 +103,24 @@ def restore_node(
             rows = (row for row in backup.events() if row.log_index <= last)
             for group in _groups(rows, lambda row: len(row.payload)):
                 history.replayed([EventBatch(unpack(row.payload)) for row in group])
-        engine, _ = recover_engine(AUTO, data, history, last)
+        name = replay_engine(backup, max(snapshots, default=0), last).name
+        engine, _ = recover_engine(name, data, history, last)
+        if name != BUILT_ENGINES[-1]:
+            _write_snapshot(data, engine)
         seq, digest = engine.next_event_seq - 1, engine.digest().hex()
         return Restored(last, seq, engine.now_ns, digest, engine.rules_version)
+
+
+def _write_snapshot(data: DataDirectory, engine: Engine) -> None:
+    """Spare the node a replay, in which its own engine might differ."""
+    data.snapshots.write(
+        log_index=engine.applied_index,
+        chain_digest=data.journal.chain_digest(engine.applied_index),
+        state_digest=engine.digest(),
+        next_event_seq=engine.next_event_seq,
+        payload=engine.snapshot(),
+        engine=engine.name,
+    )
 
 
 def _load_perpetuals(data: DataDirectory, history: History[EventBatchRecord], last: int) -> None:
@@ -120,12 +136,12 @@ def _entry_of(backup: Backup, seq: int) -> int:
     for batch in backup.events():
         if batch.first_seq <= seq <= batch.last_seq:
             return batch.log_index
-    engine = build_engine(AUTO)
-    if earlier := [info.log_index for info in backup.snapshots if info.next_event_seq <= seq]:
-        engine.restore(b"".join(islice(backup.records(f"{SNAPSHOTS}/{max(earlier)}"), 1, None)))
+    earlier = [info.log_index for info in backup.snapshots if info.next_event_seq <= seq]
+    base = max(earlier, default=0)
     why = "the backup begins after it"
     has_start = bool(earlier) or earliest_index(backup) == 1
-    if has_start and backup.oldest_index <= engine.applied_index + 1:
+    if has_start and backup.oldest_index <= base + 1:
+        engine = replay_engine(backup, base, backup.manifest.last_index)
         for index, entry, _ in backup.entries(engine.applied_index + 1, backup.manifest.last_index):
             count = EventBatch(engine.apply(entry)).head.event_count
             if engine.next_event_seq - count <= seq < engine.next_event_seq:

@@ -255,7 +255,7 @@ class MarketHost:
             self.config,
             cluster=self._around.cluster,
             credentials=self._credentials,
-            replay=ArchiveReplays(self._data.path, self.config.retention).pages,
+            replay=ArchiveReplays(self._data.path, self.config.retention, self.config.engine).pages,
         )
         await self._show()
         self._server.look_at_files(self.alarms.set)
