@@ -145,6 +145,8 @@ CLEARING_REQUESTS = _add("clearing.request", "clearing", SKIPPED)
 """The last request of each type. An unreadable one also leaves a notice with its seq."""
 CLEARING_RULES = _add("clearing.engine", "clearing", SKIPPED)
 """Each shard's rules version. No event says under which one a market started."""
+CLEARING_ORDER = _add("clearing.merge_order", "clearing", SKIPPED)
+"""Under `SHARD.SEQ`: the log time at which a shard's events were booked after its outage."""
 EX_DATES = _add("clearing.ex_date", "clearing", SKIPPED)
 """By instrument id: the time in nanoseconds from which the engine holds it for an ex-date."""
 CLEARING_PROGRESS = _add("clearing.progress", "clearing", CLOSED)

@@ -18,7 +18,7 @@ from exchange.client import SeqNotAvailableError
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, NotServing, OperatorFault, invalid
 from exchange.model.batches.batch import EventBatch
-from exchange.model.store.namespaces import CLEARING_REQUESTS, CLEARING_RULES
+from exchange.model.store.namespaces import CLEARING_ORDER, CLEARING_REQUESTS, CLEARING_RULES
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.services.clearing import requests
 from exchange.services.clearing.accounting.opening import open_ledger
@@ -27,6 +27,7 @@ from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.fold import KINDS, fold
 from exchange.services.runtime import Context, Position, Shard
+from exchange.services.runtime.folding.merge_order import MergeOrder
 from exchange.services.runtime.folding.merged_events import merged_events
 from exchange.services.runtime.shard import LONG_PAGE_MS
 from exchange.services.runtime.state.store import Store
@@ -41,6 +42,8 @@ MERGED_LINGER_MS = 100
 """A merge waits for the next page of every shard, even in a hurry."""
 
 IDLE_SAVE_S = 30
+_BOOKED_NS = "booked_ns"
+"""The store's mark for the latest log time of any shard that the books have applied."""
 
 
 class Bookkeeper:
@@ -59,6 +62,8 @@ class Bookkeeper:
         self._saved_at = time.monotonic()
         self._booked_before = dict(books.booked_before)
         self._required = dict(books.booked_before)
+        read_ns = max(position.ts_ns for position in self.positions.values())
+        self._booked_ns = min(store.marks.get(_BOOKED_NS, 0), read_ns)  # a rebuild keeps marks
         self._ledger_head = books.general.head
         ctx.records.watch(CLEARING_REQUESTS, decode=requests.decode_request)
         ctx.records.watch(CLEARING_RULES, int)
@@ -216,7 +221,12 @@ class Bookkeeper:
 
     async def _receive(self) -> None:
         linger_ms = min(LINGER_MS, MERGED_LINGER_MS) if self.ctx.is_sharded else LINGER_MS
-        pages = merged_events(self.ctx.shards, self.positions, KINDS, linger_ms, self._required)
+        order = None
+        if self.ctx.is_sharded:
+            await self.ctx.home.sync()
+            order = MergeOrder(self.ctx, CLEARING_ORDER, self._booked_ns)
+        shards = self.ctx.shards
+        pages = merged_events(shards, self.positions, KINDS, linger_ms, self._required, order=order)
         async for page in pages:
             self._backlog += page.batches
             self._backlog_bytes += sum(len(batch.raw) for _, batch in page.batches)
@@ -258,6 +268,10 @@ class Bookkeeper:
         def change(books: Books) -> None:
             for (shard, books.is_replaying), run in groupby(due, origin):
                 fold(books, list(map(itemgetter(1), run)), shard)
+            if self.ctx.is_sharded:
+                times = (batch.head.ts_ns for _, batch in due)
+                self._booked_ns = max([self._booked_ns, *times])
+                self.store.save_mark(books.history.db, _BOOKED_NS, self._booked_ns)
 
         if due or time.monotonic() - self._saved_at > IDLE_SAVE_S:
             await self._write(change, goal)

@@ -1,7 +1,8 @@
 """Keeps rebuilt books from repeating a payment that the former books made later.
 
-A shard's events are booked late after its outage, but a rebuild books them at their own time. It
-then queues payments that the log has under another date, or as part of a larger one.
+A shard's events are booked late after its outage. Up to release 0.4 the log did not record that,
+so a rebuild books them at their own time. It then queues payments that the log has under another
+date, or as part of a larger one.
 """
 
 from __future__ import annotations

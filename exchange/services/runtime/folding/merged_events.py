@@ -2,7 +2,7 @@
 
 An idle log's time stands still, so it cannot say that nothing earlier will follow. Before a batch
 is passed on, every shard is therefore asked for its newest event, and read up to there. A shard
-that is down is left out, and its events follow late.
+that is down is left out, and its events follow late. A `MergeOrder` records where.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import heapq
 from collections import deque
 from collections.abc import AsyncGenerator, Mapping, Sequence
 from contextlib import aclosing, suppress
+from operator import itemgetter
 from typing import NamedTuple
 
 from exchange.cancellation import cancel_until_done
@@ -19,6 +20,7 @@ from exchange.client import OverloadedError, UnavailableError
 from exchange.client.feeds.events import Position
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import Kinds
+from exchange.services.runtime.folding.merge_order import MergeOrder
 from exchange.services.runtime.link.cluster_link import RETRY_S
 from exchange.services.runtime.shard import Shard
 
@@ -33,11 +35,30 @@ class MergedPage(NamedTuple):
 
 
 class _Reader:
-    def __init__(self, shard: Shard, after: Position) -> None:
+    def __init__(self, shard: Shard, after: Position, order: MergeOrder | None) -> None:
         self.shard, self.received, self.passed = shard, after, after
         self.batches: deque[EventBatch] = deque()
-        self.ts_ns = self._bytes = 0
+        self._read_ns = self._bytes = 0
         self._has_room = asyncio.Event()
+        self._order = order
+        self.was_left_out = True  # perhaps, before a restart
+
+    @property
+    def ts_ns(self) -> int:
+        """The merge time up to which the shard has been read."""
+        return self._merge_time(self.received.seq, self._read_ns)
+
+    def time_of(self, batch: EventBatch) -> int:
+        return self._merge_time(batch.head.first_seq, batch.head.ts_ns)
+
+    def _merge_time(self, seq: int, ts_ns: int) -> int:
+        return self._order.time_of(self.shard.number, seq, ts_ns) if self._order else ts_ns
+
+    def is_late(self, passed_ns: int) -> bool:
+        """Only after an outage: clocks that merely differ would need a record for each batch."""
+        if not (self.was_left_out and self.batches):
+            return False
+        return self.time_of(self.batches[0]) < passed_ns
 
     async def read(self, kinds: Kinds, linger_ms: int, news: asyncio.Event) -> None:
         async for page in self.shard.events(self.received, kinds=kinds, linger_ms=linger_ms):
@@ -45,7 +66,7 @@ class _Reader:
             self._bytes += sum(len(batch.raw) for batch in page.batches)
             self.received = page.position
             newest = (batch.head.ts_ns for batch in page.batches[-1:])
-            self.ts_ns = max(self.ts_ns, page.position.ts_ns, *newest)
+            self._read_ns = max(self._read_ns, page.position.ts_ns, *newest)
             news.set()
             while self._bytes > AHEAD_BYTES:
                 self._has_room.clear()
@@ -58,11 +79,13 @@ class _Reader:
             except (UnavailableError, OverloadedError):
                 await asyncio.sleep(RETRY_S)
 
-    def take(self, until_ns: int) -> list[tuple[int, EventBatch]]:
+    def take(self, until_ns: int) -> list[tuple[int, int, EventBatch]]:
+        """The next batches, each after its merge time and shard number."""
         taken = []
-        while self.batches and (head := self.batches[0].head).ts_ns <= until_ns:
-            taken.append((self.shard.number, batch := self.batches.popleft()))
-            self.passed = Position(head.last_seq, head.ts_ns)
+        while self.batches and (ts_ns := self.time_of(self.batches[0])) <= until_ns:
+            taken.append((ts_ns, self.shard.number, batch := self.batches.popleft()))
+            self.passed = Position(batch.head.last_seq, batch.head.ts_ns)
+            self.was_left_out = False
             self._bytes -= len(batch.raw)
         if not self.batches:
             self.passed = self.received
@@ -76,6 +99,8 @@ async def merged_events(
     kinds: Kinds,
     linger_ms: int,
     required: Mapping[int, int] | None = None,
+    *,
+    order: MergeOrder | None = None,
 ) -> AsyncGenerator[MergedPage, None]:
     """Every batch of every shard once, each shard's in order. Raises as `Shard.events`.
 
@@ -86,7 +111,8 @@ async def merged_events(
         async with aclosing(shards[0].events(after[0], kinds=kinds, linger_ms=linger_ms)) as pages:
             async for page in pages:
                 yield MergedPage([(0, batch) for batch in page.batches], {0: page.position})
-    news, readers = asyncio.Event(), [_Reader(shard, after[shard.number]) for shard in shards]
+    news = asyncio.Event()
+    readers = [_Reader(shard, after[shard.number], order) for shard in shards]
     tasks = [asyncio.create_task(reader.read(kinds, linger_ms, news)) for reader in readers]
     for task in tasks:
         task.add_done_callback(lambda _: news.set())
@@ -103,11 +129,13 @@ async def merged_events(
         while True:
             if not any(reader.batches for reader in readers):
                 await wait(None)
-            horizon = max((r.batches[-1].head.ts_ns for r in readers if r.batches), default=0)
+            horizon = max((r.time_of(r.batches[-1]) for r in readers if r.batches), default=0)
             ends: Sequence[int | None] = [0] * len(readers)
             if horizon:
                 ends = await asyncio.gather(*(r.shard.if_up(r.newest_seq()) for r in readers))
             while True:
+                if order:
+                    await _delay_late(readers, order)
                 behind = [
                     r.ts_ns
                     for r, end in zip(readers, ends, strict=True)
@@ -115,8 +143,9 @@ async def merged_events(
                     if (r.received.seq < (end or 0) and not r.shard.is_down)
                     or (horizon and r.received.seq < required.get(r.shard.number, 0))
                 ]
-                taken = (reader.take(min([horizon, *behind])) for reader in readers)
-                batches = list(heapq.merge(*taken, key=lambda item: item[1].head.ts_ns))
+                batches = _take(readers, min([horizon, *behind]), order)
+                for reader, end in zip(readers, ends, strict=True):
+                    reader.was_left_out |= end is None or reader.shard.is_down
                 yield MergedPage(batches, {r.shard.number: r.passed for r in readers})
                 if not behind:
                     break
@@ -124,3 +153,17 @@ async def merged_events(
     finally:
         for task in tasks:
             cancel_until_done(task)
+
+
+async def _delay_late(readers: Sequence[_Reader], order: MergeOrder) -> None:
+    while late := next((one for one in readers if one.is_late(order.passed_ns)), None):
+        await order.delay(late.shard.number, late.batches[0].head.first_seq)
+
+
+def _take(
+    readers: Sequence[_Reader], until_ns: int, order: MergeOrder | None
+) -> list[tuple[int, EventBatch]]:
+    taken = list(heapq.merge(*(one.take(until_ns) for one in readers), key=itemgetter(0)))
+    if order and taken:
+        order.passed_ns = max(order.passed_ns, taken[-1][0])
+    return [(shard, batch) for _, shard, batch in taken]

@@ -1,4 +1,4 @@
-"""Rebuilt clearing books merge the shards' logs in another order, and repeat no command."""
+"""Rebuilt clearing books merge the shards' logs in the recorded order, and repeat no command."""
 
 from __future__ import annotations
 
@@ -11,10 +11,12 @@ from unittest.mock import AsyncMock
 import pytest
 
 from exchange.client import AsyncClient
+from exchange.model.store.namespaces import CLEARING_ORDER
 from exchange.services.clearing.sender import Sender
 from exchange.services.runtime.hosting.runner import Runner
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.clearing.rig import january, open_desk, set_clock
+from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.shard_rig import sharded
 from tests.waiting import eventually
 
@@ -49,6 +51,36 @@ async def read_s2_late(desk, day):
     await desk.idle()
 
 
+async def forget_order(desk):
+    """Make it a log of release 0.4."""
+    for record in await desk.admin.list_records(CLEARING_ORDER):
+        await desk.admin.delete_record(CLEARING_ORDER, record.key)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_a_rebuild_books_late_events_where_the_former_books_did(tmp_path, restarts):
+    async with brokerage(tmp_path) as desk:
+        v = desk.venue
+        await v.stop("clearing")
+        for day in (9, 10):
+            set_clock(tmp_path, january(day, 16))
+            await desk.trade("alice bob 1 XYZ 20", "ann")
+        await set_s2(v, is_down=True)
+        await v.restart("clearing")
+        await desk.go(11)
+        if restarts:
+            await v.stop("clearing")
+        await set_s2(v, is_down=False)
+        if restarts:
+            await v.restart("clearing")
+        await desk.go(12)
+        entries = await desk.rows("ListClearingEntries")
+        await lose_database(desk)
+        assert await desk.rows("ListClearingEntries") == entries
+        assert await cash(desk) == "-42"
+        assert len(await desk.admin.list_records(CLEARING_ORDER)) == 1
+
+
 @pytest.mark.parametrize("later_trades", [0, 1])
 async def test_a_commission_that_an_outage_delayed_is_charged_once(tmp_path, later_trades):
     async with brokerage(tmp_path) as desk:
@@ -59,6 +91,7 @@ async def test_a_commission_that_an_outage_delayed_is_charged_once(tmp_path, lat
             await desk.trade("alice bob 1 XYZ 20", "ann")
         await desk.go(11)
         assert await cash(desk) == (paid := str(-21 * (1 + later_trades)))
+        await forget_order(desk)
         await exctl(desk.venue, "service", "rebuild", "clearing", "--yes")
         await desk.idle()
         assert await cash(desk) == paid
@@ -73,6 +106,7 @@ async def test_payments_that_were_made_as_one_sum_are_held(tmp_path):
             await desk.trade("alice bob 1 XYZ 20", "ann")
         await read_s2_late(desk, 11)
         await desk.go(12)
+        await forget_order(desk)
         await v.stop("clearing")
         shutil.rmtree(tmp_path / "services/clearing")
         await v.restart("clearing")
@@ -128,6 +162,7 @@ async def test_a_command_that_an_outage_put_off_to_another_date_is_recognised(
         await v.restart("clearing")
         await desk.idle()
         monkeypatch.setattr(Sender, "adjust_option", again := AsyncMock())
+        await forget_order(desk)
         await exctl(v, "service", "rebuild", "clearing", "--yes")
         status = await desk.call("GetClearingStatus")
         assert (status.queued_commands, again.call_count) == (0, 0)
