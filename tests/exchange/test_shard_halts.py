@@ -123,6 +123,21 @@ async def test_cancels_reach_the_orders_in_transit(tmp_path, in_transit, by):
         assert await rig.admin.list_orders(symbol="ABC", live_only=True) == []
 
 
+async def test_a_later_control_does_not_hide_the_cancels_of_a_halt(tmp_path, in_transit):
+    async with sharded(tmp_path) as rig:
+        halt = partial(rig.admin.halt, "news")
+        resume = partial(rig.admin.resume, "clear", direct=True)
+        for shard, controls, left in (
+            ("s2", [partial(halt, cancel_orders=True), resume, halt], 0),
+            ("s1", [halt], 1),
+        ):
+            await rig.client("alice").submit_order("ABC", "buy", 1, "99")
+            in_transit.extend(controls)
+            await rig.admin.move_symbol("ABC", shard)
+            assert len(await rig.admin.list_orders(symbol="ABC", live_only=True)) == left
+            await resume()
+
+
 async def test_a_symbol_that_missed_the_resume_reopens_by_auction(tmp_path, in_transit):
     async with sharded(tmp_path) as rig:
         await rig.admin.halt("news")

@@ -185,6 +185,8 @@ class ShardGuard:
         raw, operator = request.SerializeToString(), call.principal.name
         async with self.controlling:
             control = Control(rpc.name, raw, request.request_id, operator, time.time_ns())
+            if rpc.name == "HaltTrading" and request.cancel_orders:
+                control = msgspec.structs.replace(control, canceled_ns=control.ts_ns)
             try:
                 response = await handler(request, call)
             except ClientFault as refusal:
@@ -231,6 +233,8 @@ class ShardGuard:
             return
         if last and last.ts_ns >= control.ts_ns:  # that one came from a clock that is ahead
             control = msgspec.structs.replace(control, ts_ns=last.ts_ns + 1)
+        if last and last.canceled_ns > control.canceled_ns:
+            control = msgspec.structs.replace(control, canceled_ns=last.canceled_ns)
         by = secrets.token_hex(12), control.operator
         command = PutRecord(ANY_VERSION, CONTROLS, scope, msgspec.json.encode(control), *by)
         raise_if_refused(await self._core.submit(encode_command(command), 1))

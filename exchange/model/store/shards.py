@@ -48,13 +48,17 @@ class Progress(msgspec.Struct, frozen=True):
 
 
 class Control(msgspec.Struct, frozen=True):
-    """The last market-wide halt, resume or kill switch command of one scope."""
+    """The last market-wide halt, resume or kill switch command of one scope.
+
+    `canceled_ns` is the time of the scope's last halt that canceled orders, or 0.
+    """
 
     rpc: str
     request: bytes
     request_id: str
     operator: str
     ts_ns: int
+    canceled_ns: int = 0
 
 
 def kill_key(scope: int, member: str, account: str) -> str:

@@ -50,6 +50,8 @@ def with_missed_halts(
     for key in sorted(scopes, key=lambda key: records.version(CONTROLS, key)):
         if (control := records.decoded(CONTROLS, key, Control)) is None:
             continue
+        if control.request_id not in known and control.canceled_ns > head.exported_ns:
+            cancels = 1
         if control.rpc == "HaltTrading" and control.request_id not in known:
             halts |= scopes[key]
             cancels |= HaltTradingRequest.FromString(control.request).cancel_orders
