@@ -12,12 +12,11 @@ import msgspec
 from exchange.ledger.claims import Pool
 from exchange.model.money.risk import AccountType
 from exchange.model.versions.stored_format import decode_stored
-from exchange.services.clearing.books import chart
+from exchange.services.clearing.books import chart, insured_losses
 from exchange.services.clearing.books.general_ledger import VALUATION, Amounts
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.books.tables import CLOSINGS
-from exchange.services.clearing.defaults import insured_losses
 
 
 class Closing(NamedTuple):

@@ -6,8 +6,8 @@ from exchange.model.event import Event
 from exchange.model.money.perpetual import MarginMoved, PaymentCause
 from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
 from exchange.services.clearing.amounts import value_at
+from exchange.services.clearing.books import insured_losses
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.defaults import insured_losses
 
 PAYMENTS = {cause.value: cause.name.lower().replace("_", " ") for cause in PaymentCause}
 """The journal kind of each cause."""

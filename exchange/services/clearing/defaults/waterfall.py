@@ -7,9 +7,10 @@ from math import ceil
 from typing import NamedTuple
 
 from exchange.services.clearing.amounts import apportion
+from exchange.services.clearing.books import insured_losses
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Claim, Cover, House, Leg
-from exchange.services.clearing.defaults import insured_losses, porting
+from exchange.services.clearing.defaults import porting
 from exchange.services.clearing.defaults.parties import holdings, house_accounts, name_of
 from exchange.services.clearing.defaults.prices import Prices
 
