@@ -22,7 +22,7 @@ from exchange.model.store.namespaces import CLEARING_ORDER, CLEARING_REQUESTS, C
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.services.clearing import requests
 from exchange.services.clearing.accounting.opening import open_ledger
-from exchange.services.clearing.books import engine_balances
+from exchange.services.clearing.books import engine_balances, late_payments
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.fold import KINDS, fold
@@ -92,6 +92,8 @@ class Bookkeeper:
         if self._is_rebuilding():
             await self.sync()
             await self._until(lambda: not self._is_rebuilding())
+            if notice := await self.look(late_payments.causeless_notice):
+                await self.ctx.notice(notice)
         if BEHIND in self.store.marks:
             await self.store.write(partial(self.store.save_mark, key=BEHIND, value=0))
 

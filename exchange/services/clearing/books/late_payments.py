@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
+from exchange.model.venue.findings import some_of
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, Leg
 
@@ -32,6 +33,17 @@ def match_excess(books: Books, queued: Effect, moved: list[Leg]) -> None:
             is_internal = not sum(x for (_, other), x in excess.items() if other == unit)
             books.record(kind, queued.reason, Leg(account, unit, amount), is_internal=is_internal)
         _resolve(books, queued.reason, excess, unsent)
+
+
+def causeless_notice(books: Books) -> str:
+    """What staff must do about payments that a shard has kept without their cause; "" for none."""
+    reasons = {paid.reason for paid in books.causeless.values() if paid.legs}
+    if not reasons:
+        return ""
+    return (
+        f"a shard has kept payments whose cause was lost: {some_of(reasons)}; repeat the lost "
+        "requests, which pays nothing twice, or reverse the payments with `exctl cash adjust`"
+    )
 
 
 def _unsent(books: Books, reason: str, amounts: Amounts) -> dict[str, Effect]:

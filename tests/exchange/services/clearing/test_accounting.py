@@ -381,6 +381,8 @@ async def test_a_move_that_only_the_home_shard_lost_is_repeated_without_a_second
         await desk.venue.take_back("s1", point)
         await desk.venue.rewound()
         assert (await answer(lambda: sheet_of(desk.admin, "USD")))[0]["house:fees"] == "40"
+        notices = [text for one in desk.venue.host.statuses() for text in one.notices]
+        assert "whose cause was lost: house move" in str(notices)
 
         await move(desk.admin, "house:fees mm2 25")
         await desk.idle()
