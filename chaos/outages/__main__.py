@@ -86,12 +86,15 @@ def _features(args: argparse.Namespace, seed: int) -> list[str]:
 def _search(args: argparse.Namespace, options: Options) -> bool:
     began_s = _cpu_s()
     seeds_by_kind = defaultdict(list)
+    served: list[bool] = []
     failed = late = outages = 0
     for seed in range(args.first, args.first + args.seeds):
         features = _features(args, seed)
         verdict = check(generate(seed, features, args.failures), options)
         late += verdict.is_liquidation_late
         outages += len(verdict.disturbed.outages)
+        answers = verdict.disturbed.answers.values()
+        served += [not answer.refusal for answer in answers if answer.is_in_outage]
         for kind in verdict.kinds:
             seeds_by_kind[kind].append(str(seed))
         if verdict.findings:
@@ -102,6 +105,7 @@ def _search(args: argparse.Namespace, options: Options) -> bool:
         _say(f"{kind}: seeds {' '.join(seeds)}")
     cpu_s = (_cpu_s() - began_s) / max(args.seeds, 1)
     _say(f"{failed} of {args.seeds} seeds fail; {outages} outages; {cpu_s:.2f} CPU s a seed")
+    _say(f"{sum(served)} of {len(served)} requests during outages were accepted")
     if late:
         _say(f"{late} seeds were compared only up to a liquidation that an outage put off")
     return not failed

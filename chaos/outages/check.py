@@ -10,8 +10,8 @@ from typing import NamedTuple
 from chaos.outages.deployment import services_for
 from chaos.outages.player import play
 from chaos.outages.processes.venue import run_on_processes
-from chaos.outages.result import SHEET, Finding, Result
-from chaos.outages.schedule import Step
+from chaos.outages.result import SHEET, Answer, Finding, Result
+from chaos.outages.schedule import RECOVERED, Step
 from chaos.outages.venue import Options
 from chaos.outages.virtual.venue import run_virtual
 
@@ -54,7 +54,7 @@ def check(steps: list[Step], options: Options) -> Verdict:
         for late in combinations(retried, count):
             options.trace("== calm")
             calm = _run(_calm_steps(steps, disturbed, late), services, options)
-            verdicts.append(_compare(disturbed, calm))
+            verdicts.append(compare(disturbed, calm))
             if not verdicts[-1].findings:
                 return verdicts[-1]
     return min(verdicts, key=lambda verdict: len(verdict.findings))
@@ -76,27 +76,36 @@ def _calm_steps(steps: list[Step], disturbed: Result, late: tuple[int, ...]) -> 
         if answer.retried_at and number in late:
             calm.append(calm[number])
             calm[number] = answer.step._replace(at=answer.retried_at)
-        elif not answer.refusal:
+        elif not answer.refusal or answer.step.at > RECOVERED:
             calm[number] = answer.step
     return calm
 
 
-def _compare(disturbed: Result, calm: Result) -> Verdict:
+def compare(disturbed: Result, calm: Result) -> Verdict:
+    """Judge two runs. What the calm venue gets wrong too has a kind that starts with `calm-`."""
     of_calm = [*calm.findings, *_overdrafts(calm)]
     found = [one for one in [*disturbed.findings, *_overdrafts(disturbed)] if one not in of_calm]
     found += [Finding(f"calm-{kind}", text) for kind, text in of_calm]
     if _is_stuck(calm):
         return Verdict(found, disturbed)
     late_from = _late_liquidation(disturbed, calm)
-    for number, answer in calm.answers.items():
-        step = disturbed.answers[number].step
-        is_comparable = late_from is None or step.at < late_from
-        if is_comparable and (answer.refusal or answer.step.args != step.args):
-            why = answer.refusal or f"only {answer.step.args[-1]} traded"
-            found.append(Finding(f"accepted-{step.verb}", f"`{step}` fails when calm: {why}"))
+    for number, expected in calm.answers.items():
+        if late_from is None or expected.step.at < late_from:
+            found += _compare_answers(disturbed.answers[number], expected)
     if late_from is None:
         found += _differences(disturbed, calm)
     return Verdict(found, disturbed, late_from is not None)
+
+
+def _compare_answers(actual: Answer, expected: Answer) -> list[Finding]:
+    step = actual.step
+    if actual.refusal:
+        text = f"`{step}` is refused after the outage: {actual.refusal}"
+        return [] if expected.refusal else [Finding("still-refused", text)]
+    if expected.refusal or expected.step.args != step.args:
+        why = expected.refusal or f"only {expected.step.args[-1]} traded"
+        return [Finding(f"accepted-{step.verb}", f"`{step}` fails when calm: {why}")]
+    return []
 
 
 def _late_liquidation(disturbed: Result, calm: Result) -> datetime | None:
@@ -108,7 +117,8 @@ def _late_liquidation(disturbed: Result, calm: Result) -> datetime | None:
     first = min(missing).at
     if any(trade.at <= first for trade in extra):
         return None
-    is_in_outage = any(began <= first <= ended + CALL_GRACE for began, ended in disturbed.outages)
+    outages = [one for one in disturbed.outages if one.service == "clearing"]
+    is_in_outage = any(one.began <= first <= one.ended + CALL_GRACE for one in outages)
     return first if is_in_outage else None
 
 

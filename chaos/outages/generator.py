@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 
 from chaos.outages.deployment import COURIER
 from chaos.outages.features import EVENTS, EXTRAS, FEATURES
-from chaos.outages.schedule import DAYS, FAILURES, Step, in_order, moment
+from chaos.outages.schedule import DAYS, FAILURES, RECOVERED, Step, in_order, moment
 from chaos.outages.week import SPREAD, Week
 
 EXTRA_CHANCE = 0.18
@@ -39,6 +39,8 @@ def generate(seed: int, features: list[str], failures: Sequence[str] = FAILURES)
     week.add(moment("Mon", "16:00"), "close")
     for offset, count in REQUESTS_BY_DAY.items():
         _trading_day(week, DAYS[week.night + offset], count)
+    for who in week.customers:  # nobody may stay locked out
+        week.add(RECOVERED + REQUEST_GAP, "withdraw", who, 1)
     if failures:
         _outages(week, failures)
     return in_order(week.steps)

@@ -13,16 +13,16 @@ from chaos.outages.requests import SERVED_BY, Refused, Requests
 from chaos.outages.result import (
     Answer,
     Finding,
+    Outage,
     Result,
     audit_clearing,
     read_balances,
     read_forced_trades,
 )
-from chaos.outages.schedule import FAILURES, OUTAGE_VERBS, Step, due_times, moment
+from chaos.outages.schedule import FAILURES, OUTAGE_VERBS, RECOVERED, Step, due_times
 from chaos.outages.venue import Failure, Stuck, Venue
 from exchange.client import ClientError, OutcomeUnknownError
 
-END = moment("Sat", "12:00")
 STEP_S = 60.0
 """A venue that needs longer for one step is stuck."""
 
@@ -55,7 +55,7 @@ class _Player:
 
     async def play(self, steps: list[Step]) -> None:
         waits = [Step(at, "wait") for at in due_times(steps)]
-        starts = [Step(END, "start", (name,)) for name in self._deployment.services]
+        starts = [Step(RECOVERED, "start", (name,)) for name in self._deployment.services]
         numbered = sorted(enumerate([*steps, *waits, *starts]), key=lambda pair: pair[1].at)
         times = [step.at for _, step in numbered]
         for (number, step), next_at in zip(numbered, [*times[1:], None], strict=True):
@@ -85,6 +85,7 @@ class _Player:
     async def _request(self, number: int, step: Step, retried_at: datetime | None = None) -> None:
         service = SERVED_BY.get(step.verb, "")
         self._requests.key = f"step-{number}"
+        is_in_outage = not all(map(self._deployment.is_up, self._deployment.services))
         refusal = ""
         try:
             if service and not self._deployment.is_up(service):
@@ -103,7 +104,7 @@ class _Player:
             refusal = str(error)
             self._trace(f"    refused: {refusal}")
             await self._deployment.tick()  # as the calm venue does instead of this request
-        self._result.answers[number] = Answer(step, refusal, retried_at)
+        self._result.answers[number] = Answer(step, refusal, retried_at, is_in_outage)
 
     async def _disturb(self, step: Step) -> None:
         """A failure of a service that is down starts it first, and so interrupts its recovery."""
@@ -125,7 +126,7 @@ class _Player:
 
     async def _restart(self, name: str, now: datetime, failure: Failure | None) -> None:
         cause = self._failures[name]
-        self._result.outages.append((cause.at, now))
+        self._result.outages.append(Outage(name, cause.at, now))
         await self._deployment.restart(name, failure, rewinds=cause.verb == "rewind")
         for number, step in list(self._unanswered.items()):
             if SERVED_BY[step.verb] == name and self._deployment.is_up(name):

@@ -40,6 +40,15 @@ class Answer(NamedTuple):
     step: Step
     refusal: str = ""
     retried_at: datetime | None = None
+    is_in_outage: bool = False
+
+
+class Outage(NamedTuple):
+    """From the step that planned a failure to the service's next start."""
+
+    service: str
+    began: datetime
+    ended: datetime
 
 
 class ForcedTrade(NamedTuple):
@@ -60,7 +69,7 @@ class Result:
     balances: dict[tuple[str, str], Decimal] = field(default_factory=dict)
     forced_trades: list[ForcedTrade] = field(default_factory=list)
     findings: list[Finding] = field(default_factory=list)
-    outages: list[tuple[datetime, datetime]] = field(default_factory=list)
+    outages: list[Outage] = field(default_factory=list)
 
     def accepted(self, verb: str) -> list[Step]:
         """The steps of a verb that took effect."""

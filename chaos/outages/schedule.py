@@ -34,6 +34,10 @@ def moment(day: str, clock: str = "00:00") -> datetime:
     return datetime.combine(date, time.fromisoformat(clock), UTC)
 
 
+RECOVERED = moment("Sat", "10:00")
+"""By then every service runs again. A later request must get the calm venue's answer."""
+
+
 def in_order(steps: Iterable[Step]) -> list[Step]:
     """By time. Steps of the same time keep their order."""
     return sorted(steps, key=lambda step: step.at)

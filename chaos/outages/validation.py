@@ -6,7 +6,7 @@ import inspect
 
 from chaos.outages.deployment import SERVICES
 from chaos.outages.requests import Requests
-from chaos.outages.schedule import FAILURES, OUTAGE_VERBS, Step
+from chaos.outages.schedule import FAILURES, OUTAGE_VERBS, RECOVERED, Step
 
 REQUEST_VERBS = [name for name in vars(Requests) if not name.startswith("_")]
 
@@ -26,6 +26,8 @@ def validate(steps: list[Step]) -> None:
 def _validate_outage(step: Step) -> None:
     if not step.args or step.args[0] not in SERVICES:
         raise ValueError(f"`{step}`: the service must be one of {', '.join(SERVICES)}")
+    if step.at >= RECOVERED:
+        raise ValueError(f"`{step}`: outages must end before {RECOVERED:%a %H:%M}")
     if step.verb in FAILURES and not " ".join(step.args[1:]).isdecimal():
         raise ValueError(f"`{step}`: add after how many commands it fails; 0 = at once")
 

@@ -1,0 +1,74 @@
+"""The outage check passes on the real services, repeats exactly, and finds planted faults."""
+
+from __future__ import annotations
+
+import pytest
+
+from chaos.outages.__main__ import main
+from chaos.outages.check import check
+from chaos.outages.generator import generate
+from chaos.outages.mutants import MUTANTS
+from chaos.outages.schedule import parse
+from chaos.outages.venue import Options
+
+SHORT_WEEK = """
+Mon 08:00 share ABC 100
+Mon 08:00 future FUT 200 Wed
+Mon 08:00 account dealer unlimited
+Mon 08:00 account alice margin
+Mon 08:00 deposit alice 50000
+Mon 08:00 open
+Mon 08:00 offer dealer FUT 200 1
+Mon 08:00 buy alice FUT 200 1
+Mon 08:00 offer dealer ABC 100 20
+Mon 08:00 buy alice ABC 100 10
+Mon 08:00 rule interest.USD.credit_bp 200
+Mon 08:00 final FUT 205
+Mon 08:00 announce ABC cash_dividend Tue amount=1 pay_date=Fri
+Mon 09:00 stop clearing 0
+Mon 09:00 buy alice ABC 100 10
+Tue 09:00 start clearing
+Wed 20:00 kill clearing 1
+Fri 09:00 kill clearing 1
+"""
+
+
+@pytest.mark.parametrize(("seed", "features"), [(3, "dividends"), (2, "splits,bank")])
+def test_an_outage_changes_no_result(seed, features):
+    verdict = check(generate(seed, features.split(",")), Options())
+
+    assert verdict.findings == []
+    answers = verdict.disturbed.answers.values()
+    assert any(answer.is_in_outage and not answer.refusal for answer in answers)
+
+
+def test_a_schedule_replays_exactly(tmp_path, capsys):
+    path = tmp_path / "week.txt"
+    path.write_text(SHORT_WEEK)
+    traces = []
+    for _ in range(2):
+        assert main(["--replay", str(path), "--trace"]) == 0
+        traces.append(capsys.readouterr().out)
+
+    assert traces[0] == traces[1]
+    assert "refused" not in traces[0]
+
+
+@pytest.mark.parametrize("name", MUTANTS)
+def test_a_planted_fault_is_found(name):
+    with MUTANTS[name].planted():
+        verdict = check(parse(SHORT_WEEK), Options())
+
+    assert "balance" in verdict.kinds
+
+
+@pytest.mark.slow
+def test_real_processes_end_as_the_virtual_venue_does():
+    steps = generate(2, ["splits", "bank", "shards"])
+
+    virtual = check(steps, Options())
+    real = check(steps, Options(on_processes=True))
+
+    assert real.findings == virtual.findings == []
+    assert real.disturbed.outages
+    assert real.disturbed.balances == virtual.disturbed.balances
