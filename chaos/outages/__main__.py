@@ -165,6 +165,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 if __name__ == "__main__":
+    if "PYTHONHASHSEED" not in os.environ:  # services start some tasks in the order of a set
+        os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})  # noqa: S606
     logging.basicConfig(level=logging.ERROR)
     gc.set_threshold(200_000)
     sys.exit(main())

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from types import SimpleNamespace
@@ -13,6 +13,26 @@ from chaos.outages.virtual.committer import InlineCommitter
 from chaos.outages.virtual.loop import VirtualClock
 from chaos.outages.virtual.network import Network
 from exchange.node.market import snapshot_taker
+
+SET_MEMBERS = (
+    "chaos.outages.virtual.calls.Call",
+    "chaos.outages.virtual.loop.Task",
+    "exchange.client.transport.route.Line",
+    "exchange.feeds.readers.event_feed.EventReader",
+    "exchange.services.runtime.link.shared_stream.Reader",
+)
+"""These are woken or cancelled in the order of a set, which must not depend on their addresses."""
+
+
+def _serial_hash() -> Callable[[object], int]:
+    """A hash function that numbers objects. It keeps them alive, so that no address is reused."""
+    known: dict[int, tuple[int, object]] = {}
+
+    def serial(item: object) -> int:
+        number, _ = known.setdefault(id(item), (len(known), item))
+        return number
+
+    return serial
 
 
 @contextmanager
@@ -38,9 +58,13 @@ def virtual_environment(clock: VirtualClock, rules: int) -> Iterator[None]:
         "time.time": clock.time,
         "time.time_ns": clock.time_ns,
         "time.monotonic": clock.monotonic,
+        "time.perf_counter": clock.monotonic,
+        "time.thread_time": clock.monotonic,
         "time.monotonic_ns": clock.monotonic_ns,
     }
     with ExitStack() as stack:
         for target, replacement in replacements.items():
             stack.enter_context(patch(target, replacement))
+        for name in SET_MEMBERS:
+            stack.enter_context(patch(f"{name}.__hash__", _serial_hash()))
         yield

@@ -44,12 +44,17 @@ class VirtualClock:
         return []
 
 
+class Task(asyncio.Task[Any]):
+    """Unlike asyncio's own class, it can be given another hash function."""
+
+
 class VirtualLoop(asyncio.BaseEventLoop):
     """It has no I/O: opening a connection raises NotImplementedError."""
 
     def __init__(self, clock: VirtualClock) -> None:
         super().__init__()
         self._selector = clock
+        self.set_task_factory(lambda loop, work, **options: Task(work, loop=loop, **options))
 
     def time(self) -> float:
         """The virtual monotonic time."""

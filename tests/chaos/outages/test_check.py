@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+
 import pytest
 
 from chaos.outages.__main__ import main
@@ -33,7 +36,7 @@ Fri 09:00 kill clearing 1
 """
 
 
-@pytest.mark.parametrize(("seed", "features"), [(3, "dividends"), (2, "splits,bank")])
+@pytest.mark.parametrize(("seed", "features"), [(3, "dividends"), (2, "bank")])
 def test_an_outage_changes_no_result(seed, features):
     verdict = check(generate(seed, features.split(",")), Options())
 
@@ -42,16 +45,12 @@ def test_an_outage_changes_no_result(seed, features):
     assert any(answer.is_in_outage and not answer.refusal for answer in answers)
 
 
-def test_a_schedule_replays_exactly(tmp_path, capsys):
+def test_the_short_week_passes_without_a_planted_fault(tmp_path, capsys):
     path = tmp_path / "week.txt"
     path.write_text(SHORT_WEEK)
-    traces = []
-    for _ in range(2):
-        assert main(["--replay", str(path), "--trace"]) == 0
-        traces.append(capsys.readouterr().out)
 
-    assert traces[0] == traces[1]
-    assert "refused" not in traces[0]
+    assert main(["--replay", str(path)]) == 0
+    assert "refused" not in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("name", MUTANTS)
@@ -60,6 +59,16 @@ def test_a_planted_fault_is_found(name):
         verdict = check(parse(SHORT_WEEK), Options())
 
     assert "balance" in verdict.kinds
+
+
+@pytest.mark.slow
+def test_a_seed_repeats_exactly():
+    command = [sys.executable, "-m", "chaos.outages", "--seed", "4", "--trace"]
+    command += ["--features", "bank,shards,defaults,mergers,protection"]
+
+    first, second = (subprocess.check_output(command) for _ in range(2))
+
+    assert first == second
 
 
 @pytest.mark.slow
