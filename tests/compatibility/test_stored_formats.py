@@ -83,7 +83,7 @@ DOCUMENTS = {
         services.funding.removals:Removal services.runtime.state.commit_count:Count
         feeds.refdata.brand:Brand rpc.access.credential_rule:Change
         services.identity.accounts.limits:Limit services.runtime.announcements:Announcement
-        services.web.binance.listen_keys:Grant""",
+        services.web.binance.listen_keys:Grant model.money.payments:Deficit""",
     "move records": "model.shard_moves:Step",
 }
 """The types that are stored as JSON or MessagePack and cannot be rebuilt, by format."""

@@ -137,8 +137,8 @@ def settle(app: App, /, **given: Any) -> None:
 def reconcile(app: App, /, file: str | None, asset: str, **reading: Any) -> None:
     """Compare the ledger with what custodians hold, or with a CSV or xlsx statement.
 
-    FILE has the columns asset and balance, and perhaps custodian and date. A shortfall stops the
-    asset's payouts. Exits with 5 on a shortfall, an unclear difference, or a custodian
+    FILE has the columns asset and balance, and perhaps custodian and date. A shortfall beyond
+    equity stops payouts. Exits with 5 on a shortfall, an unclear difference, or a custodian
     that fails to answer.
 
     \b
@@ -197,7 +197,7 @@ def _show_results(app: App, results: Any, first: Columns[Any]) -> None:
 @funding.command("stops", cls=Verb)
 @with_app
 def stops(app: App) -> None:
-    """List the accounts and assets whose payouts a reversal or shortfall has stopped.
+    """List the accounts and assets whose payouts are stopped, and why.
 
     \b
     Example:
@@ -208,10 +208,11 @@ def stops(app: App) -> None:
 
 @funding.command("release", cls=Verb)
 @click.argument("target")
+@click.option("--up-to", type=NUMBER, help="Let the asset's deficit grow to this amount.")
 @request_id_option
 @with_app
-def release(app: App, target: str, request_id: str | None) -> None:
-    """Let MEMBER/ACCOUNT withdraw again, or resume an asset's payouts despite its shortfall.
+def release(app: App, target: str, request_id: str | None, up_to: str | None = None) -> None:
+    """Let MEMBER/ACCOUNT withdraw again, or resume an asset's payouts despite its stop.
 
     \b
     Examples:
@@ -223,7 +224,9 @@ def release(app: App, target: str, request_id: str | None) -> None:
             f"{target!r} is not stopped; give an ASSET or MEMBER/ACCOUNT from `exctl funding stops`"
         )
     target, version = found[0].target, max(stop.version for stop in found)
-    done = app.call("ReleasePayouts", target=target, version=version, request_id=request_id)
+    done = app.call(
+        "ReleasePayouts", target=target, version=version, up_to=up_to, request_id=request_id
+    )
     app.output.rows("released", done.released, _columns("target", "reason"))
     app.output.note(f"released: the payouts of {target} are no longer stopped")
 

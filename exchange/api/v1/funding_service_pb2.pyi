@@ -531,14 +531,16 @@ class ListPayoutStopsResponse(_message.Message):
     def __init__(self, stops: _Optional[_Iterable[_Union[PayoutStop, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class ReleasePayoutsRequest(_message.Message):
-    __slots__ = ("request_id", "target", "version")
+    __slots__ = ("request_id", "target", "version", "up_to")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     TARGET_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    UP_TO_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     target: str
     version: int
-    def __init__(self, request_id: _Optional[str] = ..., target: _Optional[str] = ..., version: _Optional[int] = ...) -> None: ...
+    up_to: str
+    def __init__(self, request_id: _Optional[str] = ..., target: _Optional[str] = ..., version: _Optional[int] = ..., up_to: _Optional[str] = ...) -> None: ...
 
 class ReleasePayoutsResponse(_message.Message):
     __slots__ = ("released",)

@@ -269,14 +269,14 @@ class FundingServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListPayoutStops(self, request, context):
-        """Lists the accounts stopped by a reversed deposit, and the assets stopped by a shortfall.
+        """Lists the accounts stopped by a reversed deposit, and the assets whose payouts are stopped.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ReleasePayouts(self, request, context):
-        """Lets a stopped account withdraw again, or resumes an asset's payouts despite its shortfall.
+        """Lets a stopped account withdraw again, or resumes an asset's payouts despite its stop.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -66,9 +66,9 @@ class FundingServiceStub:
     ListReconciliations: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListReconciliationsRequest, _funding_service_pb2.ListReconciliationsResponse]
     """Lists the newest reconciliation of each asset, custodian and source."""
     ListPayoutStops: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListPayoutStopsRequest, _funding_service_pb2.ListPayoutStopsResponse]
-    """Lists the accounts stopped by a reversed deposit, and the assets stopped by a shortfall."""
+    """Lists the accounts stopped by a reversed deposit, and the assets whose payouts are stopped."""
     ReleasePayouts: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ReleasePayoutsRequest, _funding_service_pb2.ReleasePayoutsResponse]
-    """Lets a stopped account withdraw again, or resumes an asset's payouts despite its shortfall."""
+    """Lets a stopped account withdraw again, or resumes an asset's payouts despite its stop."""
     ApplyCustodyReport: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ApplyCustodyReportRequest, _funding_service_pb2.ApplyCustodyReportResponse]
     """Applies a custodian's signed callback."""
     ErasePaymentDetails: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ErasePaymentDetailsRequest, _funding_service_pb2.ErasePaymentDetailsResponse]
@@ -118,9 +118,9 @@ class FundingServiceAsyncStub(FundingServiceStub):
     ListReconciliations: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListReconciliationsRequest, _funding_service_pb2.ListReconciliationsResponse]  # type: ignore[assignment]
     """Lists the newest reconciliation of each asset, custodian and source."""
     ListPayoutStops: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListPayoutStopsRequest, _funding_service_pb2.ListPayoutStopsResponse]  # type: ignore[assignment]
-    """Lists the accounts stopped by a reversed deposit, and the assets stopped by a shortfall."""
+    """Lists the accounts stopped by a reversed deposit, and the assets whose payouts are stopped."""
     ReleasePayouts: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ReleasePayoutsRequest, _funding_service_pb2.ReleasePayoutsResponse]  # type: ignore[assignment]
-    """Lets a stopped account withdraw again, or resumes an asset's payouts despite its shortfall."""
+    """Lets a stopped account withdraw again, or resumes an asset's payouts despite its stop."""
     ApplyCustodyReport: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ApplyCustodyReportRequest, _funding_service_pb2.ApplyCustodyReportResponse]  # type: ignore[assignment]
     """Applies a custodian's signed callback."""
     ErasePaymentDetails: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ErasePaymentDetailsRequest, _funding_service_pb2.ErasePaymentDetailsResponse]  # type: ignore[assignment]
@@ -269,7 +269,7 @@ class FundingServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _funding_service_pb2.ListPayoutStopsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_funding_service_pb2.ListPayoutStopsResponse, _abc.Awaitable[_funding_service_pb2.ListPayoutStopsResponse]]:
-        """Lists the accounts stopped by a reversed deposit, and the assets stopped by a shortfall."""
+        """Lists the accounts stopped by a reversed deposit, and the assets whose payouts are stopped."""
 
     @_abc_1.abstractmethod
     def ReleasePayouts(
@@ -277,7 +277,7 @@ class FundingServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _funding_service_pb2.ReleasePayoutsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_funding_service_pb2.ReleasePayoutsResponse, _abc.Awaitable[_funding_service_pb2.ReleasePayoutsResponse]]:
-        """Lets a stopped account withdraw again, or resumes an asset's payouts despite its shortfall."""
+        """Lets a stopped account withdraw again, or resumes an asset's payouts despite its stop."""
 
     @_abc_1.abstractmethod
     def ApplyCustodyReport(

@@ -57,6 +57,25 @@ class Shortfall(msgspec.Struct, frozen=True):
         return max(self.amount - max(losses - self.losses, 0), 0)
 
 
+class Deficit(msgspec.Struct, frozen=True):
+    """By how much an asset's equity less its shortfalls is below zero.
+
+    Attributes:
+        is_accepted: staff have released the payouts.
+        limit: up to which it may grow under that release.
+    """
+
+    amount: int = 0
+    is_accepted: bool = False
+    limit: int = 0
+
+    def changed_to(self, amount: int) -> Deficit:
+        """Growth beyond the limit ends a release."""
+        if self.is_accepted and amount <= max(self.amount, self.limit):
+            return msgspec.structs.replace(self, amount=amount)
+        return Deficit(amount)
+
+
 class PaymentPosting(msgspec.Struct, frozen=True):
     """All that one payment has moved so far, in cash units, for the general ledger.
 

@@ -167,6 +167,8 @@ ACCOUNT_STOPS = _add("funding.account_stop", "funding", OPAQUE)
 """Under `MEMBER/ACCOUNT` of a main account: the reversed deposit that stops its withdrawals."""
 SHORTFALLS = _add("funding.shortfall", "funding", CLOSED)
 """Under `ASSET/CUSTODIAN/SOURCE`. If unreadable, the asset's payouts stay stopped."""
+DEFICITS = _add("funding.deficit", "funding", CLOSED)
+"""By asset: what the venue lacks, and whether staff pay anyway. If unreadable, they do not."""
 ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
 MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)

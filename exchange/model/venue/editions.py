@@ -134,8 +134,9 @@ DEFAULTS: Final = {
     "fix.routing_ids": Default(_FROM_04, "FIX answers return the request's routing ids"),
     "fix.fill_details": Default(_FROM_04, "FIX fills carry TradeDate, Currency and LastMkt"),
     "fix.margin_news": Default(_FROM_04, "FIX sessions get margin calls and warnings as News"),
-    "funding.reconcile": Default(
-        _FROM_04, "custodians' balances are checked, and a shortfall stops payouts"
+    "funding.reconcile": Default(_FROM_04, "custodians' balances are checked on a schedule"),
+    "funding.check_solvency": Default(
+        _since("0.5"), "payouts stop when equity less shortfalls is negative, or clearing is down"
     ),
     "identity.hold_on_hit": Default(
         _FROM_04,

@@ -38,6 +38,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         reconcile: compare the ledger with each custodian's balance on a schedule.
         reconcile_s: how often.
         hold_hours: how long a customer cannot withdraw after a change of its credentials.
+        check_solvency: pay only while equity covers all shortfalls. Otherwise any shortfall stops
+            payouts, and negative equity alone does not.
     """
 
     database: str = ""
@@ -49,6 +51,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     reconcile: bool = False
     reconcile_s: Annotated[float, msgspec.Meta(ge=0.05, le=604_800)] = 300.0
     hold_hours: Annotated[int, msgspec.Meta(ge=0, le=720)] = 24
+    check_solvency: bool = False
 
     def __post_init__(self) -> None:
         taken = {MANUAL, SANDBOX}

@@ -51,7 +51,6 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.removals import Removal, unique_prefix
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
-from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import Terms, line, terms_of
 from exchange.services.runtime import Principal
 from exchange.services.runtime.lookups import timestamp
@@ -147,7 +146,7 @@ class CustomerDesk:
             is_small = await self._admit(new, current) <= current.auto_limit
             is_approved = is_small and is_verified and self._is_own(new.account_id, caller)
             if self._payouts.own_money.is_guarded(new.account_id) or (
-                new.custodian == MANUAL and is_short(self._ctx.records, new.asset)
+                new.custodian == MANUAL and self._payouts.solvency.is_stopped(new.asset)
             ):
                 is_approved = False
             return await books.change(new, is_approved=is_approved)

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from exchange.api.v1.accounting_service_pb2 import AssetSheet, GetBalanceSheetRequest
 from exchange.client import UnavailableError
+from exchange.feeds.refdata.records import Records
 from exchange.model.money.payments import WITHDRAWAL
 from exchange.model.store.namespaces import CLEARING_REQUESTS, CLEARING_RULES
 from exchange.rpc.access.own_accounts import guarded_accounts
@@ -18,6 +19,20 @@ from exchange.services.funding.schema import PAYMENTS
 
 PAUSE_S = 60.0
 """After clearing gave no answer. All payments wait while it is asked."""
+
+
+def has_ledger(records: Records) -> bool:
+    """Whether clearing has ever run. Otherwise there is no balance sheet."""
+    return bool(records.count(CLEARING_RULES) or records.count(CLEARING_REQUESTS))
+
+
+async def leaving_equity(books: Books, asset: str, states: Sequence[str]) -> int:
+    """The venue's own withdrawals in some states, which the balance sheet still has as equity."""
+    is_own = PAYMENTS.c.account_id.in_(venue_accounts(books.ctx))
+    is_off_sheet = (PAYMENTS.c.state == COMPLETED) & PAYMENTS.c.is_unposted
+    is_leaving = PAYMENTS.c.state.in_(states) | is_off_sheet
+    leaving = await books.where(is_own, is_leaving, kind=WITHDRAWAL, asset=asset)
+    return sum(one.net for one in leaving)
 
 
 class OwnMoney:
@@ -37,14 +52,11 @@ class OwnMoney:
         own = venue_accounts(ctx)
         if one.account_id not in own or not self.is_guarded(one.account_id):
             return
-        if not ctx.records.count(CLEARING_RULES) and not ctx.records.count(CLEARING_REQUESTS):
-            return  # clearing has never run, so there is no balance sheet
+        if not has_ledger(ctx.records):
+            return
         free = sum(cash_amount(sheet.spare, "spare") for sheet in await self._sheets(one))
         earlier = [SENDING, UNKNOWN] if one.state == APPROVED else [APPROVED, SENDING, UNKNOWN]
-        is_off_sheet = (PAYMENTS.c.state == COMPLETED) & PAYMENTS.c.is_unposted
-        is_leaving = PAYMENTS.c.state.in_(earlier) | is_off_sheet
-        leaving = await self._books.where(is_leaving, kind=WITHDRAWAL, asset=one.asset)
-        if one.net > free - sum(x.net for x in leaving if x.account_id in own):
+        if one.net > free - await leaving_equity(self._books, one.asset, earlier):
             raise refused(
                 f"{one.id} would pay out customers' money: the venue cannot spare "
                 f"{cash_text(one.net)} {one.asset}; see `exctl ledger balance-sheet`"

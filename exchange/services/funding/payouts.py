@@ -46,7 +46,7 @@ from exchange.services.funding.payment import (
 )
 from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
-from exchange.services.funding.stops import is_short
+from exchange.services.funding.solvency import Solvency
 from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
@@ -75,6 +75,7 @@ class Payouts:
         self._ctx, self._store = books.ctx, books.store
         self.pause, self.own_money = ForkPause(books, self._doubt_lost_claims), OwnMoney(books)
         self.unconfirmed = Unconfirmed(books.ctx)
+        self.solvency = Solvency(books)
 
     async def recover(self) -> None:
         """At the start, deal with the withdrawals that a restore has left in doubt."""
@@ -130,12 +131,13 @@ class Payouts:
             raise block
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
-        if self._awaits_reconciliation(payment):
+        if self.unconfirmed.holds(payment):
             raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
         if terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
         await self.own_money.require_equity(payment)
+        await self.solvency.require(payment)
         if not (mark := records.get(MARKS, HANDOVER)) or mark.value != SUPERSEDED:
             version = await self._ctx.put_record(MARKS, HANDOVER, SUPERSEDED)
             await self._store.write(lambda db: self._store.save_mark(db, HANDOVER, version))
@@ -186,6 +188,8 @@ class Payouts:
                 if (one.id, one.updated_ns, is_held) not in asked_at:
                     asked_at[one.id, one.updated_ns, is_held] = time.monotonic()
                     try:
+                        if one.state == APPROVED:
+                            await self.solvency.prepare(one, one.updated_ns)
                         await self._advance(one.id)
                         problems.pop(one.id, None)
                     except (ClientError, ClientFault, CustodyUnavailable) as error:
@@ -196,7 +200,7 @@ class Payouts:
     async def _advance(self, key: str) -> None:
         one = await self.books.exclusively(partial(self._release, key))
         if one.state in {SENDING, UNKNOWN}:
-            is_open = self.pause.is_open(one.asset) and not is_short(self._ctx.records, one.asset)
+            is_open = self.pause.is_open(one.asset) and not self.solvency.is_stopped(one.asset)
             gone = (
                 ADDRESS_REMOVED if one.is_address_removed else "" if one.address else ADDRESS_LOST
             )
@@ -222,7 +226,7 @@ class Payouts:
         return None
 
     def _awaits_reconciliation(self, one: Payment) -> bool:
-        return is_short(self._ctx.records, one.asset) or self.unconfirmed.holds(one)
+        return self.solvency.is_stopped(one.asset) or self.unconfirmed.holds(one)
 
     def _is_stopped(self, one: Payment) -> bool:
         records = self._ctx.records

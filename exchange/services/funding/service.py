@@ -33,6 +33,7 @@ async def run(ctx: Context[Config]) -> None:
     ctx.ready()
     await books.in_use.wait()
     ctx.spawn(payouts.pause.keep_watching())
+    ctx.spawn(payouts.solvency.keep_assessing())
     for name in custodians:
         ctx.spawn(payouts.keep_sending(name))
     if ctx.config.proof_hours:

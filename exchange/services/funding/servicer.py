@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from functools import partial
 from typing import Any
 
@@ -12,7 +13,7 @@ from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.client.cluster_view import rules_of
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
-from exchange.model.notation.spelling import one_of
+from exchange.model.notation.spelling import folded, one_of
 from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.call import Call
@@ -24,6 +25,7 @@ from exchange.services.funding.config import MANUAL
 from exchange.services.funding.customer_desk import CustomerDesk
 from exchange.services.funding.liabilities.publisher import Publisher
 from exchange.services.funding.payment import (
+    APPROVED,
     COMPLETED,
     FAILED,
     OPEN,
@@ -55,7 +57,9 @@ class Servicer(CustomerDesk):
     def __init__(self, payouts: Payouts, publisher: Publisher) -> None:
         super().__init__(payouts)
         self._publisher, self._custodians = publisher, [MANUAL, *payouts.custodians]
-        self.reconciler = Reconciler(payouts.books, payouts.custodians, payouts.unconfirmed)
+        self.reconciler = Reconciler(
+            payouts.books, payouts.custodians, payouts.unconfirmed, payouts.solvency
+        )
 
     async def SetFundingAsset(
         self, request: pb.SetFundingAssetRequest, call: Call
@@ -98,6 +102,9 @@ class Servicer(CustomerDesk):
 
     async def ReviewPayment(self, request: Any, call: Call) -> pb.ReviewPaymentResponse:
         """Approve, reject or claim."""
+        if folded(request.decision) == "claim" and request.id.isprintable():
+            for one in await self._books.where(id=request.id, state=APPROVED):
+                await self._payouts.solvency.prepare(one, time.time_ns())
         work = partial(decisions.review, self._payouts, request, call.principal.name)
         return pb.ReviewPaymentResponse(
             payment=self._done(await self._books.exclusively(work), call)
@@ -135,7 +142,10 @@ class Servicer(CustomerDesk):
         await self._ctx.home.sync()
         size, before = lookups.page(request)
         records, target = self._ctx.records, request.target
-        listed = stops.stops_of(records, target) if target else stops.all_stops(records)
+        assets = self._asset_stops()
+        listed = (
+            stops.stops_of(records, target, assets) if target else stops.all_stops(records, assets)
+        )
         found = [x for x in listed if before is None or x.version < before]
         found.sort(key=lambda stop: -stop.version)
         token = str(found[size - 1].version) if found[size:] else ""
@@ -143,7 +153,14 @@ class Servicer(CustomerDesk):
 
     async def ReleasePayouts(self, request: Any, call: Call) -> pb.ReleasePayoutsResponse:
         """Lift stops. A retry finds none left."""
-        lifted = await self._books.exclusively(partial(stops.release, self._ctx, request))
+
+        async def release() -> list[pb.PayoutStop]:
+            await self._ctx.home.sync()
+            return await stops.release(self._ctx, request, self._asset_stops())
+
+        lifted = await self._books.exclusively(release)
+        if lifted and stops.deficit(self._ctx.records, lifted[0].target):
+            await self._payouts.solvency.assess(lifted[0].target)
         self.reconciler.report()
         for stop in lifted:
             self._ctx.audit("action", call.principal, "release", f"{stop.target}: {stop.reason}")
@@ -206,10 +223,11 @@ class Servicer(CustomerDesk):
         if isinstance(request, pb.AddWithdrawalAddressRequest):
             return await self._address_sentence(request)
         if isinstance(request, pb.ReleasePayoutsRequest):
-            if not (found := stops.to_release(self._ctx.records, request)):
+            if not (found := stops.to_release(self._ctx.records, request, self._asset_stops())):
                 raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")
             reasons = " and ".join(stop.reason for stop in found)
-            return f"Resume the payouts of {found[0].target}, although {reasons}."
+            limit = request.up_to and f" The deficit may grow to {request.up_to}."
+            return f"Resume the payouts of {found[0].target}, although {reasons}.{limit}"
         outcome, _, _ = decisions.checked_outcome(await proposals.reveal(self._books, request))
         tag = proposals.tag_of(request)
         see = tag and f" Its reference and note are proposal {tag} in the list of payments."
@@ -226,6 +244,9 @@ class Servicer(CustomerDesk):
         if outcome == FAILED:
             return f"{'Drop' if one.kind == DEPOSIT else 'Refund'} {what}.{see}"
         return f"Return {what} to review, as not paid.{see}"
+
+    def _asset_stops(self) -> list[pb.PayoutStop]:
+        return self._payouts.solvency.asset_stops()
 
     async def _page(self, kind: str, request: Any, call: Call) -> dict[str, Any]:
         (size, before), period = lookups.page(request), lookups.period(request)

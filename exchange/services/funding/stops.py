@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 import msgspec
@@ -11,14 +11,16 @@ from msgspec.structs import replace
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import Records
-from exchange.model.money.payments import UNASSIGNED, Shortfall
-from exchange.model.store.namespaces import ACCOUNT_STOPS, SHORTFALLS
+from exchange.model.money.payments import UNASSIGNED, Deficit, Shortfall
+from exchange.model.store.namespaces import ACCOUNT_STOPS, DEFICITS, SHORTFALLS
 from exchange.rpc.access.account_stops import stop_key
-from exchange.rpc.translate.money import cash_text
+from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.funding.payment import Payment
 from exchange.services.runtime import Context
 
 LIVE, STATEMENT = "custodian", "statement"
+AssetStops = Iterable[pb.PayoutStop] | None
+"""The stops of assets that are in force; None stands for `asset_stops`."""
 
 
 async def stop_account(ctx: Context[Any], deposit: Payment) -> None:
@@ -33,6 +35,17 @@ async def stop_account(ctx: Context[Any], deposit: Payment) -> None:
 def shortfall(records: Records, key: str) -> Shortfall | None:
     """The one under ASSET/CUSTODIAN/SOURCE."""
     return records.decoded_or(SHORTFALLS, key, Shortfall, Shortfall())
+
+
+def shortfalls_of(records: Records, asset: str) -> dict[str, Shortfall]:
+    """Those of an asset, by key."""
+    keys = [key for key, _ in records.items(SHORTFALLS) if key.startswith(f"{asset}/")]
+    return {key: shortfall(records, key) or Shortfall() for key in keys}
+
+
+def deficit(records: Records, asset: str) -> Deficit | None:
+    """What the last solvency test found lacking."""
+    return records.decoded_or(DEFICITS, asset, Deficit, Deficit())
 
 
 def remedy(key: str, found: Shortfall) -> str:
@@ -72,23 +85,34 @@ def asset_stops(records: Records) -> Iterator[pb.PayoutStop]:
             yield pb.PayoutStop(target=asset, reason=reason, version=record.version)
 
 
+def deficit_stops(records: Records) -> Iterator[pb.PayoutStop]:
+    """The deficits that staff have not accepted, each with the shortfalls behind it."""
+    for asset, record in records.items(DEFICITS):
+        if (found := deficit(records, asset)) and not found.is_accepted:
+            causes = [stop for stop in asset_stops(records) if stop.target == asset]
+            total = f"the venue owes {cash_text(found.amount)} {asset} more than it has"
+            reason = " and ".join([*(stop.reason for stop in causes), total])
+            version = max([record.version, *(stop.version for stop in causes)])
+            yield pb.PayoutStop(target=asset, reason=reason, version=version)
+
+
 def is_short(records: Records, asset: str) -> bool:
-    """Whether the asset's payouts are stopped."""
+    """Whether the asset has a shortfall that staff have not accepted."""
     return any(stop.target == asset for stop in asset_stops(records))
 
 
-def all_stops(records: Records) -> Iterator[pb.PayoutStop]:
+def all_stops(records: Records, assets: AssetStops = None) -> Iterator[pb.PayoutStop]:
     """Those of assets, then those of accounts."""
-    yield from asset_stops(records)
+    yield from asset_stops(records) if assets is None else assets
     for key, record in records.items(ACCOUNT_STOPS):
         reason = f"deposit {record.value.decode(errors='replace')} was reversed"
         yield pb.PayoutStop(target=key, reason=reason, version=record.version)
 
 
-def stops_of(records: Records, target: str) -> list[pb.PayoutStop]:
+def stops_of(records: Records, target: str, assets: AssetStops = None) -> list[pb.PayoutStop]:
     """Those of an asset, or else of an account by any of its names."""
     member, _, account = (target := target.strip()).partition("/")
-    every = list(all_stops(records))
+    every = list(all_stops(records, assets))
     for name in (
         target if account else target.upper(),
         stop_key(records, member, account or member),
@@ -98,13 +122,19 @@ def stops_of(records: Records, target: str) -> list[pb.PayoutStop]:
     return []
 
 
-def to_release(records: Records, request: pb.ReleasePayoutsRequest) -> list[pb.PayoutStop]:
+def to_release(
+    records: Records, request: pb.ReleasePayoutsRequest, assets: AssetStops = None
+) -> list[pb.PayoutStop]:
     """What a request lifts. Refuses if the target has a stop that its sender has not seen."""
     if not request.version:
         raise invalid("version", "is required; take it from the list of stops")
-    found = stops_of(records, request.target)
+    found = stops_of(records, request.target, assets)
+    deficits = [stop for stop in deficit_stops(records) if stop in found]
+    if request.up_to and found:
+        _check_limit(records, request, deficits)
     for stop in found:
-        if stop.version > request.version:
+        is_within_limit = request.up_to and stop in deficits
+        if stop.version > request.version and not is_within_limit:
             message = (
                 f"{stop.target} has a newer stop: {stop.reason}; check that, and release it again"
             )
@@ -112,19 +142,45 @@ def to_release(records: Records, request: pb.ReleasePayoutsRequest) -> list[pb.P
     return found
 
 
-async def release(ctx: Context[Any], request: pb.ReleasePayoutsRequest) -> list[pb.PayoutStop]:
+def _check_limit(
+    records: Records, request: pb.ReleasePayoutsRequest, deficits: list[pb.PayoutStop]
+) -> None:
+    if not deficits:
+        raise invalid("up_to", f"no deficit stops {request.target}; leave it out")
+    found = deficit(records, deficits[0].target) or Deficit()
+    if cash_bound(request.up_to, "up_to") < found.amount:
+        raise invalid("up_to", f"{request.up_to} is below the deficit, {cash_text(found.amount)}")
+
+
+async def release(
+    ctx: Context[Any], request: pb.ReleasePayoutsRequest, assets: AssetStops = None
+) -> list[pb.PayoutStop]:
     """Lift the stops of a target. Runs inside `Books.exclusively`."""
     await ctx.home.sync()
-    found = to_release(ctx.records, request)
+    found = to_release(ctx.records, request, assets)
     keys = {record.version: key for key, record in ctx.records.items(SHORTFALLS)}
     for stop in found:
-        if (key := keys.get(stop.version)) and (short := shortfall(ctx.records, key)):
+        if stop in deficit_stops(ctx.records):
+            await _accept_deficit(ctx, stop.target, request)
+        elif (key := keys.get(stop.version)) and (short := shortfall(ctx.records, key)):
             if short.is_covered:
                 await ctx.home.client.delete_record(SHORTFALLS, key)
                 continue
             accepted = msgspec.json.encode(replace(short, is_accepted=True))
             await ctx.put_record(SHORTFALLS, key, accepted)
-        else:
+        elif ctx.records.version(ACCOUNT_STOPS, stop.target):
             await ctx.home.client.delete_record(ACCOUNT_STOPS, stop.target)
+        else:
+            raise ClientFault("CONFLICT", f"the stop of {stop.target} has changed; check it again")
     await ctx.home.sync()
     return found
+
+
+async def _accept_deficit(ctx: Context[Any], asset: str, request: pb.ReleasePayoutsRequest) -> None:
+    """This also confirms the statements that waited for a second person."""
+    found, version = deficit(ctx.records, asset) or Deficit(), ctx.records.version(DEFICITS, asset)
+    accepted = replace(found, is_accepted=True, limit=cash_bound(request.up_to, "up_to"))
+    await ctx.put_record(DEFICITS, asset, msgspec.json.encode(accepted), version)
+    for key, short in shortfalls_of(ctx.records, asset).items():
+        if short.is_covered and ctx.records.version(SHORTFALLS, key) <= request.version:
+            await ctx.home.client.delete_record(SHORTFALLS, key)

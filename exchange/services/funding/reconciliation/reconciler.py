@@ -1,4 +1,4 @@
-"""Runs reconciliations, keeps their newest results, and stops the payouts of a short asset.
+"""Runs reconciliations, keeps their newest results, and records shortfalls in the log.
 
 Payments go on meanwhile. Whatever changes between the two readings counts as in flight.
 """
@@ -49,13 +49,11 @@ from exchange.services.funding.reconciliation.verdict import (
     rounding_of,
 )
 from exchange.services.funding.schema import PAYMENTS, RECONCILIATIONS
+from exchange.services.funding.solvency import Solvency
 from exchange.services.funding.stops import (
     LIVE,
     STATEMENT,
-    asset_stops,
-    remedy,
     shortfall,
-    stop_text,
 )
 from exchange.services.funding.terms import ASSETS_MAX, Terms, line, terms_of
 from exchange.services.runtime.lookups import timestamp
@@ -82,8 +80,13 @@ class Reconciler:
     """One run at a time."""
 
     def __init__(
-        self, books: Books, custodians: dict[str, Custodian], unconfirmed: Unconfirmed
+        self,
+        books: Books,
+        custodians: dict[str, Custodian],
+        unconfirmed: Unconfirmed,
+        solvency: Solvency | None = None,
     ) -> None:
+        self._solvency = solvency or Solvency(books)
         self._books, self._ctx, self._unconfirmed = books, books.ctx, unconfirmed
         self._custodians = {ledger_name(name): one for name, one in custodians.items()}
         self._running = asyncio.Lock()
@@ -113,7 +116,7 @@ class Reconciler:
                 row.custodian, _, row.source = rest.partition("/")
                 row.unexplained = cash_text(-short.amount)
         for key, row in found.items():
-            row.stop = stop_text(records, key)
+            row.stop = self._solvency.stop_text(key)
         return [found[key] for key in sorted(found)]
 
     async def ask(self, only: str = "", *, by_staff: bool) -> list[pb.Reconciliation]:
@@ -202,16 +205,7 @@ class Reconciler:
 
     def report(self) -> None:
         """Raise or clear the alarm."""
-        records = self._ctx.records
-        reasons = [stop.reason for stop in asset_stops(records)]
-        found = {key: shortfall(records, key) for key, _ in records.items(SHORTFALLS)}
-        remedies = {remedy(key, one) for key, one in found.items() if one and not one.is_accepted}
-        text = (
-            f"{some_of(reasons)}, so payouts are stopped until "
-            f"{some_of(sorted(remedies))}. Find missing money or book the loss with "
-            "`exctl ledger move`. To pay anyway, run `exctl funding release ASSET`"
-        )
-        self._ctx.alarm("shortfall", text if reasons else "")
+        self._solvency.report()
 
     async def _holdings(self) -> dict[tuple[str, str], str]:
         """The network of each asset and custodian. A former custodian may still hold money."""
@@ -304,6 +298,8 @@ class Reconciler:
             row.held = cash_text(held)
             await self._compare(row, since_ns)
             if not by_staff and self._unconfirmed.is_suspect(row):  # the former result must stay
+                if row.result == SHORTFALL:
+                    await self._decide(row, _Run())
                 self._problems[key] = (
                     f"{row.custodian} differs by {row.difference} {row.asset} since the start, as "
                     "after going back to a disk snapshot; have it repeat its reports"
@@ -323,7 +319,7 @@ class Reconciler:
         if row.custodian in self._custodians and row.custodian != SANDBOX:
             self._problems[key] = await self._silence(row)
         row.result, row.note = UNAVAILABLE, row.note or "it reports no balance; import a statement"
-        row.stop = stop_text(self._ctx.records, _key(row))
+        row.stop = self._solvency.stop_text(_key(row))
 
     async def _silence(self, row: pb.Reconciliation) -> str:
         """The alarm for a missing balance. The custodian may be older than the instruction."""
@@ -388,7 +384,7 @@ class Reconciler:
             )
 
         await self._decide(row, run)
-        row.stop = row.stop or stop_text(self._ctx.records, _key(row))
+        row.stop = self._solvency.stop_text(_key(row)) or row.stop
         self.report()
         await self._books.store.write(save)
 
@@ -399,10 +395,12 @@ class Reconciler:
             every = (await self._ledger(ListHouseAccountsRequest(asset=row.asset))).losses
             name = CUSTODY + row.custodian
             losses = sum(cash_amount(one.amount, "losses") for one in every if one.name == name)
-        elif self._ctx.records.version(SHORTFALLS, _key(row)):
+        elif self._ctx.records.version(SHORTFALLS, _key(row)) and not self._solvency.is_on:
             sheets = (await self._ledger(GetBalanceSheetRequest(asset=row.asset))).sheets
             equity = sum(cash_amount(one.equity, "equity") for one in sheets)
         await self._books.exclusively(partial(self._stop_or_resume, row, run, losses, equity))
+        if run.by_staff or row.result == SHORTFALL or self._solvency.is_stopped(row.asset):
+            await self._solvency.assess(row.asset)
 
     async def _stop_or_resume(
         self, row: pb.Reconciliation, run: _Run, losses: int, equity: int
@@ -414,13 +412,14 @@ class Reconciler:
             return
         # A surplus can be a deposit that is not reported yet, and that hides the shortfall.
         is_covered = row.result in {MATCHED, EXPLAINED} or (row.result == SURPLUS and run.by_staff)
+        is_stopped = self._solvency.is_stopped(row.asset)
         if row.result == SHORTFALL:
             amount, is_accepted = -cash_amount(row.unexplained, "unexplained"), False
             if old and amount <= (left := old.unbooked(losses)):
                 is_doubtful = row.in_flight or run.needs_approval  # it may only look smaller
                 amount, is_accepted = left if is_doubtful else amount, old.is_accepted
             new = Shortfall(amount, date, is_accepted, losses=losses)
-        elif old and is_covered and run.needs_approval and not old.is_accepted:
+        elif old and is_covered and run.needs_approval and is_stopped and not old.is_accepted:
             stated = f"a statement of {row.held} against books of {row.books} ({row.result})"
             new = msgspec.structs.replace(old, covered_by=stated, is_insolvent=equity < 0)
         elif old and is_covered and equity < 0 and not old.is_accepted:
@@ -429,7 +428,7 @@ class Reconciler:
             await ctx.home.client.delete_record(SHORTFALLS, key)
             await ctx.home.sync()
             lacked = f"{cash_text(old.amount)} {row.asset}" if old.amount else row.asset
-            row.stop = "the stop has ended"
+            row.stop = "the stop has ended" if is_stopped or old.is_accepted else ""
             await ctx.notice(f"the shortfall of {lacked} at custodian {row.custodian} is over")
         if new != old:
             await ctx.put_record(SHORTFALLS, key, msgspec.json.encode(new))

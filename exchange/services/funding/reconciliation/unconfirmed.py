@@ -27,11 +27,13 @@ class Unconfirmed:
         return self._ctx.config.reconcile and place in self.former
 
     def is_suspect(self, row: pb.Reconciliation) -> bool:
-        """Whether a result leaves the hold in place. A shortfall has a stop of its own."""
+        """Whether a result leaves the hold in place, as even a shortfall within equity does."""
         former = self.former.get((row.asset, row.custodian))
-        if not former or row.result in {MATCHED, EXPLAINED, SHORTFALL}:
+        if not former or row.result in {MATCHED, EXPLAINED}:
             return False
-        return (row.result, row.unexplained) != (SURPLUS, former.unexplained)
+        if row.result == SHORTFALL and not self._ctx.config.check_solvency:
+            return False  # it has a stop of its own
+        return row.result not in {SHORTFALL, SURPLUS} or row.unexplained != former.unexplained
 
     def confirm(self, row: pb.Reconciliation) -> None:
         """End a hold."""

@@ -101,7 +101,7 @@ async def test_only_the_new_edition_reopens_a_failed_deposit(tmp_path):
 
 @pytest.mark.parametrize("way_out", ["release", "capital"])
 async def test_a_stop_outlasts_its_shortfall_while_equity_is_negative(tmp_path, way_out):
-    async with funded(tmp_path, "clearing") as d:
+    async with funded(tmp_path, "clearing", check_solvency=False) as d:
         await d.report(incoming("a", "10"))
         d.wallet.received = 8
         await asked(d)
@@ -134,7 +134,6 @@ async def test_a_booked_loss_counts_once(tmp_path):
         await move(d, "custody:vault house:other 1")  # an earlier loss explains nothing
         d.wallet.received = 6
         assert await asked(d) == ("shortfall", "9", "-3")
-        await exctl(d.v, "funding", "release", "BTC")
         for step in ("custody:cold 1", "house:other 2", "house:other 1"):
             await move(d, f"custody:vault {step}")
             await spares(6)

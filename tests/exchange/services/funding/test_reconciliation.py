@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 from decimal import Decimal
+from functools import partial
 
 import pytest
 
@@ -14,6 +15,7 @@ from exchange.services.funding.reconciliation.statement import read_statement
 from exchange.services.funding.reconciliation.verdict import Flight, judge, rounding_of
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
+from tests.service_rig import venue
 from tests.waiting import eventually
 
 
@@ -78,7 +80,7 @@ async def waits(d, key):
 
 @pytest.mark.slow
 async def test_a_shortfall_stops_payouts_until_it_is_accepted_or_gone(tmp_path):
-    async with funded(tmp_path, "clearing", poll_s=3600) as d:
+    async with funded(tmp_path, "clearing", poll_s=3600, check_solvency=False) as d:
         wallet = d.wallet
         await d.report(incoming("a", "10"))
         wallet.received, wallet.costs, wallet.first_status = 10, "0.25", "pending"
@@ -186,10 +188,10 @@ async def test_a_statement_is_compared_with_the_end_of_its_day(tmp_path):
         assert "manual lacks 200 USD" in alarms(d)["shortfall"]
         await d.reaches(await d.withdraw("10", asset="USD"), "review")
 
-        await run("USD,699,", code=5)
+        await run("USD,689,", code=5)  # the fees cover 10
         assert "stopped until" in await run(f"USD,1000,{day}")
         assert "reconcile FILE" in alarms(d)["shortfall"]
-        assert "manual lacks 1 USD" in alarms(d)["shortfall"]
+        assert "manual lacks 11 USD" in alarms(d)["shortfall"]
         assert "the stop has ended" in await run("USD,700,")
         assert not alarms(d)
         assert "matched" in await exctl(d.v, "funding", "reconciliations")
@@ -223,8 +225,8 @@ async def test_money_booked_by_hand_is_not_paid_out_of_real_deposits(tmp_path):
         assert (await results(statement=statement))[1:] == [("unassigned", "shortfall", "-7")]
 
 
-async def stated(d, balance):
-    statement = [{"asset": "BTC", "balance": balance}]
+async def stated(d, balance, **more):
+    statement = [{"asset": "BTC", "balance": balance, **more}]
     return (await d.staff("ReconcileCustody", statement=statement)).results[0]
 
 
@@ -305,8 +307,8 @@ async def test_a_surplus_ends_a_stop_only_if_staff_ask_the_same_source(tmp_path)
 
 
 @pytest.mark.slow
-async def test_negative_equity_alone_stops_no_payout(tmp_path):
-    async with funded(tmp_path, "clearing") as d:
+async def test_negative_equity_alone_stops_no_payout_under_edition_0_4(tmp_path):
+    async with funded(tmp_path, "clearing", rig=partial(venue, edition="0.4")) as d:
         await d.report(incoming("a", "10"))
         d.wallet.received, d.wallet.costs = 10, "1"
         assert await asked(d) == ("matched", "9", "0")

@@ -43,7 +43,7 @@ export function Reconciliation({ assets = [], mayAct }) {
     for (const { asset, stop } of results) if (stop) toast(`${asset}: ${stop}.`, "warn");
     reload();
   }
-  const text = "A shortfall stops the payouts of its asset.";
+  const text = "A shortfall can stop the payouts of its asset.";
   const actions = [
     action("Ask custodians", { text, run: () => run({}) }),
     action("Enter balance", {

@@ -1,0 +1,85 @@
+"""Payouts depend on the venue's equity less its shortfalls."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.client import ClientError
+from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.funding.rig import funded, incoming
+from tests.exchange.services.funding.test_equity_guards import move, unapproved
+from tests.exchange.services.funding.test_reconciliation import alarms, stated, waits
+from tests.service_rig import refusal
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.slow
+
+
+async def pay_by_hand(d):
+    await d.terms(custodian="manual", deposit_address="Safe", withdrawal_fee="0", auto_limit="0")
+
+
+async def approved(d, amount, *by, **more):
+    key = await d.withdraw(amount, *by, **more)
+    await d.review(key, "approve")
+    return key
+
+
+async def test_a_booked_loss_beyond_equity_stops_payouts_until_a_release(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.report(incoming("a", "100000"))
+        await move(d, "custody:vault house:other 40000")
+        await pay_by_hand(d)
+        keys = [await approved(d, "100") for _ in range(3)]
+        assert await refusal(d.review(keys[0], "claim")) == "FAILED_PRECONDITION"
+        assert "owes 40000 BTC more" in await exctl(d.v, "funding", "stops")
+        await exctl(d.v, "funding", "release", "BTC")
+        await d.review(keys[0], "claim")
+
+        await move(d, "custody:vault house:other 1")
+        assert await refusal(d.review(keys[1], "claim")) == "FAILED_PRECONDITION"
+        assert "40001" in await exctl(d.v, "funding", "release", "BTC", "--up-to", "5", code=1)
+        await exctl(d.v, "funding", "release", "BTC", "--up-to", "40010")
+        await move(d, "custody:vault house:other 9")
+        await d.review(keys[1], "claim")
+        await move(d, "custody:vault house:other 1")
+        assert await refusal(d.review(keys[2], "claim")) == "FAILED_PRECONDITION"
+
+
+async def test_a_shortfall_only_warns_while_equity_covers_it(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await unapproved(d, "SetOwnAccount", owner="bob")
+        await d.report(incoming("a", "1000000"))
+        await d.report(incoming("b", "50000", account="bob/bob"))
+        await pay_by_hand(d)
+        clerk = d.v.client(token=await d.v.user_token("clerk", "admin"))
+        assert "equity covers it" in (await stated(d, "1049985", custodian="vault")).stop
+        assert "lacks 15 BTC" in alarms(d)["shortfall"]
+        assert not (await d.staff("ListPayoutStops")).stops
+        await d.review(await approved(d, "49985", clerk, member="bob"), "claim")
+        await d.review(await approved(d, "100"), "claim")
+
+        await stated(d, "1049984", custodian="vault")  # equity on its way out covers nothing
+        assert await refusal(d.review(await approved(d, "100"), "claim")) == "FAILED_PRECONDITION"
+
+
+async def test_payouts_wait_for_capital_and_for_clearing(tmp_path, monkeypatch):
+    async with funded(tmp_path, "clearing") as d:
+        await d.report(incoming("a", "10"))
+        await move(d, "custody:vault house:other 2")
+        await waits(d, key := await d.withdraw("1"))
+        await unapproved(d, "SetOwnAccount", owner="bob")
+        await d.report(incoming("b", "2", account="bob/bob"))
+        await d.reaches(key, "completed")
+
+        await d.v.stop("clearing")
+        await d.wire("100")
+        key = await approved(d, "60", asset="USD")
+        monkeypatch.setattr("exchange.services.funding.solvency.SHEET_S", 0.3)
+        with pytest.raises(ClientError, match="wait for the clearing service"):
+            await d.review(key, "claim")
+        assert "solvency" in alarms(d)
+        await d.v.restart("clearing")
+        monkeypatch.undo()
+        await d.review(key, "claim")
+        await eventually(lambda: not alarms(d))
