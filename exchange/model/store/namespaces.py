@@ -169,6 +169,8 @@ SHORTFALLS = _add("funding.shortfall", "funding", CLOSED)
 """Under `ASSET/CUSTODIAN/SOURCE`. If unreadable, the asset's payouts stay stopped."""
 DEFICITS = _add("funding.deficit", "funding", CLOSED)
 """By asset: what the venue lacks, and whether staff pay anyway. If unreadable, they do not."""
+START_HOLDS = _add("funding.start_hold", "funding", OPAQUE)
+"""Under `ASSET/CUSTODIAN`: its payouts are unconfirmed since a start of the whole venue."""
 ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
 MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)

@@ -138,6 +138,9 @@ DEFAULTS: Final = {
     "funding.check_solvency": Default(
         _since("0.5"), "payouts stop when equity less shortfalls is negative, or clearing is down"
     ),
+    "funding.confirm_start": Default(
+        _since("0.5"), "after a start of the whole venue, payouts wait for custodians or staff"
+    ),
     "identity.hold_on_hit": Default(
         _FROM_04,
         "a sanctions alert blocks withdrawals and orders until a review",

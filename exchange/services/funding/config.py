@@ -40,6 +40,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         hold_hours: how long a customer cannot withdraw after a change of its credentials.
         check_solvency: pay only while equity covers all shortfalls. Otherwise any shortfall stops
             payouts, and negative equity alone does not.
+        confirm_start: after a start of the whole venue, hold payouts until their custodian or
+            staff confirm that none was lost.
     """
 
     database: str = ""
@@ -52,6 +54,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     reconcile_s: Annotated[float, msgspec.Meta(ge=0.05, le=604_800)] = 300.0
     hold_hours: Annotated[int, msgspec.Meta(ge=0, le=720)] = 24
     check_solvency: bool = False
+    confirm_start: bool = False
 
     def __post_init__(self) -> None:
         taken = {MANUAL, SANDBOX}

@@ -381,6 +381,7 @@ class CustomerDesk:
             states = {REVIEW, APPROVED} if kind == WITHDRAWAL else {PENDING}
             if one.state not in {CANCELED, *states} or one.reference:
                 raise one.conflict("it can no longer be canceled")
+            self._payouts.start_holds.require_refundable(one)
             return await self._books.change(one, state=CANCELED, note="")
 
         return self._done(await self._books.exclusively(cancel), call)

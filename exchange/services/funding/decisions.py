@@ -52,6 +52,7 @@ async def review(payouts: Payouts, request: pb.ReviewPaymentRequest, by: str) ->
         await ctx.home.sync()
         return await change(account_id=named_owner(ctx, one.owner).account_id)
     if decision == "reject" and one.state in {REVIEW, APPROVED}:
+        payouts.start_holds.require_refundable(one)
         return await change(state=one.undone_as or REJECTED, note=note)
     if one.state != REVIEW:
         raise one.conflict("it is not in review")
@@ -92,12 +93,13 @@ async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) ->
         return await _settle_deposit(payouts, one, request, step)
     if request.amount:
         raise invalid("amount", "only a deposit's can change; leave it out")
-    # A statement can show a payment whose claim was rolled back. Its shortfall bars a new claim.
+    # A statement can show a payment whose claim was rolled back.
+    is_missed = one.state == APPROVED and is_short(payouts.books.ctx.records, one.asset)
     is_stated = (
-        (one.state, outcome) == (APPROVED, COMPLETED)
+        outcome == COMPLETED
         and not one.unbooked
         and one.custodian not in payouts.custodians
-        and is_short(payouts.books.ctx.records, one.asset)
+        and (is_missed or payouts.start_holds.doubts(one))
     )
     if one.state not in {SENDING, UNKNOWN} and not is_stated:
         raise one.conflict("only one that is sending or unknown can be settled")

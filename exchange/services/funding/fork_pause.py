@@ -66,7 +66,7 @@ class ForkPause:
         if not ctx.config.reconcile:
             return
         await self.enforce()
-        is_expected = any(asset in {"", one} for one in self._waiting())
+        is_expected = any(asset in {"", one} for one in self.waiting())
         if not is_expected and not ctx.records.version(ROLLBACKS, evidence):
             await ctx.put_record(ROLLBACKS, evidence, b"")
             await self.enforce()
@@ -77,7 +77,7 @@ class ForkPause:
             )
 
     async def _pause_all(self, forks: Forks) -> None:
-        ctx, waiting, closed = self._ctx, set(self._waiting()), []
+        ctx, waiting, closed = self._ctx, set(self.waiting()), []
         for asset in [key for key, _ in ctx.records.items(ASSETS)]:
             if (terms := ctx.records.decoded_or(ASSETS, asset, Terms, None)) is None:
                 await ctx.home.client.put_record(MARKS, DEFERRED + asset, b"")
@@ -100,7 +100,7 @@ class ForkPause:
 
     def report(self) -> None:
         """Raise or clear the alarm."""
-        waiting = self._waiting()
+        waiting = self.waiting()
         text = (
             f"withdrawals of {_named(waiting)} are paused: a restore, promotion or disk snapshot "
             "may have put money that was paid out back into balances. "
@@ -133,7 +133,8 @@ class ForkPause:
                     found[asset] = terms
         return found
 
-    def _waiting(self) -> list[str]:
+    def waiting(self) -> list[str]:
+        """The assets that staff have not reconciled since a fork."""
         records = self._ctx.records
         paused_at = records.version(MARKS, FORKS)
         return [

@@ -47,6 +47,7 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
 from exchange.services.funding.solvency import Solvency
+from exchange.services.funding.start_holds import StartHolds
 from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
@@ -76,6 +77,7 @@ class Payouts:
         self.pause, self.own_money = ForkPause(books, self._doubt_lost_claims), OwnMoney(books)
         self.unconfirmed = Unconfirmed(books.ctx)
         self.solvency = Solvency(books)
+        self.start_holds = StartHolds(books, self.pause)
 
     async def recover(self) -> None:
         """At the start, deal with the withdrawals that a restore has left in doubt."""
@@ -135,6 +137,8 @@ class Payouts:
             raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
         if terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
+        if self.start_holds.holds(payment):
+            raise refused(f"payouts of {payment.asset} wait for a check after the venue's restart")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
         await self.own_money.require_equity(payment)
         await self.solvency.require(payment)
@@ -180,7 +184,8 @@ class Payouts:
         problems: dict[str, str] = {}
         is_due, poll_s = PAYMENTS.c.state.in_([APPROVED, SENDING, UNKNOWN]), self._ctx.config.poll_s
         while True:
-            due = await self.books.where(is_due, custodian=name)
+            due = await self.start_holds.doubted(name)
+            due += await self.books.where(is_due, custodian=name)
             asked_at = {key: at for key, at in asked_at.items() if at > time.monotonic() - poll_s}
             problems = {one.id: problems[one.id] for one in due if one.id in problems}
             for one in due:
@@ -188,6 +193,8 @@ class Payouts:
                 if (one.id, one.updated_ns, is_held) not in asked_at:
                     asked_at[one.id, one.updated_ns, is_held] = time.monotonic()
                     try:
+                        if self.start_holds.doubts(one):
+                            await self._look_up(one)
                         if one.state == APPROVED:
                             await self.solvency.prepare(one, one.updated_ns)
                         await self._advance(one.id)
@@ -196,6 +203,20 @@ class Payouts:
                         problems[one.id] = f"withdrawal {one.id} waits: {error.message}"
             self._ctx.alarm(f"custody-{name}", next(iter(problems.values()), ""))
             await asyncio.sleep(min(SCAN_S, poll_s))
+
+    async def _look_up(self, one: Payment) -> None:
+        """Ask whether a withdrawal was handed over in a history that the venue has lost."""
+        outcome = await self.custodians[one.custodian].withdrawal("status", one)
+
+        async def adopt() -> None:
+            await self.pause.on_unsent_payout(one.custodian, one.id, one.asset)
+            if self.start_holds.doubts(current := await self.books.get(one.id)):
+                await self.books.change(current, state=UNKNOWN)
+            await self.apply(outcome)
+
+        if outcome.status != "absent":
+            await self.books.exclusively(adopt)
+        self.start_holds.answered(one)
 
     async def _advance(self, key: str) -> None:
         one = await self.books.exclusively(partial(self._release, key))
@@ -226,7 +247,8 @@ class Payouts:
         return None
 
     def _awaits_reconciliation(self, one: Payment) -> bool:
-        return self.solvency.is_stopped(one.asset) or self.unconfirmed.holds(one)
+        is_unconfirmed = self.unconfirmed.holds(one) or self.start_holds.holds(one)
+        return is_unconfirmed or self.solvency.is_stopped(one.asset)
 
     def _is_stopped(self, one: Payment) -> bool:
         records = self._ctx.records

@@ -29,11 +29,13 @@ async def run(ctx: Context[Config]) -> None:
     payouts.pause.report()
     servicer = Servicer(payouts, publisher)
     await servicer.reconciler.start()
+    await payouts.start_holds.start(payouts.unconfirmed)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["FundingService"], servicer)
     ctx.ready()
     await books.in_use.wait()
     ctx.spawn(payouts.pause.keep_watching())
     ctx.spawn(payouts.solvency.keep_assessing())
+    ctx.spawn(payouts.start_holds.keep_watching())
     for name in custodians:
         ctx.spawn(payouts.keep_sending(name))
     if ctx.config.proof_hours:

@@ -139,6 +139,7 @@ class Servicer(CustomerDesk):
 
     async def ListPayoutStops(self, request: Any, call: Call) -> pb.ListPayoutStopsResponse:
         """A page of stops, newest first."""
+        await self._books.exclusively(self._payouts.start_holds.update)
         await self._ctx.home.sync()
         size, before = lookups.page(request)
         records, target = self._ctx.records, request.target
@@ -162,6 +163,7 @@ class Servicer(CustomerDesk):
         if lifted and stops.deficit(self._ctx.records, lifted[0].target):
             await self._payouts.solvency.assess(lifted[0].target)
         self.reconciler.report()
+        self._payouts.start_holds.report()
         for stop in lifted:
             self._ctx.audit("action", call.principal, "release", f"{stop.target}: {stop.reason}")
         return pb.ReleasePayoutsResponse(released=lifted)
@@ -246,7 +248,7 @@ class Servicer(CustomerDesk):
         return f"Return {what} to review, as not paid.{see}"
 
     def _asset_stops(self) -> list[pb.PayoutStop]:
-        return self._payouts.solvency.asset_stops()
+        return self._payouts.solvency.asset_stops() + self._payouts.start_holds.stops()
 
     async def _page(self, kind: str, request: Any, call: Call) -> dict[str, Any]:
         (size, before), period = lookups.page(request), lookups.period(request)

@@ -12,7 +12,7 @@ from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import Records
 from exchange.model.money.payments import UNASSIGNED, Deficit, Shortfall
-from exchange.model.store.namespaces import ACCOUNT_STOPS, DEFICITS, SHORTFALLS
+from exchange.model.store.namespaces import ACCOUNT_STOPS, DEFICITS, SHORTFALLS, START_HOLDS
 from exchange.rpc.access.account_stops import stop_key
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.funding.payment import Payment
@@ -159,8 +159,11 @@ async def release(
     await ctx.home.sync()
     found = to_release(ctx.records, request, assets)
     keys = {record.version: key for key, record in ctx.records.items(SHORTFALLS)}
+    holds = {record.version: key for key, record in ctx.records.items(START_HOLDS)}
     for stop in found:
-        if stop in deficit_stops(ctx.records):
+        if stop.version in holds:
+            await ctx.home.client.delete_record(START_HOLDS, holds[stop.version])
+        elif stop in deficit_stops(ctx.records):
             await _accept_deficit(ctx, stop.target, request)
         elif (key := keys.get(stop.version)) and (short := shortfall(ctx.records, key)):
             if short.is_covered:

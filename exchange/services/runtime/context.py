@@ -50,6 +50,7 @@ from exchange.services.runtime.state.rewinding import Notices, Rewinds
 from exchange.services.runtime.state.store_errors import LOST_AT
 
 if TYPE_CHECKING:
+    from exchange.client import AsyncClient
     from exchange.rpc.order_traces import OrderTraces
     from exchange.services.runtime.state.durability import Durability
     from exchange.services.runtime.state.store import Migration, Store
@@ -142,6 +143,11 @@ class Context(Clients, Generic[C]):
     def answering_nodes(self) -> set[str]:
         """The names of the data nodes that answer."""
         return {node.name for node in self._link.nodes if node.role}
+
+    @property
+    def node_clients(self) -> list[AsyncClient]:
+        """A client for each data node that answers."""
+        return [node.client for node in self._link.nodes if node.role]
 
     @property
     def seq(self) -> int | None:

@@ -8,6 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from exchange.services.runtime.state.rewinding import OtherLog
+from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import call, funded, incoming
 from tests.service_rig import refusal
 from tests.waiting import eventually
@@ -15,7 +16,7 @@ from tests.waiting import eventually
 pytestmark = pytest.mark.slow
 
 
-async def reboot(d, *rolled_back):
+async def reboot(d, *rolled_back, confirm_start=False):
     """Put folders back as the snapshot has them. The first reboot takes it."""
     v, snapshot = d.v, d.v.path / "snapshot"
     await v.host.stop()
@@ -30,6 +31,8 @@ async def reboot(d, *rolled_back):
         shutil.copytree(snapshot / name, v.path / name)
     await v.start_node(replace(v.node.config, listen=v.endpoint))
     own = {"custodians": [d.wallet.settings], "poll_s": 0.05, "hold_hours": 0}
+    if not confirm_start:  # the other guards must work without it
+        own["confirm_start"] = False
     v.host = await v.start_services(*v.host.runners, config={"funding": own})
 
 
@@ -114,22 +117,43 @@ async def test_the_custodians_balance_is_checked_before_the_first_payout(
             await d.reaches(await d.withdraw("1"), "completed")
 
 
-async def test_a_short_statement_stops_the_second_claim_of_a_bank_payment(tmp_path):
+async def test_staff_confirm_the_banks_payments_after_a_start_of_the_whole_venue(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.wire("7060")
+        await d.review(early := await d.withdraw("60", asset="USD"), "approve")
+        await reboot(d, confirm_start=True)  # as from a snapshot, after which all was paid out
+        await d.v.restart("funding")
+        await d.review(late := await d.withdraw("7000", asset="USD"), "approve")
+        for key in (early, late):
+            assert await refusal(d.review(key, "claim")) == "FAILED_PRECONDITION"
+        assert await refusal(call(d.ann, "CancelWithdrawal", id=early)) == "FAILED_PRECONDITION"
+        assert await refusal(d.review(early, "reject", note="no")) == "FAILED_PRECONDITION"
+        await eventually(lambda: "exctl funding release" in alarms(d))
+        await d.settle(early, "completed", reference="on the statement")
+        await exctl(d.v, "funding", "release", "USD")
+        await d.v.restart("funding")
+        await d.review(late, "claim")
+
+
+@pytest.mark.parametrize("was_paid", [False, True])
+async def test_the_custodian_is_asked_about_each_open_payout(tmp_path, was_paid):
     async with funded(tmp_path, "clearing") as d:
-        await d.wire("100")
-        await d.review(key := await d.withdraw("60", asset="USD"), "approve")
-        await reboot(d)
-        await d.review(key, "claim")
-        await reboot(d, "node", "services")
-        await d.review(key, "claim")  # nothing at the venue knows of the first claim yet
-        await reboot(d, "node", "services")
-        statement = [{"asset": "USD", "balance": "40"}]
-        await d.staff("ReconcileCustody", statement=statement)
-        assert "manual lacks 60 USD" in alarms(d)
-        assert await refusal(d.review(key, "claim")) == "FAILED_PRECONDITION"
-        await d.settle(key, "completed", reference="on the statement")
-        await d.staff("ReconcileCustody", statement=statement)
-        assert (alarms(d), await d.booked("USD")) == ("", "40")
+        await d.report(incoming("a", "10"))
+        d.wallet.received = 10
+        await d.staff("ReconcileCustody")
+        key = await d.withdraw("4")
+        d.wallet.is_down = True
+        await reboot(d, confirm_start=True)
+        assert await refusal(call(d.ann, "CancelWithdrawal", id=key)) == "FAILED_PRECONDITION"
+        if was_paid:  # and a lost deposit hides that in the balance
+            d.wallet.states[key] = "completed"
+        d.wallet.is_down = False
+        if was_paid:
+            await eventually(lambda: "BTC, USD are paused" in alarms(d))
+        else:
+            await d.review(key, "approve")
+        await d.reaches(key, "completed")
+        assert (await d.booked(), bool(d.wallet.sends)) == ("6", not was_paid)
 
 
 @pytest.mark.parametrize("known", ["by its terms", "by its id", "in review"])

@@ -186,13 +186,16 @@ async def test_a_statement_is_compared_with_the_end_of_its_day(tmp_path):
         assert "shortfall" in await run(f"USD,950,{day}", code=5)
         await run(f"USD,700,{day}", code=5)
         assert "manual lacks 200 USD" in alarms(d)["shortfall"]
-        await d.reaches(await d.withdraw("10", asset="USD"), "review")
+        await d.reaches(key := await d.withdraw("10", asset="USD"), "review")
+        await d.review(key, "approve")
 
         await run("USD,689,", code=5)  # the fees cover 10
         assert "stopped until" in await run(f"USD,1000,{day}")
         assert "reconcile FILE" in alarms(d)["shortfall"]
         assert "manual lacks 11 USD" in alarms(d)["shortfall"]
-        assert "the stop has ended" in await run("USD,700,")
+        await run("USD,680,", code=5)
+        await d.settle(key, "completed", reference="paid without a claim")
+        assert "the stop has ended" in await run("USD,695,")
         assert not alarms(d)
         assert "matched" in await exctl(d.v, "funding", "reconciliations")
 
