@@ -130,25 +130,32 @@ def settle(app: App, /, **given: Any) -> None:
 @funding.command("reconcile", cls=Verb)
 @click.argument("file", required=False)
 @click.option("--asset", default="", help="Without FILE: only this asset.")
+@click.option("--transactions", is_flag=True, help="The table lists transactions, not balances.")
+@click.option("--balance", type=NUMBER, help="The closing balance of such a list.")
+@click.option("--custodian", default="", help="Whose statement it is; default: the asset's.")
 @click.option("--decimal-mark", type=click.Choice([".", ","]), help="Default: detect.")
 @column_options
 @date_order_option
 @with_app
 def reconcile(app: App, /, file: str | None, asset: str, **reading: Any) -> None:
-    """Compare the ledger with what custodians hold, or with a CSV or xlsx statement.
+    """Compare the ledger with what custodians hold, or with a statement.
 
-    FILE has the columns asset and balance, and perhaps custodian and date. A shortfall beyond
-    equity stops payouts. Exits with 5 on a shortfall, an unclear difference, or a custodian
-    that fails to answer.
+    FILE is camt.053, or a CSV or xlsx table with the columns asset and balance, and perhaps
+    custodian and date. A list of transactions has date, asset, amount, balance and description.
+    Exits with 5 on a shortfall, an unclear difference, or a custodian that fails to answer.
 
     \b
     Examples:
       exctl funding reconcile
       exctl funding reconcile bank.csv --default date=2027-01-31
+      exctl funding reconcile january.csv --transactions
+      exctl funding reconcile camt053.xml
     """
-    from exchange.services.funding.reconciliation.statement import read_statement
+    from exchange.services.funding.reconciliation.statement_file import read_file
 
-    statement = read_statement(file, **reading) if file else []
+    if not file and any(reading.get(name) for name in ("transactions", "balance", "custodian")):
+        raise click.UsageError("--transactions, --balance and --custodian need a FILE")
+    statement = read_file(file, **reading) if file else []
     app.connection = replace(app.connection, timeout_s=max(app.connection.timeout_s, RECONCILE_S))
     results = app.call("ReconcileCustody", asset=asset, statement=statement).results
     _show_results(app, results, {})
@@ -189,9 +196,12 @@ def _show_results(app: App, results: Any, first: Columns[Any]) -> None:
         "details": details,
     }
     app.output.rows("results", results, columns)
-    for row in results:
-        if row.stop and app.output.is_table:
-            app.output.note(f"{row.asset} at {row.custodian}: {row.stop}")
+    for row in results if app.output.is_table else ():
+        notes = [f"row {one.row}, {one.amount}: {one.reason}" for one in row.unmatched]
+        if more := row.unmatched_count - len(row.unmatched):
+            notes.append(f"{more} more transactions match nothing")
+        for note in filter(None, [*notes, row.stop]):
+            app.output.note(f"{row.asset} at {row.custodian}: {note}")
 
 
 @funding.command("stops", cls=Verb)

@@ -549,18 +549,46 @@ class ReleasePayoutsResponse(_message.Message):
     def __init__(self, released: _Optional[_Iterable[_Union[PayoutStop, _Mapping]]] = ...) -> None: ...
 
 class StatedBalance(_message.Message):
-    __slots__ = ("asset", "balance", "custodian", "date", "row")
+    __slots__ = ("asset", "balance", "custodian", "date", "row", "transactions", "itemized")
     ASSET_FIELD_NUMBER: _ClassVar[int]
     BALANCE_FIELD_NUMBER: _ClassVar[int]
     CUSTODIAN_FIELD_NUMBER: _ClassVar[int]
     DATE_FIELD_NUMBER: _ClassVar[int]
     ROW_FIELD_NUMBER: _ClassVar[int]
+    TRANSACTIONS_FIELD_NUMBER: _ClassVar[int]
+    ITEMIZED_FIELD_NUMBER: _ClassVar[int]
     asset: str
     balance: str
     custodian: str
     date: str
     row: int
-    def __init__(self, asset: _Optional[str] = ..., balance: _Optional[str] = ..., custodian: _Optional[str] = ..., date: _Optional[str] = ..., row: _Optional[int] = ...) -> None: ...
+    transactions: _containers.RepeatedCompositeFieldContainer[StatedTransaction]
+    itemized: bool
+    def __init__(self, asset: _Optional[str] = ..., balance: _Optional[str] = ..., custodian: _Optional[str] = ..., date: _Optional[str] = ..., row: _Optional[int] = ..., transactions: _Optional[_Iterable[_Union[StatedTransaction, _Mapping]]] = ..., itemized: _Optional[bool] = ...) -> None: ...
+
+class StatedTransaction(_message.Message):
+    __slots__ = ("amount", "payment_id", "reference", "date", "row")
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    PAYMENT_ID_FIELD_NUMBER: _ClassVar[int]
+    REFERENCE_FIELD_NUMBER: _ClassVar[int]
+    DATE_FIELD_NUMBER: _ClassVar[int]
+    ROW_FIELD_NUMBER: _ClassVar[int]
+    amount: str
+    payment_id: str
+    reference: str
+    date: str
+    row: int
+    def __init__(self, amount: _Optional[str] = ..., payment_id: _Optional[str] = ..., reference: _Optional[str] = ..., date: _Optional[str] = ..., row: _Optional[int] = ...) -> None: ...
+
+class UnmatchedTransaction(_message.Message):
+    __slots__ = ("row", "amount", "reason")
+    ROW_FIELD_NUMBER: _ClassVar[int]
+    AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    row: int
+    amount: str
+    reason: str
+    def __init__(self, row: _Optional[int] = ..., amount: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class PaymentInFlight(_message.Message):
     __slots__ = ("id", "amount")
@@ -571,7 +599,7 @@ class PaymentInFlight(_message.Message):
     def __init__(self, id: _Optional[str] = ..., amount: _Optional[str] = ...) -> None: ...
 
 class Reconciliation(_message.Message):
-    __slots__ = ("asset", "custodian", "source", "date", "result", "books", "held", "difference", "unexplained", "in_flight", "in_flight_count", "note", "time", "stop", "failed")
+    __slots__ = ("asset", "custodian", "source", "date", "result", "books", "held", "difference", "unexplained", "in_flight", "in_flight_count", "note", "time", "stop", "failed", "unmatched", "unmatched_count")
     ASSET_FIELD_NUMBER: _ClassVar[int]
     CUSTODIAN_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
@@ -587,6 +615,8 @@ class Reconciliation(_message.Message):
     TIME_FIELD_NUMBER: _ClassVar[int]
     STOP_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
+    UNMATCHED_FIELD_NUMBER: _ClassVar[int]
+    UNMATCHED_COUNT_FIELD_NUMBER: _ClassVar[int]
     asset: str
     custodian: str
     source: str
@@ -602,7 +632,9 @@ class Reconciliation(_message.Message):
     time: _timestamp_pb2.Timestamp
     stop: str
     failed: bool
-    def __init__(self, asset: _Optional[str] = ..., custodian: _Optional[str] = ..., source: _Optional[str] = ..., date: _Optional[str] = ..., result: _Optional[str] = ..., books: _Optional[str] = ..., held: _Optional[str] = ..., difference: _Optional[str] = ..., unexplained: _Optional[str] = ..., in_flight: _Optional[_Iterable[_Union[PaymentInFlight, _Mapping]]] = ..., in_flight_count: _Optional[int] = ..., note: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., stop: _Optional[str] = ..., failed: _Optional[bool] = ...) -> None: ...
+    unmatched: _containers.RepeatedCompositeFieldContainer[UnmatchedTransaction]
+    unmatched_count: int
+    def __init__(self, asset: _Optional[str] = ..., custodian: _Optional[str] = ..., source: _Optional[str] = ..., date: _Optional[str] = ..., result: _Optional[str] = ..., books: _Optional[str] = ..., held: _Optional[str] = ..., difference: _Optional[str] = ..., unexplained: _Optional[str] = ..., in_flight: _Optional[_Iterable[_Union[PaymentInFlight, _Mapping]]] = ..., in_flight_count: _Optional[int] = ..., note: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., stop: _Optional[str] = ..., failed: _Optional[bool] = ..., unmatched: _Optional[_Iterable[_Union[UnmatchedTransaction, _Mapping]]] = ..., unmatched_count: _Optional[int] = ...) -> None: ...
 
 class ReconcileCustodyRequest(_message.Message):
     __slots__ = ("asset", "statement")

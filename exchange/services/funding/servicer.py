@@ -139,7 +139,6 @@ class Servicer(CustomerDesk):
 
     async def ListPayoutStops(self, request: Any, call: Call) -> pb.ListPayoutStopsResponse:
         """A page of stops, newest first."""
-        await self._books.exclusively(self._payouts.start_holds.update)
         await self._ctx.home.sync()
         size, before = lookups.page(request)
         records, target = self._ctx.records, request.target

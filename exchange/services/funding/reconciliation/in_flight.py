@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from typing import Any
 
 from exchange.api.v1.accounting_service_pb2 import ListJournalLinesRequest
 from exchange.errors import invalid
@@ -55,20 +56,39 @@ async def flights_on(
     books: Books, name: str, asset: str, date: str, now: list[Flight]
 ) -> list[Flight]:
     """At a day's end: also what was booked later, but no withdrawal that was requested later."""
+    lines = await _journal_since(books, asset, date)
+    booked, newer = Counter[str](), set()
+    for line in (line for line in lines if line.date > date):
+        if line.name == CUSTODY + name:
+            booked[line.reference] += _change(line)
+        elif (line.kind, line.name) == (WITHDRAWAL, UNPAID) and line.credit:
+            newer.add(line.reference)
+    flights = dict.fromkeys([*now, *map(Flight._make, booked.items())])
+    return [one for one in flights if one.amount and one.id not in newer]
+
+
+async def entries_between(
+    books: Books, name: str, asset: str, first: str, last: str
+) -> list[Flight]:
+    """What the ledger has booked at a custodian on some days."""
+    return [
+        Flight(line.reference, _change(line))
+        for line in await _journal_since(books, asset, first)
+        if line.name == CUSTODY + name and line.date <= last
+    ]
+
+
+def _change(line: Any) -> int:
+    return cash_amount(line.debit, "debit") - cash_amount(line.credit, "credit")
+
+
+async def _journal_since(books: Books, asset: str, date: str) -> list[Any]:
     request = ListJournalLinesRequest(asset=asset, start_date=date, page_size=PAGE_LINES)
     lines = await books.ctx.client.rows(request, limit=LINES_MAX + 1)
     if len(lines) > LINES_MAX:
         why = f"the journal has over {LINES_MAX:,} lines of {asset} since {date}; use a newer day"
         raise invalid("date", why)
-    booked, newer = Counter[str](), set()
-    for line in (line for line in lines if line.date > date):
-        if line.name == CUSTODY + name:
-            change = cash_amount(line.debit, "debit") - cash_amount(line.credit, "credit")
-            booked[line.reference] += change
-        elif (line.kind, line.name) == (WITHDRAWAL, UNPAID) and line.credit:
-            newer.add(line.reference)
-    flights = dict.fromkeys([*now, *map(Flight._make, booked.items())])
-    return [one for one in flights if one.amount and one.id not in newer]
+    return lines
 
 
 async def _may_be_paid(custodian: Custodian, one: Payment) -> bool:

@@ -36,7 +36,16 @@ from exchange.services.funding.accounts import refused
 from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.config import MANUAL, SANDBOX
 from exchange.services.funding.custody import Custodian, CustodyUnavailable
-from exchange.services.funding.reconciliation.in_flight import CUSTODY, flights_now, flights_on
+from exchange.services.funding.payment import APPROVED, REVIEW, UNKNOWN, Payment
+from exchange.services.funding.reconciliation.in_flight import (
+    CUSTODY,
+    entries_between,
+    flights_now,
+    flights_on,
+)
+from exchange.services.funding.reconciliation.matching import Matches, match
+from exchange.services.funding.reconciliation.statement_lines import size_problem
+from exchange.services.funding.reconciliation.transactions import identify
 from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
 from exchange.services.funding.reconciliation.verdict import (
     EXPLAINED,
@@ -45,6 +54,7 @@ from exchange.services.funding.reconciliation.verdict import (
     SURPLUS,
     UNAVAILABLE,
     UNCLEAR,
+    Flight,
     judge,
     rounding_of,
 )
@@ -144,6 +154,9 @@ class Reconciler:
             raise invalid(
                 "statement", f"has {len(statement)} rows; at most {ASSETS_MAX} are allowed"
             )
+        if problem := size_problem(sum(len(stated.transactions) for stated in statement)):
+            raise invalid("statement", problem)
+        unclaimed: list[Payment] = []
         holdings, found = await self._holdings(), dict[str, pb.Reconciliation]()
         async with self._running:
             since_ns = await self._begin()
@@ -162,10 +175,14 @@ class Reconciler:
                         raise invalid("asset", f"{row.asset} is listed twice; give one total")
                     if network := holdings.get((row.asset, row.custodian)):
                         await self._balance(row, network)  # brings network fees up to date
-                    await self._compare(row, since_ns)
+                    is_itemized = stated.itemized or stated.transactions
+                    listed = stated.transactions if is_itemized else None
+                    unclaimed += await self._compare(row, since_ns, listed, today)
                 except (ClientFault, InvalidRequestError) as error:
                     where = f"row {stated.row or number}"
                     raise invalid("statement", f"{where}, {error.message}") from error
+            for payment in unclaimed:
+                await self._books.exclusively(partial(self._doubt, payment.id))
             for row in found.values():
                 await self._keep(
                     row, _Run(by_staff=True, needs_approval=needs_approval, today=today)
@@ -352,11 +369,19 @@ class Reconciler:
             self._costs[key] = answer.costs
         return answer.balance if answer else None
 
-    async def _compare(self, row: pb.Reconciliation, since_ns: int) -> None:
+    async def _compare(
+        self,
+        row: pb.Reconciliation,
+        since_ns: int,
+        listed: Sequence[pb.StatedTransaction] | None = None,
+        today: str = "",
+    ) -> list[Payment]:
+        """Fill in the result. Returns the withdrawals that are listed but were not handed over."""
         books, name = self._books, row.custodian
         booked = (await self._booked(row.asset, row.date)).get((row.asset, name), 0)
         flights, held, is_live = [], cash_amount(row.held, "balance"), row.source == LIVE
-        if difference := held - booked:
+        difference, matches = held - booked, Matches()
+        if difference or listed:
             custodian = self._custodians.get(name) if is_live else None
             flights = await flights_now(
                 books, configured_name(name), row.asset, since_ns, custodian
@@ -365,7 +390,11 @@ class Reconciler:
                 flights = await flights_on(books, name, row.asset, row.date, flights)
         fees = -sum(one.amount for one in flights if one.id == f"{name}/{row.asset}")
         rounding = 0 if is_live else rounding_of(held)
-        verdict = judge(difference, flights, is_live=is_live, rounding=rounding, fees=fees)
+        if listed is None:
+            verdict = judge(difference, flights, is_live=is_live, rounding=rounding, fees=fees)
+        else:
+            matches = await self._match(row, listed, flights, row.date or today)
+            verdict = matches.verdict(difference, rounding=rounding, fees=fees)
         row.result, row.books, row.difference = (
             verdict.result,
             cash_text(booked),
@@ -375,6 +404,29 @@ class Reconciler:
         for one in verdict.flights[:SHOWN_MAX]:
             row.in_flight.add(id=one.id, amount=cash_text(one.amount))
         row.time.CopyFrom(timestamp(time.time_ns()))
+        return matches.unclaimed
+
+    async def _match(
+        self,
+        row: pb.Reconciliation,
+        listed: Sequence[pb.StatedTransaction],
+        flights: list[Flight],
+        last: str,
+    ) -> Matches:
+        transactions = await identify(self._books, row, listed)
+        first = min([last, *(one.date for one in transactions if one.date)])
+        entries = await entries_between(self._books, row.custodian, row.asset, first, last)
+        matches = match(transactions, flights, entries, f"{row.custodian}/{row.asset}")
+        row.unmatched_count = len(matches.unmatched)
+        for one, reason in matches.unmatched[:SHOWN_MAX]:
+            row.unmatched.add(row=one.row, amount=cash_text(one.amount), reason=reason)
+        return matches
+
+    async def _doubt(self, key: str) -> None:
+        """Keep a withdrawal that a statement shows as paid from being claimed or refunded."""
+        payment = await self._books.get(key)
+        if payment.state in {REVIEW, APPROVED}:
+            await self._books.change(payment, state=UNKNOWN)
 
     async def _keep(self, row: pb.Reconciliation, run: _Run) -> None:
         def save(db: sa.Connection) -> None:

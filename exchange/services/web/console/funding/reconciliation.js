@@ -17,6 +17,12 @@ function flights({ inFlight, inFlightCount }) {
   return more ? `${listed} and ${more} more` : listed;
 }
 
+function unmatchedRows({ unmatched, unmatchedCount }) {
+  const more = unmatchedCount - unmatched.length;
+  const listed = unmatched.map((x) => `row ${x.row}, ${format.number(x.amount)}: ${x.reason}`);
+  return more ? `${listed.join("; ")} and ${more} more` : listed.join("; ");
+}
+
 const COLUMNS = [
   { title: "Asset", value: "asset" },
   { title: "Custodian", value: "custodian" },
@@ -28,6 +34,7 @@ const COLUMNS = [
   figure("Held", "held"),
   figure("Unexplained", "unexplained"),
   long("In flight", flights),
+  long("Unmatched", unmatchedRows),
   long("Payouts", (row) => row.stop),
   { title: "Source", value: ({ source, date }) => `${source} ${date}` },
   { title: "Checked (UTC)", value: (row) => row.time && format.minute(row.time) },

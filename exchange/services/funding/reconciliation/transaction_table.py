@@ -1,0 +1,138 @@
+"""Reads a custodian's list of transactions from a spreadsheet."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from decimal import Decimal, localcontext
+from typing import Any
+
+from exchange.api.v1.funding_service_pb2 import StatedBalance, StatedTransaction
+from exchange.errors import ClientFault, OperatorFault, invalid
+from exchange.files.tables import Row, read_table, refuse
+from exchange.schedule import dates
+from exchange.schedule.moments import field_date
+from exchange.services.funding.reconciliation.statement_lines import quoted_id, short_reference
+
+AMOUNTS = ("amount", "debit", "credit")
+TEXTS = ("payment_id", "reference", "description")
+IGNORED = (
+    "value date",
+    "iban",
+    "bic",
+    "name",
+    "counterparty",
+    "remarks",
+    "note",
+    "notes",
+    "comment",
+)
+ALIASES = {
+    **dict.fromkeys(("currency", "ccy", "coin", "token"), "asset"),
+    **dict.fromkeys(("booking date", "posting date", "transaction date"), "date"),
+    **dict.fromkeys(("paid out", "money out"), "debit"),
+    **dict.fromkeys(("paid in", "money in"), "credit"),
+    **dict.fromkeys(("details", "memo", "purpose", "remittance information"), "description"),
+    **dict.fromkeys(("bank reference", "transaction id"), "reference"),
+    "end to end id": "payment_id",
+    "running balance": "balance",
+}
+DIGITS = 80
+"""Sums of amounts with 18 decimals need more than the default precision."""
+
+
+def read_transactions(
+    path: str, balance: str | None = None, date_order: str | None = None, **reading: Any
+) -> list[StatedBalance]:
+    """One balance per asset and custodian, or OperatorFault. `reading` is for `read_table`."""
+    reading["ignored"] = (*IGNORED, *reading.get("ignored", ()))
+    table = read_table(
+        path,
+        ("date", "asset", *AMOUNTS, "balance", *TEXTS, "custodian"),
+        required=("date", "asset"),
+        numbers=(*AMOUNTS, "balance"),
+        aliases=ALIASES,
+        **reading,
+    )
+    if set(AMOUNTS).isdisjoint(table.columns):
+        raise OperatorFault(f"{path}: needs the column amount, or debit and credit")
+    refuse(path, table.errors or ([] if table.rows else ["has no rows below its header"]))
+    order = dates.date_order([row.cells["date"] for row in table.rows], date_order or "")
+    accounts = defaultdict[tuple[str, str], list[Row]](list)
+    for row in table.rows:
+        try:
+            row.cells["date"] = field_date(row.cells["date"], "date", order).isoformat()
+            row.cells["amount"] = f"{_amount(row):f}"
+        except ClientFault as error:
+            table.errors.append(f"row {row.number}, column {error.message}")
+        accounts[row.cells["asset"].upper(), row.cells.get("custodian", "").lower()].append(row)
+    if balance and len(accounts) > 1:
+        table.errors.append("has several assets or custodians; use a column instead of --balance")
+    refuse(path, table.errors)
+    return [
+        StatedBalance(
+            asset=asset,
+            custodian=custodian,
+            balance=balance or f"{_closing(path, rows):f}",
+            date=max(row.cells["date"] for row in rows),
+            row=rows[0].number,
+            itemized=True,
+            transactions=[_transaction(row) for row in rows if Decimal(row.cells["amount"])],
+        )
+        for (asset, custodian), rows in accounts.items()
+    ]
+
+
+def _amount(row: Row) -> Decimal:
+    """Banks write the column of debits with either sign. A row with only a balance has 0."""
+    if row.cells.keys().isdisjoint((*AMOUNTS, "balance")):
+        raise invalid("amount", "is empty")
+    amount, debit, credit = (Decimal(row.cells.get(name, 0)) for name in AMOUNTS)
+    if sum(map(bool, (amount, debit, credit))) > 1:
+        raise invalid("amount", "fill only one of amount, debit and credit")
+    return debit.copy_abs().copy_negate() if debit else amount or credit
+
+
+def _transaction(row: Row) -> StatedTransaction:
+    quoted = (quoted_id(row.cells.get(name, "")) for name in TEXTS)
+    return StatedTransaction(
+        row=row.number,
+        amount=row.cells["amount"],
+        date=row.cells["date"],
+        payment_id=next(filter(None, quoted), ""),
+        reference=short_reference(row.cells.get("reference", "")),
+    )
+
+
+def _closing(path: str, rows: list[Row]) -> Decimal:
+    """The list may start with its newest row. Dates and running balances show which it does."""
+    advice = "give the closing balance with --balance"
+    if not any("balance" in row.cells for row in rows):
+        raise OperatorFault(f"{path}: has no balance of {rows[0].cells['asset']}; {advice}")
+    found, problems = set(), []
+    for ordered in (rows, rows[::-1]):
+        if ordered[0].cells["date"] <= ordered[-1].cells["date"]:
+            try:
+                found.add(_last_balance(ordered))
+            except ValueError as error:
+                problems.append(str(error))
+    if not found:
+        raise OperatorFault(f"{path}: {problems[0]}")
+    if len(found) > 1:
+        raise OperatorFault(f"{path}: could close at {min(found)} or {max(found)}; {advice}")
+    return found.pop()
+
+
+def _last_balance(rows: list[Row]) -> Decimal:
+    running, is_known = Decimal(0), False
+    for row in rows:
+        with localcontext(prec=DIGITS):
+            running += Decimal(row.cells["amount"])
+        if "balance" in row.cells:
+            stated = Decimal(row.cells["balance"])
+            if is_known and stated != running:
+                raise ValueError(
+                    f"row {row.number}, column balance: is {stated}, but the amounts give "
+                    f"{running}; look for a missing row or sign, or use --balance"
+                )
+            running, is_known = stated, True
+    return running
