@@ -249,6 +249,8 @@ async def test_a_completed_payout_that_reverts_after_a_reorganisation_is_left_to
     await chain.start()
     await chain.mine_until(lambda: f"answers 422 to {key}" in chain.log())
     assert await ann.desk.booked("ETH") == "8"
+    await ann.desk.settle(key, "failed")
+    assert await ann.desk.booked("ETH") == "10"
     await ann.check_balances(ETH="10")
 
 

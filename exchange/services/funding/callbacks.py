@@ -138,7 +138,8 @@ async def _withdrawal(payouts: Payouts, name: str, report: WithdrawalReport) -> 
     if (report.status, one.state) == (FAILED, COMPLETED):
         await books.ctx.notice(
             f"{name} reports the completed withdrawal {one.id} as failed. "
-            f"If it was not paid, refund {one.owner}, unless the money is reported as a deposit"
+            f"Unless the money is reported as a deposit, refund {one.owner} with "
+            f"`exctl funding settle {one.id} failed --note TEXT`"
         )
     return await payouts.apply(report)
 

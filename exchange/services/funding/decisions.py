@@ -12,7 +12,7 @@ from exchange.rpc.access.account_stops import require_no_stop
 from exchange.rpc.access.permissions import denied
 from exchange.services.funding.accounts import named_owner, refused, require_open, withdrawable
 from exchange.services.funding.config import MANUAL
-from exchange.services.funding.custody import CustodyUnavailable, Outcome
+from exchange.services.funding.custody import CustodyUnavailable, HttpCustodian, Outcome
 from exchange.services.funding.payment import (
     APPROVED,
     COMPLETED,
@@ -101,11 +101,14 @@ async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) ->
         and one.custodian not in payouts.custodians
         and (is_missed or payouts.start_holds.doubts(one))
     )
-    if one.state not in {SENDING, UNKNOWN} and not is_stated:
+    custodian = payouts.custodians.get(one.custodian)
+    is_reverted = (one.state, outcome) == (COMPLETED, FAILED) and isinstance(
+        custodian, HttpCustodian
+    )
+    if one.state not in {SENDING, UNKNOWN} and not (is_stated or is_reverted):
         raise one.conflict("only one that is sending or unknown can be settled")
     if outcome == COMPLETED:
         return await payouts.apply(Outcome(one.id, "completed", reference), **step)
-    custodian = payouts.custodians.get(one.custodian)
     if outcome == UNSENT:
         if custodian or not one.address:
             raise one.conflict("it cannot go back to review; settle it as failed")
@@ -117,6 +120,8 @@ async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) ->
             raise refused(f"{one.id} may have been paid, so it is not refunded: {error}") from error
         if answer.status != FAILED:
             raise (await payouts.apply(answer)).conflict(f"{one.custodian} did not cancel it")
+    if is_reverted:
+        return await payouts.books.change(one, state=FAILED, undone_as=COMPLETED, note=note, **step)
     return await payouts.apply(Outcome(one.id, "failed", reason=note), **step)
 
 

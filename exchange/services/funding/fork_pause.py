@@ -16,6 +16,7 @@ from collections.abc import Awaitable, Callable
 import msgspec
 from msgspec.structs import replace
 
+from exchange.client import ClientError
 from exchange.model.store.namespaces import ASSETS, MARKS, ROLLBACKS
 from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.terms import Terms
@@ -53,9 +54,9 @@ class ForkPause:
                 await self._on_loss()
             await self._pause_all(forks)
         while repaired := self._repaired():
-            asset, terms = repaired.popitem()
-            await self._pause(asset, terms)
-            await ctx.put_record(MARKS, DEFERRED + asset, DONE)
+            asset, _ = repaired.popitem()
+            if await self._pause(asset):
+                await ctx.put_record(MARKS, DEFERRED + asset, DONE)
 
     async def on_unsent_payout(self, custodian: str, key: str, asset: str) -> None:
         """Record a rollback, once per payout, unless staff are still reconciling after one.
@@ -79,19 +80,31 @@ class ForkPause:
     async def _pause_all(self, forks: Forks) -> None:
         ctx, waiting, closed = self._ctx, set(self.waiting()), []
         for asset in [key for key, _ in ctx.records.items(ASSETS)]:
-            if (terms := ctx.records.decoded_or(ASSETS, asset, Terms, None)) is None:
+            terms = ctx.records.decoded_or(ASSETS, asset, Terms, None)
+            if terms and terms.withdrawals_paused:
+                if asset not in waiting:
+                    closed.append(asset)
+            elif not await self._pause(asset):
                 await ctx.home.client.put_record(MARKS, DEFERRED + asset, b"")
-            elif not terms.withdrawals_paused:
-                await self._pause(asset, terms)
-            elif asset not in waiting:
-                closed.append(asset)
         if closed:
             await ctx.notice(f"the restored log already had withdrawals of {_named(closed)} paused")
         await ctx.put_record(MARKS, FORKS, msgspec.json.encode(forks))
 
-    async def _pause(self, asset: str, terms: Terms) -> None:
-        paused = msgspec.json.encode(replace(terms, withdrawals_paused=True))
-        await self._ctx.home.client.put_record(ASSETS, asset, paused)
+    async def _pause(self, asset: str) -> bool:
+        """Pause the newest terms, also if staff repair them meanwhile. False if unreadable."""
+        home, records = self._ctx.home, self._ctx.records
+        while terms := records.decoded_or(ASSETS, asset, Terms, None):
+            paused = msgspec.json.encode(replace(terms, withdrawals_paused=True))
+            version = records.version(ASSETS, asset)
+            try:
+                await home.client.put_record(ASSETS, asset, paused, expected_version=version)
+            except ClientError as error:
+                if error.reason != "VERSION_MISMATCH":
+                    raise
+                await home.sync()
+            else:
+                return True
+        return False
 
     def is_open(self, asset: str) -> bool:
         """Whether withdrawals are neither paused nor about to be. Raises UnreadableRecord."""

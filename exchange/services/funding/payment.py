@@ -64,7 +64,7 @@ class Payment(msgspec.Struct, frozen=True):
         booked, bookings: the sum and the number of its cash events in the log.
         is_unnoticed: its owner has not been notified of this state yet.
         reference_key: the digest of a deposit's reference, as the log has it.
-        undone_as: how a deposit had ended before its custodian reported it again.
+        undone_as: how it had ended before its custodian reported it again.
         posted, posted_seq: the digest and the event of its newest entry in the log.
         is_address_removed: its address left the allow-list while it was open.
     """

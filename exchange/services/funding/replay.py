@@ -131,7 +131,8 @@ def _draft(
 def _note_entry(seq: int, entry: PaymentEntry, blank: Payment, db: sa.Connection) -> bool:
     one = load(db, entry.id) or blank
     is_lost = one.entry != entry
-    is_unpaying = (one.kind, one.state) == (WITHDRAWAL, COMPLETED) and entry.state != COMPLETED
+    is_paid = (one.kind, one.state) == (WITHDRAWAL, COMPLETED)
+    is_unpaying = is_paid and COMPLETED not in {entry.state, entry.undone_as}
     if is_lost and not is_unpaying:  # the store may know of a payout in a lost history
         member, _, account = entry.owner.partition("/")
         one = replace(

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import json
+import shutil
 
 import aiohttp
 import pytest
@@ -11,6 +13,7 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from exchange.errors import ClientFault, OperatorFault
+from exchange.model.store.namespaces import ASSETS
 from exchange.services.funding.addresses import check_address
 from exchange.services.funding.custody import CustodyUnavailable, HttpCustodian
 from exchange.services.funding.payment import Payment
@@ -167,3 +170,35 @@ def test_the_network_decides_which_checksum_applies(address, checked, unchecked)
     check_address(address, unchecked)
     with pytest.raises(ClientFault, match="checksum"):
         check_address(address, checked)
+
+
+@pytest.mark.slow
+async def test_a_completed_payout_is_refunded_once_its_custodian_confirms_a_failure(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "10"))
+        await d.reaches(key := await d.withdraw("2"), "completed")
+        assert await refusal(d.settle(key, "failed")) == "CONFLICT"
+        d.wallet.states[key] = "failed"  # reorganised away, and then reverted
+        await d.settle(key, "failed")
+        assert await d.booked() == "10"
+        await d.v.stop("funding")
+        shutil.rmtree(d.v.context("funding").data_dir)
+        await d.v.restart("funding")
+        assert await d.booked() == "10"
+
+
+async def test_the_pause_after_a_fork_overwrites_no_newer_terms(tmp_path):
+    async with funded(tmp_path) as d:
+        ctx = d.v.context("funding")
+        put = ctx.home.client.put_record
+        repairs = [json.loads(ctx.records.get(ASSETS, "BTC").value) | {"confirmations": 7}]
+
+        async def put_after_a_repair(namespace, key, value, **options):
+            if (namespace, key) == (ASSETS, "BTC") and repairs:
+                await put(ASSETS, key, json.dumps(repairs.pop()).encode())
+            return await put(namespace, key, value, **options)
+
+        ctx.home.client.put_record = put_after_a_repair
+        await refusal(d.report({"type": "withdrawal", "id": KEY, "status": "completed"}))
+        (terms,) = (await d.staff("ListFundingAssets", asset="BTC")).assets
+        assert (terms.withdrawals_paused, terms.confirmations) == (True, 7)
