@@ -18,9 +18,12 @@ from exchange.gateway.policies.approval_sentences import sentence
 from exchange.gateway.policies.credentials import credential_owner, reaches_customers
 from exchange.model.store.namespaces import APPROVALS, POLICIES
 from exchange.model.store.shards import MIRROR
+from exchange.model.venue.editions import default_of, parse_edition
 from exchange.rpc.access.credential_rule import is_in_force
 from exchange.rpc.access.identities import Identities
 from exchange.rpc.access.permissions import (
+    ADMIN,
+    GRANTS,
     OPERATOR,
     STAFF_ROLES,
     Permission,
@@ -168,9 +171,27 @@ class Approvals:
             return not covered(self._kinds()) <= covered(request.kinds)
         if rules.approval_case == "user" and request.disabled and not request.role:
             return False  # blocking a user never waits
+        if self._appoints_approver(action, request, caller):
+            return True
         if rules.credential:
             return self._credential_waits(action, request, caller)
         return waits(self._records, rules.approval, caller)
+
+    def _appoints_approver(self, action: str, request: Any, caller: Principal) -> bool:
+        """Whether an admin could get a second vote. An operator's token can act as anybody."""
+        if caller.role != ADMIN or not default_of(self._core.directory.edition, "guard_approvers"):
+            return False
+        if action == "SetEdition":
+            try:
+                return not default_of(parse_edition(request.edition), "guard_approvers")
+            except ValueError as error:
+                raise invalid("edition", str(error)) from None
+        if not rpc_named(action).rules.credential:
+            return False
+        name, owner = credential_owner(self._identities, request)
+        is_own_secret = _issues_secret(action) and name == caller.user
+        _, approvers = GRANTS[Permission.APPROVE]
+        return owner.role in approvers and not is_own_secret
 
     def _credential_waits(self, action: str, request: Any, caller: Principal) -> bool:
         directory, kind = self._core.directory, rpc_named(action).rules.approval

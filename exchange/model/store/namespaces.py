@@ -108,6 +108,8 @@ GATES = _add("kyc.status", "identity", CLOSED, MIRRORED | DISK_FULL_STOP)
 Disabling the account also replaces the record, with the status `suspended`."""
 PARTIES = _add("parties", "identity", OPAQUE, MIRRORED)
 """Says whether the identity service holds party data. The data itself is not in the log."""
+REVOCATIONS = _add("identity.revocations", "identity", OPAQUE, DISK_FULL_PUT)
+"""Under `repeated`: while it is older than the newest fork, members' older credentials wait."""
 BROKER_LIMITS = _add("identity.broker_limits", "identity", REFUSED)
 
 HISTORIES = _add("history", "node", CLOSED)

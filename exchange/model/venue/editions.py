@@ -75,6 +75,12 @@ DEFAULTS: Final = {
         "changing a customer's credentials needs a code or a second person, and holds withdrawals",
         is_safeguard=True,
     ),
+    "guard_approvers": Default(
+        _since("0.5"), "under any policy, an admin needs a second person to appoint an approver"
+    ),
+    "await_revocations": Default(
+        _since("0.5"), "after a fork, members' keys wait until lost revocations are repeated"
+    ),
     "customer_lifecycle": Default(
         _FROM_04, "a customer's approval needs valid details, and erasure needs a closed account"
     ),
@@ -212,6 +218,7 @@ PROTECTING_EDITIONS: Final = _records_with("price_protection")
 """The values of the edition's record under which the engine protects prices by default."""
 DIVIDING_EDITIONS: Final = _records_with("venue_wide_limits")
 """Those under which each shard enforces a share of a limit."""
+AWAITING_EDITIONS: Final = _records_with("await_revocations")
 ONE_BAND_EDITIONS: Final = _records_with("one_trading_band")
 COLLECTING_EDITIONS: Final = _records_with("halts_collect_orders")
 LULD_PLAN_EDITIONS: Final = _records_with("luld_plan")

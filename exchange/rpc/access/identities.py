@@ -17,12 +17,23 @@ import msgspec
 from exchange.errors import ClientFault
 from exchange.feeds.refdata.records import Records
 from exchange.feeds.refdata.shard_map import ShardMap
-from exchange.model.store.namespaces import HISTORIES, KEYS, LEASES, SESSIONS, USERS
+from exchange.model.store.namespaces import (
+    HISTORIES,
+    KEYS,
+    LEASES,
+    POLICIES,
+    REVOCATIONS,
+    SESSIONS,
+    USERS,
+)
+from exchange.model.venue.editions import AWAITING_EDITIONS
+from exchange.model.venue.venue_settings import EDITION
 from exchange.rpc.access.permissions import INVESTOR, MEMBER_ROLES, TRADER, Permission, allows
 from exchange.rpc.access.principal import ALL_SCOPES, Principal
 from exchange.rpc.access.sub_accounts import sub_accounts
 
 KEY_PREFIX, SESSION_PREFIX, TOKEN_FILE_PREFIX = "LK", "LS", "file-"
+REPEATED = "repeated"
 _CREDENTIAL_ID = re.compile(r"L[KS][0-9a-f]{22}")
 
 
@@ -144,6 +155,11 @@ class Identities:
                 if found.sub_account not in sub_accounts(self.records, member, account):
                     raise invalid_token(f"{found.user} no longer has account {found.sub_account}")
                 account = found.sub_account
+        if not operator and self._may_be_revoked(key):
+            raise invalid_token(
+                "the venue was restored, and its identity service has yet to check this key or "
+                "session; try again later"
+            )
         return Principal(member, operator, found.user, role, account, found.scopes, key, address)
 
     def check(self, principal: Principal) -> None:
@@ -159,6 +175,17 @@ class Identities:
             now = self.owner(principal.credential, principal.address)
             if now.rights != principal.rights or not principal.scopes <= now.scopes:
                 raise invalid_token(f"the role of {principal.name} has changed; connect again")
+
+    def _may_be_revoked(self, key: str) -> bool:
+        """Whether the identity service may know of a revocation that the log has lost."""
+        records = self.records
+        repeated = records.version(REVOCATIONS, REPEATED)
+        if not repeated or not predates_fork(records, repeated):
+            return False
+        edition = records.get(POLICIES, EDITION)
+        if edition is None or edition.value not in AWAITING_EDITIONS:
+            return False
+        return predates_fork(records, records.version(KEYS, key) or records.version(SESSIONS, key))
 
     def _is_home(self) -> bool:
         """Elsewhere, a lease without a record is the home shard's, and counts that one's events."""

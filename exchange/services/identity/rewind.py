@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
-from exchange.model.store.namespaces import GATES
+from exchange.model.store.namespaces import GATES, REVOCATIONS
+from exchange.rpc.access.identities import REPEATED, predates_fork
 from exchange.services.identity import owners
 from exchange.services.identity.access_changes import decide_again
 from exchange.services.identity.config import Config
@@ -45,6 +46,9 @@ async def open_identity_store(ctx: Context[Config]) -> Store:
             "under the negative ids in table identity_owners"
         )
     await decide_again(ctx, store)
+    repeated = ctx.records.version(REVOCATIONS, REPEATED)
+    if not repeated or predates_fork(ctx.records, repeated):
+        await ctx.put_record(REVOCATIONS, REPEATED, b"")  # members' keys work again
     if store.marks.get(DIVERGED):
         text = "the log went back without a fork; review users, keys and KYC statuses"
         ctx.alarm(DIVERGED, f"{text}, then {ctx.rewinds.remedy}")

@@ -75,6 +75,23 @@ async def test_one_admin_cannot_work_around_the_second(v):
     assert await refusal(v.one.put_record("auth.policy", "approvals", b"[]")) == "PERMISSION_DENIED"
 
 
+async def test_an_admin_appoints_no_approver_alone_under_any_policy(v):
+    await v.two.decide_approval(await held(v, v.one.require_approval([])), approve=True)
+    await v.one.create_user("reader", "auditor")
+    await v.one.create_api_key(user="one")
+    for call in (
+        v.one.create_user("puppet", "risk"),
+        v.one.update_user("reader", role="admin"),
+        v.one.create_api_key(user="two"),
+        v.one.create_api_key(operator="puppet"),
+        v.one.invite_user("two"),
+        v.one.set_edition("0.4"),
+    ):
+        await v.two.decide_approval(await held(v, call), approve=False)
+    await v.admin.set_edition("0.4")
+    await v.one.create_user("third", "admin")
+
+
 async def test_an_approved_credential_goes_to_the_requester_once(v):
     await v.two.decide_approval(await held(v, v.one.create_api_key(user="desk")), approve=True)
     assert (await v.one.create_api_key(user="desk")).secret

@@ -206,3 +206,18 @@ async def test_an_algo_that_was_canceled_in_the_lost_tail_does_not_trade_again(t
         assert "restored" in str(await algos.until(parent, state="canceled"))
         assert "topic lost-0-" in notices(v, "algos")
         assert await refusal(algos.call("GetParent", parent_id=lost)) == "NOT_FOUND"
+
+
+async def test_no_revoked_key_of_a_member_works_before_identity_has_run(tmp_path):
+    async with venue(tmp_path, "identity", secure=True) as v:
+        stolen, kept = [await v.api_key("alice") for _ in range(2)]
+        point = v.fork_point()
+        await v.admin.revoke_api_key(stolen[0])
+        await v.caught_up()
+        await v.stop("identity")
+        await v.fork(point)
+        assert await refusal(v.client(token=":".join(stolen)).portfolios()) == "INVALID_TOKEN"
+        await v.host.shared.reference.sync()
+        await v.restart("identity")
+        assert await refusal(v.client(token=":".join(stolen)).portfolios()) == "INVALID_TOKEN"
+        assert await v.client(token=":".join(kept)).portfolios()
