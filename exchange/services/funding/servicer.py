@@ -73,6 +73,8 @@ class Servicer(CustomerDesk):
             raise refused(f"at most {ASSETS_MAX} assets can be open for payments")
 
         async def store() -> None:
+            if not self._books.in_use.is_set():
+                await self._payouts.start_holds.log_nodes()
             await self._books.begin()
             await self._payouts.pause.enforce()  # forks from before the first asset pause nothing
             await ctx.put_record(ASSETS, terms.asset, msgspec.json.encode(terms))

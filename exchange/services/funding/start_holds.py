@@ -120,14 +120,18 @@ class StartHolds:
         )
         self._ctx.alarm("start", text if assets else "")
 
+    async def log_nodes(self) -> None:
+        """Record the running nodes, so that a restart of the service alone holds nothing."""
+        if self._ctx.config.confirm_start:
+            await node_watch.log_nodes(self._ctx, await node_watch.running_nodes(self._ctx))
+
     async def keep_watching(self) -> None:
         """Until cancelled. New nodes are logged only after the holds that they have caused."""
         ctx = self._ctx
         while True:
             try:
                 await self._books.exclusively(self.update)
-                if ctx.config.confirm_start:
-                    await node_watch.log_nodes(ctx, await node_watch.running_nodes(ctx))
+                await self.log_nodes()
             except ClientError as error:
                 ctx.alarm("start", f"the venue's start is not recorded yet: {error.message}")
             await asyncio.sleep(RETRY_S)
