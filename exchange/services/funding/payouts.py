@@ -133,6 +133,7 @@ class Payouts:
             raise block
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
+        await self.solvency.require(payment)
         if self.unconfirmed.holds(payment):
             raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
         if terms_of(records, payment.asset).withdrawals_paused:
@@ -141,7 +142,6 @@ class Payouts:
             raise refused(f"payouts of {payment.asset} wait for a check after the venue's restart")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
         await self.own_money.require_equity(payment)
-        await self.solvency.require(payment)
         if not (mark := records.get(MARKS, HANDOVER)) or mark.value != SUPERSEDED:
             version = await self._ctx.put_record(MARKS, HANDOVER, SUPERSEDED)
             await self._store.write(lambda db: self._store.save_mark(db, HANDOVER, version))
