@@ -75,6 +75,7 @@ UNIT_TESTS = {
     R.SYMBOL_MOVED: "test_symbol_move.py",
     R.CANNOT_MOVE: "test_symbol_move.py",
     R.INSTRUMENT_CHANGED: "test_conditional_transfer.py",
+    R.AWAITS_CLEARING: "test_fence_rules.py",
     CancelReason.MOVED: "test_symbol_move.py",
 }
 """Reasons that a unit test of the chapter reaches, and its file."""

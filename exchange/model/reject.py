@@ -104,6 +104,7 @@ class RejectReason(IntEnum):
     SHORT_SALE_NOT_MARKED = 421
     QUOTES_FROZEN = 422
     ACCOUNT_REDUCE_ONLY = 430
+    AWAITS_CLEARING = 431
 
     EXCHANGE_CLOSED = 501
     INSTRUMENT_HALTED = 502
@@ -160,6 +161,7 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.MEMBER_DISABLED: "the member is disabled; an operator can enable it",
     RejectReason.UNKNOWN_ACCOUNT: "the member has no such account",
     RejectReason.ACCOUNT_DISABLED: "the account is disabled or awaits KYC approval; ask the venue",
+    RejectReason.AWAITS_CLEARING: "waiting for clearing",
     RejectReason.ACCOUNT_REDUCE_ONLY: "the account may only reduce its positions; ask the venue",
     RejectReason.UNKNOWN_SESSION: "the session is not open; log on again",
     RejectReason.KILL_SWITCH_ENGAGED: "a kill switch blocks this order until it is released",

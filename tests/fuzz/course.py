@@ -40,6 +40,7 @@ from exchange.model.wire.codec import encode_command
 from tests.exchange.engine.native.whole_market import WholeMarket
 from tests.fuzz.asset_market import AssetMarket
 from tests.fuzz.family_market import FamilyMarket, PerpetualFamilyMarket
+from tests.fuzz.fenced_market import FencedMarket
 from tests.fuzz.identities import Identities
 from tests.fuzz.margin_market import MarginMarket
 from tests.fuzz.moving_market import MovingMarket
@@ -244,6 +245,12 @@ class MovingCourse(LateRulesCourse):
     market, first_rules = MovingMarket, RULES_11
 
 
+class FencedCourse(LateRulesCourse):
+    """A course on the market of `fenced_market.py`."""
+
+    market, first_rules = FencedMarket, RULES_11
+
+
 class UpgradeCourse(Course):
     """A course that starts under rules version 8 and activates the newest with orders open."""
 
@@ -269,6 +276,7 @@ def run_course(
     kind = PerpetualCourse if seed % 13 >= 10 else MarginCourse if seed % 7 >= 5 else kind
     kind = FamilyCourse if seed % 17 >= 15 else kind
     kind = MovingCourse if seed % 37 >= 26 else kind
+    kind = FencedCourse if seed % 97 >= 85 else kind
     course = kind(seed, twins)
     lists = OrderLists(seed) if seed % 17 >= 9 else None
     steps: list[Step] = []

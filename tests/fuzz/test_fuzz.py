@@ -129,6 +129,10 @@ def test_what_differs_is_told_and_replayed(
     assert fuzz.main(["--seed", "1"]) == 1
 
 
+def test_the_engines_agree_on_fences():
+    assert run_course(85, 1_000).difference == ""
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [10, 11, 12])
 def test_the_engines_agree_on_perpetuals(seed):

@@ -23,7 +23,15 @@ from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
 from exchange.model.market import matching_rules, runaway
 from exchange.model.market.trading_rules import BAND_PERCENT_MAX
-from exchange.model.money import clearing_holds, margin, perpetual, risk, valuation
+from exchange.model.money import (
+    clearing_holds,
+    commissions,
+    fences,
+    margin,
+    perpetual,
+    risk,
+    valuation,
+)
 from exchange.model.money.transfer import LEGS_MAX, OBLIGATIONS_MAX
 from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.model.orders import identity
@@ -32,7 +40,9 @@ from exchange.model.orders.term_table import MORE_FLAGS, TERMS, Unit
 from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL
 from exchange.model.store import shard_transfer
 from exchange.model.store.namespaces import (
+    CLEARING_DUE,
     CLEARING_PROGRESS,
+    COMMISSIONS,
     EX_DATES,
     INHERITED,
     MAP,
@@ -173,6 +183,7 @@ _DURATIONS = {
     "kSliceGapNs": perpetual.SLICE_GAP_NS,
     "kWarningRepeatNs": perpetual.WARNING_REPEAT_NS,
     "kCancelSkewNs": shard_transfer.CANCEL_SKEW_NS,
+    "kCommissionRateScale": commissions.RATE_SCALE,
     "kBriefHoldNs": clearing_holds.BRIEF_HOLD_NS,
     "kGuardReviewNs": valuation.GUARD_REVIEW_NS,
     "kLimitWindowNs": matching_rules.LIMIT_WINDOW_NS,
@@ -235,6 +246,10 @@ def _editions() -> str:
         f'kHeldThrough = "{clearing_holds.HELD_THROUGH}", '
         f'kCollectsInterest = "{clearing_holds.COLLECTS_INTEREST}", '
         f'kInterestPrefix = "{clearing_holds.INTEREST_PREFIX}";\n'
+        f'inline constexpr std::string_view kClearingDue = "{CLEARING_DUE}", '
+        f'kExpiryDelay = "{fences.EXPIRY_DELAY}", kInterestDue = "{fences.INTEREST_DUE}", '
+        f'kClearingPrefix = "{fences.CLEARING_PREFIX}", kCommissions = "{COMMISSIONS}", '
+        f'kAccruedCommission = "{commissions.ACCRUED}";\n'
         f'inline constexpr std::string_view kPolicies = "{POLICIES}", kEditionKey = "{EDITION}";\n'
         f'inline constexpr std::string_view kSettings = "{SETTINGS}", '
         f'kSimEditionKey = "{SIM_EDITION}";\n'

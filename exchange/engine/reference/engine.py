@@ -73,6 +73,7 @@ from exchange.engine.reference.control.sessions import (
 from exchange.engine.reference.control.timer_actions import fire
 from exchange.engine.reference.dark.dark_rules import DARK_RULES
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.commands import behind_fences
 from exchange.engine.reference.orders.cancel import cancel_order, mass_cancel
 from exchange.engine.reference.orders.idempotency import OPERATORS, fingerprint
 from exchange.engine.reference.orders.identity import resolve
@@ -167,7 +168,7 @@ _COURSES: dict[type, Callable[[State, Emitter, Any, Origin], None]] = {
     PutRecord: put_record,
     StartHistory: misplaced_fork,
 }
-_ADMIN_RULES: dict[type, AdminRule] = {
+_UNFENCED_RULES: dict[type, AdminRule] = {
     **ACTIVATION_RULES,
     **WINDOW_RULES,
     **REFDATA_RULES,
@@ -198,6 +199,7 @@ _ADMIN_RULES: dict[type, AdminRule] = {
     **CONTRACT_RULES,
     **MARGIN_REQUEST_RULES,
 }
+_ADMIN_RULES = {kind: behind_fences(rule) for kind, rule in _UNFENCED_RULES.items()}
 
 
 class ReferenceEngine:

@@ -29,6 +29,7 @@ from exchange.engine.reference.control.matching_state import (
 from exchange.engine.reference.control.session_state import SessionState
 from exchange.engine.reference.control.timers import TimerKind, Timers, later
 from exchange.engine.reference.dark.dark_book import DarkBook
+from exchange.engine.reference.fences.fence_book import FenceBook
 from exchange.engine.reference.orders.bracket_book import BracketBook
 from exchange.engine.reference.orders.contingent import is_contingent
 from exchange.engine.reference.orders.idempotency import NAMING, RememberedOrder, RememberedRequest
@@ -62,6 +63,7 @@ from exchange.model.orders.identity import former_id_key, id_key
 from exchange.model.orders.retirement import DEFAULT_WINDOW
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason
+from exchange.model.store.record_store import StoredRecord
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_9, RULES_10, RULES_12
 
@@ -305,6 +307,7 @@ class State:
         self.changed_seqs: dict[int, int] = {}  # by instrument, 0 = all: its last change (R12.2)
         self.records: SortedDict = SortedDict()
         self.record_bytes = 0
+        self.fences = FenceBook()
         self.brackets = BracketBook()
         self.quotes = QuoteBook()
         self.asset_links: dict[str, AssetLink] | None = None  # derived on demand
@@ -317,6 +320,11 @@ class State:
         self.calls_touched: set[int] = set()
         self.halts_touched: set[int] = set()
         self.entry_hash = 0
+
+    def find_record(self, namespace: str, key: str) -> StoredRecord | None:
+        """A replicated record."""
+        record: StoredRecord | None = self.records.get((namespace, key))
+        return record
 
     def add_listing(self, instrument: Instrument) -> Listing:
         """List an instrument, CLOSED and with an empty book."""

@@ -26,6 +26,7 @@ _WITH_FIGURES = {
     RejectReason.NO_INDEX_PRICE,
     RejectReason.STALE_PRICE,
     RejectReason.ACCOUNT_REDUCE_ONLY,
+    RejectReason.AWAITS_CLEARING,
     RejectReason.POSITION_LIMIT_EXCEEDED,
     RejectReason.NOT_EXERCISABLE,
 }

@@ -27,8 +27,9 @@ def explained_refusal(refused: ClientFault, command: Command, directory: Directo
         return _with_main_account(refused, command, directory)
     if refused.reason != RejectReason.WRONG_PHASE.name:
         return refused
-    if EX_DATE_DETAIL in refused.message:
-        return refused
+    if EX_DATE_DETAIL in refused.message:  # its advice to resume holds only under rules version 11
+        advice = "a corporate action is due; start clearing, or see `exctl clearing status`"
+        return ClientFault(refused.reason, refused.message.replace(EX_DATE_DETAIL, advice))
     return ClientFault(refused.reason, _cause(command, directory))
 
 

@@ -24,6 +24,9 @@ struct Origin {
   const Remembered* known = nullptr;
 };
 
+template <class T, class... Those>
+inline constexpr bool is_one_of = (... || std::is_same_v<T, Those>);
+
 // removal.hpp
 inline void cancel(State&, Emitter&, Order*, int reason, std::string_view request_cl_ord_id = "");
 // reduce_only.hpp
@@ -47,6 +50,8 @@ inline void publish_interest(State&, Emitter&);
 // margin.hpp
 inline void settle_variation(State&, Emitter&, const Listing* only = nullptr);
 inline void postpone_liquidations(State&, uint64_t until_ns);
+// settlement_price.hpp
+inline bool is_settlement_doubted(State&, const Listing&);
 // phase.hpp
 inline void step(State&, Emitter&, Listing&, int phase, Why, uint64_t length_ns = 0);
 

@@ -235,6 +235,8 @@ class Engine {
         return follow_band(s, out, *s.listing(id));
       case TimerKind::EX_DATE:
         return begin_hold(s, out, *s.listing(id));
+      case TimerKind::FENCE:
+        return fence::follow(s, out, *s.listing(id));
       case TimerKind::MARGIN_SWEEP:
         return sweep(s, out);
       case TimerKind::LIQUIDATION:

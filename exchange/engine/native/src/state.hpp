@@ -9,6 +9,7 @@
 #include <memory>
 #include <set>
 
+#include "fences/fence_book.hpp"
 #include "orders/earlier_ids.hpp"
 #include "risk/runaway_book.hpp"
 #include "risk/valuation_cache.hpp"
@@ -117,13 +118,15 @@ struct State {
   uint32_t shares = 1;          // derived: among how many shards a limit is divided
   std::map<Key, u128> withdrawal_holds;  // by account and currency
   std::map<uint64_t, uint64_t> changed_seqs;  // by instrument, 0 = all: its last change (R12.2)
+  FenceBook fences;
   RecordTable records;
   BracketBook brackets;
   QuoteBook quotes;
   std::optional<AssetLinks> asset_links;  // derived on demand
   // Each is set for good by the first use of what it names, to keep that off the path of plain orders.
   bool has_cross_margin = false;    // a spot pair, an option with terms, margin terms or an obligation
-  bool has_fees_or_guards = false;  // a fee schedule, runaway limits or accrued interest
+  bool has_commissions = false;
+  bool has_fees_or_guards = false;  // a fee schedule, runaway limits, commissions or accrued interest
   bool may_sweep = false;           // a margin account, a margin call or runaway limits
 
   // R16, R9.5
@@ -334,6 +337,21 @@ struct State {
   void put_record(const StoredRecord& r) {
     records.put(r);
     has_fees_or_guards |= r.namespace_ == kClearingProgress && r.key == kCollectsInterest;
+    MemberEntry* broker = r.namespace_ == kCommissions ? member(static_cast<uint32_t>(number_in(r.key))) : nullptr;
+    if (broker) note_broker(*broker);
+  }
+  void note_broker(MemberEntry& m) {
+    m.may_charge = has_commissions = has_fees_or_guards = true;
+    for (uint32_t id : m.accounts) account(id)->has_owner_checks = true;
+  }
+
+  // Puts an account behind a fence, if that is up.
+  [[gnu::noinline]] void enclose(uint32_t instrument_id, uint32_t account_id) {
+    auto fence = fences.accounts.find(instrument_id);
+    if (fence == fences.accounts.end()) return;
+    fence->second.insert(account_id);
+    fences.of_account[account_id].insert(instrument_id);
+    account(account_id)->has_owner_checks = true;
   }
 
   // Keeps an obligation, unless it is zero.
@@ -362,6 +380,7 @@ struct State {
     e->row.lei = e->lei = m.lei;
     e->row.name = e->name;
     member_ids[e->name] = m.member_id;
+    if (records.find(kCommissions, std::to_string(m.member_id))) note_broker(*e);
   }
   void put_account(const Account& a) {
     bool fresh = a.account_id > accounts.size();
@@ -370,6 +389,7 @@ struct State {
     MemberEntry* owner = member(a.member_id);
     if (!e || !owner) throw Invariant("account ids are gapless");
     if (fresh) owner->accounts.push_back(a.account_id);
+    e->has_owner_checks |= owner->may_charge;
     has_independent |= a.independent != 0;
     e->name = a.name;
     e->row = a;

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import NamedTuple
 
+from exchange.engine.reference.accounts.payment_in_shares import Assignment, sale_after
 from exchange.engine.reference.accounts.transfer import book_leg
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.instrument_changes import note_change
@@ -200,6 +202,7 @@ def _exercise(state: State, out: Emitter, command: ExerciseOption) -> None:
     assigned = _assignments(state, number, command.qty)
     note_change(state, out, number)
     why = (command.operator, command.reason)
+    currency = delivery.option.instrument.currency
     for account_id, qty in [
         (command.account_id, command.qty),
         *((n, -part) for n, part in assigned),
@@ -207,19 +210,34 @@ def _exercise(state: State, out: Emitter, command: ExerciseOption) -> None:
         amount = delivery.amount(qty)
         terms = (delivery.payoff, qty * delivery.size, delivery.strike)
         out.emit(OptionExercised(account_id, number, qty, *terms, amount))
-        for listing, bought, price in delivery.trades(qty):
-            instrument = listing.instrument
-            leg = TransferLeg(account_id, instrument.instrument_id, bought, price, "")
-            if instrument.base_asset:
-                coins = bought * instrument.base_scale
-                leg = TransferLeg(account_id, 0, coins, 0, instrument.base_asset)
+        for leg in _legs(account_id, delivery.trades(qty), currency, amount):
             book_leg(state, out, leg, why)
-        if amount:
-            currency = delivery.option.instrument.currency
-            book_leg(state, out, TransferLeg(account_id, 0, amount, 0, currency), why)
+    debited = [account_id for account_id, _ in assigned]
+    for writer_id, part in assigned if delivery.payoff else ():
+        assignment = Assignment(command.account_id, writer_id, part, delivery.amount(part))
+        if sale := sale_after(state, delivery.option, assignment):
+            debited.append(command.account_id)
+            for account_id, sign in ((command.account_id, 1), (writer_id, -1)):
+                shares = [(delivery.underlying, sign * sale.qty, sale.price)] if sale.qty else []
+                for leg in _legs(account_id, shares, currency, -sign * sale.amount):
+                    book_leg(state, out, leg, why)
     state.risk.exercised[command.account_id, number] = state.last_trade_id
-    cancel_unfunded(state, out, (account_id for account_id, _ in assigned))
+    cancel_unfunded(state, out, debited)
     schedule_sweep(state)
+
+
+def _legs(
+    account_id: int, trades: list[tuple[Listing, int, int]], currency: str, amount: int
+) -> Iterator[TransferLeg]:
+    """An account's purchases, then the cash that comes with them."""
+    for listing, qty, price in trades:
+        instrument = listing.instrument
+        if instrument.base_asset:
+            yield TransferLeg(account_id, 0, qty * instrument.base_scale, 0, instrument.base_asset)
+        else:
+            yield TransferLeg(account_id, instrument.instrument_id, qty, price, "")
+    if amount:
+        yield TransferLeg(account_id, 0, amount, 0, currency)
 
 
 EXERCISE_RULES: dict[type, AdminRule] = {ExerciseOption: AdminRule(_judge, _exercise)}

@@ -33,6 +33,7 @@ from exchange.engine.reference.book.late_trades import LateMinute, average_price
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.instrument_changes import note_change
+from exchange.engine.reference.control.record_store import write_record
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
@@ -50,12 +51,15 @@ from exchange.model.market.corporate_action import (
     SplitInstrument,
     is_ratio,
 )
+from exchange.model.money.fences import CLEARING_PREFIX, EXPIRY_DELAY
 from exchange.model.money.margin import MARGIN_AMOUNT_MAX, MarginTermsChanged
 from exchange.model.money.risk import POSITION_MAX, RiskReference
 from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted, RiskReferenceChanged
 from exchange.model.reject import RejectReason as R
+from exchange.model.store.namespaces import CLEARING_DUE, EX_DATES
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.units import PRICE_MAX
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_12
 
 _SPLIT = frozenset({AssetClass.EQUITY.value, AssetClass.CRYPTO.value})
 
@@ -126,12 +130,25 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
         _split_margin(out, listing, command)
     for account_id in owners:
         _split_position(state, out, command, account_id, price)
+        state.fences.enclose(instrument_id, account_id)
     for option in listing.options.values():
         option.option_state.split_num, option.option_state.split_den = _ratio_after(option, command)
     expire_supplied(state, out, instrument_id)
     convert_guard(state, out, listing, convert(listing.guard.valuation.price), convert)
     take_back(listing, aside, ratio)
     schedule_sweep(state)
+    _hold_options(state, out, listing, command)
+
+
+def _hold_options(state: State, out: Emitter, listing: Listing, command: SplitInstrument) -> None:
+    """R20.1: after a split by hand, the options wait until clearing has adjusted their terms."""
+    has_clearing = state.rules_version >= RULES_12 and state.find_record(CLEARING_DUE, EXPIRY_DELAY)
+    if not has_clearing or command.request_id.startswith(CLEARING_PREFIX):
+        return
+    by, now = (command.request_id, command.operator), b"%d" % state.now_ns
+    for number, option in sorted(listing.options.items()):
+        if option.is_active:
+            write_record(state, out, PutRecord(ANY_VERSION, EX_DATES, str(number), now, *by))
 
 
 def _ratio_after(option: Listing, command: SplitInstrument) -> tuple[int, int]:

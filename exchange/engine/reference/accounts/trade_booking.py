@@ -13,6 +13,7 @@ from typing import NamedTuple
 import msgspec
 
 from exchange.engine.reference.accounts.accrued_interest import keep_interest
+from exchange.engine.reference.accounts.commissions import accrue_commission
 from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
@@ -82,6 +83,8 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
         count_execution(state, record)
     if instrument.bond.coupon_ppm:
         keep_interest(state, out, record)
+    accrue_commission(state, out, record, buy)
+    accrue_commission(state, out, record, sell)
     risk.trades[trade_id] = record
     event = Trade(
         trade_id, instrument.instrument_id, price, qty, aggressor, buy.state(), sell.state()

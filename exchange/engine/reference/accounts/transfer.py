@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from exchange.engine.reference.accounts.cash import book_cash, can_deliver
+from exchange.engine.reference.accounts.commissions import change_accrued
 from exchange.engine.reference.accounts.trade_booking import close_out
 from exchange.engine.reference.accounts.uncleared import refuse_uncleared
 from exchange.engine.reference.accounts.withdrawable import free_cash
@@ -19,6 +20,7 @@ from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason
 from exchange.model.market.instrument import CURRENCY_PATTERN
+from exchange.model.money.commissions import ACCRUED
 from exchange.model.money.risk import POSITION_MAX
 from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
 from exchange.model.money.transfer import (
@@ -36,7 +38,7 @@ from exchange.model.money.transfer import (
 )
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import NOTIONAL_MAX, PRICE_MAX
-from exchange.model.versions.rules_version import RULES_11
+from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 
 def _judge(state: State, command: Transfer) -> Verdict:
@@ -149,6 +151,8 @@ def book_leg(state: State, out: Emitter, leg: TransferLeg, why: tuple[str, str])
     value = leg.amount * leg.price * listing.scale
     realised = close_out(state.risk.holding(*key), state.position(*key), leg.amount, value)
     state.move_position(*key, leg.amount)
+    for fence_id in (leg.instrument_id, listing.instrument.option.underlying_id):
+        state.fences.enclose(fence_id, leg.account_id)
     out.emit(PositionAdjusted(*key, leg.amount, leg.price, state.position(*key), *why))
     if realised and listing.is_future:
         currency = listing.instrument.currency
@@ -203,7 +207,10 @@ def _judge_obligations(state: State, command: SetObligations) -> Verdict:
 
 def _set_obligations(state: State, out: Emitter, command: SetObligations) -> None:
     for row in command.obligations:
-        _oblige(state, out, ObligationChanged(row, command.name))
+        if command.name == ACCRUED and state.rules_version >= RULES_12:
+            change_accrued(state, out, row)
+        else:
+            _oblige(state, out, ObligationChanged(row, command.name))
     schedule_sweep(state)
 
 

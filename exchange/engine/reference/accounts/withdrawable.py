@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from exchange.engine.reference.accounts.commissions import commission_reserve
 from exchange.engine.reference.risk.asset_rates import asset_links, from_root, rate_of
 from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
 from exchange.engine.reference.risk.lagging_positions import lag_of
@@ -29,6 +30,7 @@ def free_cash(state: State, account_id: int, currency: str) -> int:
     free = worth.cash - state.risk.owed(account_id, currency)[1]
     if account_type == AccountType.CASH:
         free = min(worth.cash - worth.reserved - worth.owed, worth.equity)
+        free -= commission_reserve(state, account_id, currency)
     elif account_type == AccountType.MARGIN and limits is not None:
         free = _free_on_margin(state, limits, currency, worth)
     hold = state.withdrawal_holds.get((account_id, currency), 0)

@@ -7,6 +7,7 @@ from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.inherited_copies import adopt_sub_accounts
 from exchange.engine.reference.control.instrument_changes import ALL_INSTRUMENTS, note_change
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.raising import follow_fences
 from exchange.engine.reference.retirement.retire import start_retiring
 from exchange.engine.reference.risk.limits_in_force import derive_all_limits
 from exchange.engine.reference.risk.price_guard import follow_edition
@@ -55,6 +56,7 @@ def _activate(state: State, out: Emitter, command: ActivateRules) -> None:
         note_change(state, out, ALL_INSTRUMENTS)
         for listing in state.listings.values():
             adopt_held_stops(state, listing)
+        follow_fences(state, out)
     state.perpetuals.touched.update(state.perpetuals.pools())  # some may need a warning
 
 

@@ -8,6 +8,7 @@ from exchange.engine.reference.control.phase_change import BY_ENGINE, move
 from exchange.engine.reference.control.phase_table import OPEN_PHASES
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.raising import follow_fence
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import HaltScope, Phase
 from exchange.model.money.clearing_holds import BRIEF_HOLD_NS, number_in
@@ -38,6 +39,7 @@ def follow_ex_date(state: State, out: Emitter, listing: Listing, former_ns: int)
         return
     if due_ns:
         state.timers.add(due_ns, TimerKind.EX_DATE, number)
+    follow_fence(state, out, number)
     if listing.session.holds & HaltScope.EX_DATE:
         _end_hold(state, out, listing, former_ns)
 
@@ -49,6 +51,7 @@ def begin_hold(state: State, out: Emitter, instrument_id: int) -> None:
     state.note_halt(listing)
     if listing.phase in OPEN_PHASES:
         move(state, out, listing, Phase.HALTED, (BY_ENGINE, "corporate action pending"))
+    follow_fence(state, out, instrument_id)
 
 
 def _end_hold(state: State, out: Emitter, listing: Listing, since_ns: int) -> None:

@@ -11,6 +11,7 @@ from exchange.engine.reference.control.price_bands import restart_band
 from exchange.engine.reference.control.schedule import drop_schedule
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.raising import note_expiry
 from exchange.engine.reference.orders.removal import cancel, expire
 from exchange.engine.reference.risk.marks import mark_of
 from exchange.engine.reference.risk.price_guard import restart_guard
@@ -130,6 +131,7 @@ def expire_instrument(state: State, out: Emitter, instrument_id: int) -> None:
         close_listings(state, out, [listing], (BY_ENGINE, "expired"))
     for order in state.open_orders.select(instrument_id=instrument_id):
         expire(state, out, order, CancelReason.INSTRUMENT_EXPIRED)
+    note_expiry(state, out, listing)
 
 
 def _is_off_tick(instrument: Instrument, order: Order) -> bool:

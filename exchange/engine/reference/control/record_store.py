@@ -12,6 +12,7 @@ from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.ex_date_hold import ex_date_of, follow_ex_date, held_listing
 from exchange.engine.reference.control.sub_accounts import link_listed
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.raising import follow_due_record
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.risk.limits_in_force import derive_all_limits
 from exchange.engine.reference.risk.price_guard import follow_edition
@@ -19,7 +20,7 @@ from exchange.engine.reference.state import State
 from exchange.model.event import AdminAccepted, AdminRejected
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.reject import RejectReason as R
-from exchange.model.store.namespaces import MAP, POLICIES, SUB_ACCOUNTS
+from exchange.model.store.namespaces import CLEARING_DUE, MAP, POLICIES, SUB_ACCOUNTS
 from exchange.model.store.record_store import (
     ANY_VERSION,
     DeleteRecord,
@@ -71,6 +72,8 @@ def _follow_record(state: State, out: Emitter, command: PutRecord | DeleteRecord
         follow_edition(state, out)
     if is_edition or command.namespace == MAP:
         derive_all_limits(state)
+    if command.namespace == CLEARING_DUE:
+        follow_due_record(state, out, command.key)
 
 
 def next_version(state: State, out: Emitter) -> int:

@@ -31,6 +31,7 @@ from exchange.engine.reference.control.phase_change import move
 from exchange.engine.reference.control.schedule import drop_schedule
 from exchange.engine.reference.control.sub_accounts import link_account
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.raising import follow_fence
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.perpetuals.contracts import (
     judge_settlement,
@@ -270,6 +271,7 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
     if is_closing_price:
         publish_closing_price(out, listing)
     state.calls_touched.add(instrument.instrument_id)
+    follow_fence(state, out, instrument.instrument_id)
     why = (command.operator, "retired")
     if instrument.status == InstrumentStatus.RETIRED:
         ended = state.open_orders.select(instrument_id=instrument.instrument_id)

@@ -15,6 +15,7 @@ from exchange.engine.reference.control.timers import Timer, TimerKind
 from exchange.engine.reference.dark.dark_agenda import draw_session
 from exchange.engine.reference.dark.dark_cross import cross
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.raising import follow_fence
 from exchange.engine.reference.orders.band_following import follow_band
 from exchange.engine.reference.orders.removal import expire
 from exchange.engine.reference.perpetuals.funding import fix_funding
@@ -73,6 +74,7 @@ _WHEN_DUE: dict[int, Callable[[State, Emitter, int], None]] = {
     TimerKind.SCHEDULE_STEP: _take_step,
     TimerKind.REOPENING: _reopen,
     TimerKind.DAY_END: _take_day_end,
+    TimerKind.FENCE: follow_fence,
     TimerKind.MARGIN_SWEEP: sweep,
     TimerKind.LIQUIDATION: liquidate,
     TimerKind.DARK_CROSS: _draw_session,

@@ -22,6 +22,7 @@ class TimerKind(IntEnum):
     SCHEDULE_STEP = 4
     REOPENING = 5
     DAY_END = 6
+    FENCE = 7
     MARGIN_SWEEP = 20
     LIQUIDATION = 21
     DARK_CROSS = 30

@@ -8,6 +8,7 @@ from typing import NamedTuple
 import msgspec
 
 from exchange.engine.reference.accounts.accrued_interest import worst_interest
+from exchange.engine.reference.accounts.commissions import commission_on, commission_terms
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
 from exchange.engine.reference.book.availability import is_in_reach
 from exchange.engine.reference.book.order import Order
@@ -83,11 +84,13 @@ def leaving_fees(
         return None
     schedule = schedule_of(state.risk, order.instrument_id, order.member_id)
     instrument = state.listings[order.instrument_id].instrument
-    interest = worst_interest(state, instrument, qty)
-    if schedule is None and not interest:
+    charges = worst_interest(state, instrument, qty)
+    if commission := commission_terms(state, order.account_id):
+        charges += commission_on(commission, instrument, terms.cash_qty, 1)
+    if schedule is None and not charges:
         return None
     fee = worst_fee(schedule, instrument, terms.cash_qty, qty, 1) if schedule else 0
-    net = terms.cash_qty - fee - interest
+    net = terms.cash_qty - fee - charges
     if net <= 0:
         return None
     return sized_by_cash(state, order, msgspec.structs.replace(terms, cash_qty=net))[0]

@@ -11,7 +11,7 @@ from exchange.engine.reference.control.bands import dynamic_band
 from exchange.engine.reference.control.trading_reference import call_edge
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.orders.stale_orders import closable, covers_loss
+from exchange.engine.reference.orders.stale_orders import closable, covers_loss, is_on_credit
 from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
 from exchange.engine.reference.risk.price_protection import tighter
 from exchange.engine.reference.risk.shortfall import price_text
@@ -58,6 +58,8 @@ def refuse_by_price(state: State, listing: Listing, order: NewOrder | Order, off
         return _with_remedy(state, reason, "a plain DAY or GTC limit order starts an auction")
     if offer.price and not _can_afford(state, listing, order, offer):
         problem = f"the account's margin does not cover the loss of this {what}"
+        if order.account_id not in state.risk.margin_accounts:
+            problem = f"the account is in debt and cannot bear the loss of this {what}"
         reason = _refusal(state, listing, R.PRICE_OUT_OF_BAND, problem)
         return _with_remedy(state, reason, "trade less, or wait until that moves")
     return 0
@@ -145,8 +147,8 @@ def _opens_on_stale_price(
 
 
 def _can_afford(state: State, listing: Listing, order: NewOrder | Order, offer: Offer) -> bool:
-    """A far quote shows a real move. On margin it could also give away the venue's money."""
-    if order.account_id not in state.risk.margin_accounts:
+    """A far quote shows a real move. On credit it could also give away the venue's money."""
+    if not is_on_credit(state, order.account_id):
         return True
     exposure = state.risk.exposures.of(order.account_id, order.instrument_id)
     others = (exposure.buy_qty if order.side == Side.BUY else exposure.sell_qty) - offer.former_qty

@@ -16,7 +16,7 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import shrink
 from exchange.engine.reference.risk.asset_rates import in_root
-from exchange.engine.reference.risk.collateral import collateral
+from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
 from exchange.engine.reference.risk.lagging_positions import lag_of
 from exchange.engine.reference.risk.latest_prices import latest_prices
 from exchange.engine.reference.risk.lending_price import RateRange, far_lending_price
@@ -27,7 +27,7 @@ from exchange.engine.reference.risk.stale_positions import is_exit, stale_margin
 from exchange.engine.reference.risk.valuation import Change, held_qty, priced_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
-from exchange.model.money.risk import AccountLimits
+from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 
@@ -37,10 +37,29 @@ def closable(state: State, account_id: int, listing: Listing, side: int) -> int:
     return -held if side == Side.BUY else held
 
 
+def is_on_credit(state: State, account_id: int) -> bool:
+    """Whether its losses can fall on the venue: a margin account, or a cash account in debt."""
+    risk = state.risk
+    if account_id in risk.margin_accounts:
+        return True
+    limits = risk.account_limits.get(account_id)
+    if state.rules_version < RULES_12 or not limits or limits.account_type != AccountType.CASH:
+        return False
+    for currency in sorted(risk.currencies(account_id)):
+        _, payable = risk.owed(account_id, currency)
+        if risk.balance(account_id, currency) < payable:
+            return True
+    return False
+
+
 def covers_loss(state: State, account_id: int, change: Change, qty: int, loss: int) -> bool:
-    """Whether a margin account, with a change to its orders, can trade `qty` at a loss."""
+    """Whether an account on credit, with a change to its orders, can trade `qty` at a loss."""
     listing = state.listings[change.instrument_id]
     currency, limits = listing.instrument.currency, state.risk.account_limits[account_id]
+    if limits.account_type == AccountType.CASH:
+        equity = collateral(state, account_id, currency).equity
+        is_solvent = in_root(state, loss * listing.scale, currency) <= equity
+        return is_solvent and not owes_elsewhere(state, account_id, currency)
     lag = lag_of(state, limits, currency, change, skipped=listing).margin
 
     def is_covered(amount: int) -> bool:
@@ -98,7 +117,7 @@ def _cap_market_orders(state: State, listing: Listing, side: BookSide) -> None:
     bound = protection_price(listing, side.side)
     for order in list(side.market.values()):
         is_far = tighter(side.side, order.cap_price, bound) != order.cap_price
-        if is_far and order.account_id in state.risk.margin_accounts:
+        if is_far and is_on_credit(state, order.account_id):
             state.withdraw(order)
             order.cap_price = bound
             state.rest(order)
@@ -108,7 +127,7 @@ def _drop_unfunded(state: State, out: Emitter, listing: Listing, far: list[Order
     mark = quoted_mark(listing)
     kept: dict[int, tuple[int, int]] = {}
     for order in far:
-        if (owner := order.account_id) not in state.risk.margin_accounts:
+        if not is_on_credit(state, owner := order.account_id):
             continue
         qty, loss = kept.get(owner, (0, 0))
         qty, loss = qty + order.leaves_qty, loss + order.leaves_qty * abs(order.price - mark)

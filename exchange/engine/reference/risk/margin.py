@@ -56,6 +56,8 @@ def sweep(state: State, out: Emitter, _target_id: int) -> None:
     risk.sweep_ts_ns = 0
     review_losses(state, out)
     for account_id in sorted({*risk.margin_accounts, *(key[0] for key in risk.calls)}):
+        if account_id in state.fences.of_account:
+            continue
         for currency in _currencies(state, account_id):
             worth = collateral(state, account_id, currency)
             required = maintenance(state, account_id, worth)
@@ -72,6 +74,8 @@ def sweep(state: State, out: Emitter, _target_id: int) -> None:
 
 def liquidate(state: State, out: Emitter, account_id: int) -> None:
     """Timer LIQUIDATION: the calls of an account whose deadline has come."""
+    if account_id in state.fences.of_account:
+        return  # the sweep that follows the fence sets the timer again
     due = [
         call
         for key, call in sorted(state.risk.calls.items())

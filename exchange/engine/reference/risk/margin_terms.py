@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.commands import awaited_by_price
 from exchange.engine.reference.orders.stops import show_supplied
 from exchange.engine.reference.perpetuals.funding import fix_funding
 from exchange.engine.reference.perpetuals.mark_price import take_index
@@ -119,6 +120,8 @@ def _judge_marks(state: State, command: SetMarks) -> Verdict:
 def _set_marks(state: State, out: Emitter, command: SetMarks) -> None:
     until_ns = later(state.now_ns, command.valid_ns)
     for given in command.marks:
+        if awaited_by_price(state, given.instrument_id):
+            continue
         listing = state.listings[given.instrument_id]
         row = take_index(state, listing, given) if listing.perpetual else given
         state.drop_supplied(listing)

@@ -25,7 +25,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from exchange.engine.reference.accounts.commissions import commission_reserve
 from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.fences.orders import awaited_by_order
 from exchange.engine.reference.orders.identity import linked_order
 from exchange.engine.reference.risk.asset_rates import root_of
 from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
@@ -45,6 +47,7 @@ from exchange.engine.reference.risk.rate import is_rate_exceeded
 from exchange.engine.reference.risk.reduce_only_accounts import would_open
 from exchange.engine.reference.risk.requirements import UNKNOWN_VALUE, counts_slippage, share
 from exchange.engine.reference.risk.restrict import is_restricted
+from exchange.engine.reference.risk.shortfall import needs_text
 from exchange.engine.reference.risk.valuation import (
     Change,
     Worth,
@@ -57,6 +60,7 @@ from exchange.engine.reference.risk.valuation import (
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import AssetClass, OrderFlag, OrdType, Phase, Side
+from exchange.model.money.fences import fence_detail
 from exchange.model.money.risk import BASIS_POINTS, AccountFlag, AccountLimits, AccountType
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
@@ -79,6 +83,7 @@ class Ask(NamedTuple):
 
     `order_qty` is the whole order's; `change` is zero or negative where it asks for less. `price`
     is what the order is reserved at. `flags` are those of a new or replaced order, else 0.
+    `is_request` is false where the engine extends an order that it has accepted.
     """
 
     member_id: int
@@ -89,6 +94,7 @@ class Ask(NamedTuple):
     price: int
     is_stop_loss: bool = False
     flags: int = 0
+    is_request: bool = True
 
     def adds_nothing(self, state: State) -> bool:
         """Whether it adds nothing. Where slippage counts, a lower limit of a sale adds risk."""
@@ -153,10 +159,45 @@ def refuse_exposure(state: State, ask: Ask) -> int:
     limits = state.risk.account_limits.get(ask.account_id)
     if limits is None or ask.adds_nothing(state):
         return 0
-    reason = _refuse_owner(state, limits, ask) or _refuse_exposure(state, limits, ask)
+    reason = (
+        _refuse_fenced(state, limits, ask)
+        or _refuse_commission(state, limits, ask)
+        or _refuse_owner(state, limits, ask)
+        or _refuse_exposure(state, limits, ask)
+    )
     if reason and state.rules_version >= RULES_10:
         state.risk.refused = (ask.account_id, ask.change)
     return reason
+
+
+def _refuse_fenced(state: State, limits: AccountLimits, ask: Ask) -> int:
+    """R20.3. Perpetuals have their own wallets, which no event touches."""
+    if ask.account_id not in state.fences.of_account or ask.listing.perpetual or not ask.is_request:
+        return 0
+    spends_cash = limits.account_type == _CASH and ask.change.side == _BUY
+    reduces = not (spends_cash or _exceeds_position(state, ask))
+    event = awaited_by_order(state, ask.account_id, ask.listing, reduces=reduces)
+    if not event:
+        return 0
+    state.perpetuals.refusal = fence_detail(event)
+    return R.AWAITS_CLEARING
+
+
+def _refuse_commission(state: State, limits: AccountLimits, ask: Ask) -> int:
+    """R20.7. A buy that is short of cash even without commissions is left to the later checks."""
+    if limits.account_type != _CASH or ask.change.side != _BUY or ask.listing.is_future:
+        return 0
+    currency = ask.listing.instrument.currency
+    commission = commission_reserve(state, ask.account_id, currency, ask.change)
+    if not commission:
+        return 0
+    then = appraise(state, ask.account_id, currency, ask.change)
+    left = then.cash - then.reserved - then.owed
+    if not 0 <= left < commission or _buys_back(state, ask):
+        return 0
+    figures = then.reserved + commission, then.cash - then.owed
+    state.perpetuals.refusal = needs_text("buying with commission", *figures, currency)
+    return R.INSUFFICIENT_CASH
 
 
 def _refuse_owner(state: State, limits: AccountLimits, ask: Ask) -> int:
@@ -319,6 +360,7 @@ def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], pr
     stop_price = order.terms.stop_price if isinstance(order, Order) else 0
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, stop_price)
     ask = Ask(order.member_id, order.account_id, listing, qty, change, price, is_stop_loss)
+    ask = ask._replace(is_request=False)
     detail = state.perpetuals.refusal
     reason = refuse_exposure(state, ask)
     state.perpetuals.refusal = detail  # no rejection reports this one
@@ -400,12 +442,16 @@ def _is_future(ask: Ask) -> bool:
 
 def _opens(state: State, ask: Ask) -> bool:
     """Whether it adds quantity that, with the open orders of its side, closes no position."""
+    return ask.change.qty > 0 and _exceeds_position(state, ask)
+
+
+def _exceeds_position(state: State, ask: Ask) -> bool:
     account_id, (instrument_id, side, qty, *_) = ask.account_id, ask.change
     position = held_qty(state, account_id, ask.listing)
     buy_qty, sell_qty = open_quantities(state, account_id, instrument_id)
     if side == _BUY:
-        return qty > 0 and buy_qty + qty > -position
-    return qty > 0 and sell_qty + qty > position
+        return buy_qty + qty > -position
+    return sell_qty + qty > position
 
 
 _POSITION_LADDER: tuple[tuple[Callable[[State, AccountLimits, Ask], bool], R], ...] = (

@@ -179,6 +179,9 @@ def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
 def lapse_supplied(state: State, out: Emitter, instrument_id: int) -> None:
     """Timer MARK_EXPIRY: the last supplied mark stays until the market has a price of its own."""
     listing = state.listings[instrument_id]
+    is_settling = listing.is_future and listing.is_expired(state.now_ns)
+    if is_settling and instrument_id in state.fences.accounts:
+        return  # it is settled at the mark of its due time
     last = listing.supplied.mark
     expire_supplied(state, out, instrument_id)
     if listing.perpetual or state.rules_version < RULES_11:

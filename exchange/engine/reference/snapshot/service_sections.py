@@ -1,4 +1,4 @@
-"""Snapshot sections for records, withdrawal holds and conditional transfers."""
+"""Snapshot sections for records, withdrawal holds, conditional transfers and fences."""
 
 from __future__ import annotations
 
@@ -27,8 +27,31 @@ def _load_change(state: State, row: PairRow) -> None:
     state.changed_seqs[row.key] = row.value
 
 
+def _fence_rows(state: State) -> Iterable[PairRow]:
+    """Instrument and account. Each fence begins with a row for account 0."""
+    for instrument_id, accounts in sorted(state.fences.accounts.items()):
+        for account_id in (0, *sorted(accounts)):
+            yield PairRow(instrument_id, account_id)
+
+
+def _load_fence(state: State, row: PairRow) -> None:
+    state.fences.put_up(state.listings[row.key].instrument.instrument_id)
+    if row.value:
+        state.fences.enclose(row.key, state.accounts[row.value].account_id)
+
+
+def _in_the_money_rows(state: State) -> list[PairRow]:
+    return [PairRow(instrument_id, 1) for instrument_id in sorted(state.fences.in_the_money)]
+
+
+def _load_in_the_money(state: State, row: PairRow) -> None:
+    state.fences.in_the_money.add(state.listings[row.key].instrument.instrument_id)
+
+
 SERVICE_SECTIONS: tuple[Section, ...] = (
     Section(STORED_RECORD, lambda state: state.records.values(), store_record, since=RULES_9),
     Section(WITHDRAWAL_HOLD, _hold_rows, store_hold, since=RULES_9),
     Section(PAIR, _change_rows, _load_change, since=RULES_12),
+    Section(PAIR, _fence_rows, _load_fence, since=RULES_12),
+    Section(PAIR, _in_the_money_rows, _load_in_the_money, since=RULES_12),
 )

@@ -130,7 +130,7 @@ struct AccountEntry {
   uint32_t open_count = 0;
   bool has_limits = false;
   bool is_disabled = false;       // itself or its main account
-  bool has_owner_checks = false;  // it has had an obligation, a family or the reduce-only setting
+  bool has_owner_checks = false;  // it has had an obligation, a fence, commissions, a family or the reduce-only setting
   bool is_swept = false;   // the margin sweep may skip it
   uint64_t valued_in = 0;  // the era of `Stakes` in which `totals` hold
   Account row;
@@ -270,6 +270,7 @@ struct MemberEntry {
   Member row;
   std::string name, lei;
   std::vector<uint32_t> accounts;
+  bool may_charge = false;  // it has had commission terms
   bool has_limits = false;
   MemberLimits limits, stated;  // this shard's share, and as they were set
   Bucket bucket;

@@ -1,6 +1,7 @@
 // R16.7: exercises an option if the holder can afford it, and assigns its writers pro rata.
 #pragma once
 
+#include "accounts/payment_in_shares.hpp"
 #include "accounts/transfer.hpp"
 #include "control/instrument_changes.hpp"
 #include "risk/shortfall.hpp"
@@ -143,25 +144,38 @@ inline std::map<uint32_t, int64_t> assignments(const State& s, uint32_t instrume
   const Proceeds p = *proceeds_of(s, c);
   note_change(s, out, c.instrument_id);
   Why why{c.operator_, c.reason};
-  auto book = [&](uint32_t account_id, int64_t qty) {
-    Int256 amount = p.amount(qty);
-    out.emit(OptionExercised{account_id, c.instrument_id, qty, p.payoff, static_cast<int64_t>(qty * p.size), p.strike, amount});
-    for (const Purchase& each : p.purchases(qty))
+  auto book_legs = [&](uint32_t account_id, const std::vector<Purchase>& purchases, const Int256& amount) {
+    for (const Purchase& each : purchases)
       if (const Listing& l = *each.listing; l.is_pair)
         book_cash(s, out, account_id, l.base_id, product(each.qty, l.base_scale), why);
       else
         book_position(s, out, account_id, each, why);
     if (amount) book_cash(s, out, account_id, p.option->currency_id, amount, why);
   };
+  auto book = [&](uint32_t account_id, int64_t qty) {
+    Int256 amount = p.amount(qty);
+    out.emit(OptionExercised{account_id, c.instrument_id, qty, p.payoff, static_cast<int64_t>(qty * p.size), p.strike, amount});
+    book_legs(account_id, p.purchases(qty), amount);
+  };
   std::map<uint32_t, int64_t> assigned = assignments(s, c.instrument_id, c.qty);
   book(c.account_id, c.qty);
-  std::set<uint32_t> writers;
+  std::set<uint32_t> debited;
   for (auto [account_id, part] : assigned) {
     book(account_id, -part);
-    writers.insert(account_id);
+    debited.insert(account_id);
+  }
+  for (auto [writer_id, part] : assigned) {
+    std::optional<Sale> sale = p.payoff ? sale_after(s, *p.option, {c.account_id, writer_id, part, p.amount(part)}) : std::nullopt;
+    if (!sale) continue;
+    debited.insert(c.account_id);
+    for (auto [account_id, sign] : {std::pair(c.account_id, 1), std::pair(writer_id, -1)}) {
+      std::vector<Purchase> shares;
+      if (sale->qty) shares.push_back({p.underlying, sign * sale->qty, sale->price});
+      book_legs(account_id, shares, sign > 0 ? -sale->amount : sale->amount);
+    }
   }
   s.exercised[{c.account_id, c.instrument_id}] = s.head.last_trade_id;
-  cancel_unfunded(s, out, writers);
+  cancel_unfunded(s, out, debited);
   schedule_sweep(s);
 }
 

@@ -5,6 +5,7 @@
 
 #include "auctions/call_end.hpp"
 #include "control/instrument_changes.hpp"
+#include "control/record_store.hpp"
 #include "control/scope.hpp"
 #include "risk/pre_trade.hpp"
 #include "risk/price_guard.hpp"
@@ -133,6 +134,15 @@ void convert_session(State& s, Listing& l, Convert convert) {
   l.session.auction_close = convert(l.session.auction_close);
 }
 
+// R20.1: after a split by hand, the options wait until clearing has adjusted their terms.
+[[gnu::cold]] inline void hold_options(State& s, Emitter& out, const Listing& l, const SplitInstrument& c) {
+  bool has_clearing = s.rules_version >= kRules12 && s.records.find(kClearingDue, kExpiryDelay);
+  if (!has_clearing || c.request_id.starts_with(kClearingPrefix)) return;
+  std::string now = std::to_string(s.now_ns());
+  for (auto [id, option] : l.options)
+    if (!option->is_retired()) store_record(s, out, {kAnyVersion, kExDates, std::to_string(id), now, c.request_id, c.operator_});
+}
+
 // Converts prices, volume and positions to the new units. Orders are left to the caller.
 [[gnu::hot, gnu::noinline]]
 inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
@@ -169,7 +179,10 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
     split_limits(s, out, l, c);
     split_margin(s, out, l, c);
   }
-  for (uint32_t account_id : owners) split_position(s, out, c, account_id, price);
+  for (uint32_t account_id : owners) {
+    split_position(s, out, c, account_id, price);
+    s.enclose(l.id(), account_id);
+  }
   for (auto [id, option] : l.options) {
     auto [num, den] = ratio_after(*option, c);
     option->option_state.split_num = static_cast<uint32_t>(num);
@@ -179,6 +192,7 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
   convert_guard(s, out, l, [&](int64_t before) { return kept_price(l, c, before); });
   take_back(l, aside, c.num, c.den);
   schedule_sweep(s);
+  hold_options(s, out, l, c);
 }
 inline void effect(State& s, Emitter& out, const SplitInstrument& c) {
   cancel_all(s, out, ended_by(s, c), CancelReason::CORPORATE_ACTION_);

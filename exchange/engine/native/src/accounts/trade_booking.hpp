@@ -5,6 +5,7 @@
 #pragma once
 
 #include "accounts/accrued_interest.hpp"
+#include "accounts/commissions.hpp"
 #include "risk/day_trades.hpp"
 #include "risk/runaway_counters.hpp"
 #include "risk/sweep.hpp"
@@ -217,6 +218,8 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   if (s.has_fees_or_guards) {
     charge_and_count(s, l, r, buy, sell);
     if (accrues_interest(s, l)) [[unlikely]] keep_interest(s, out, l, r);
+    if (s.has_commissions) [[unlikely]]
+      for (const Order* o : {buy, sell}) accrue_commission(s, out, r, o);
     has_fees = r.buy_fee || r.sell_fee;
   }
   if (has_fees && s.rules_version >= kRules9)

@@ -103,6 +103,7 @@ inline void book_position(State& s, Emitter& out, uint32_t account_id, const Pur
   auto qty = static_cast<int64_t>(p.qty);
   Int256 realised = close_out(held, qty, p.price, l.scale64, at_mark(qty, p.price, l));
   s.move_position(account_id, held, qty);
+  for (uint32_t fence_id : {l.id(), l.instrument.option.underlying_id}) s.enclose(fence_id, account_id);
   out.emit(PositionAdjusted{account_id, l.id(), qty, p.price, held.qty, why.first, why.second});
   if (!realised || !l.is_future()) return;
   s.add_cash(account_id, l.currency_id, realised);
@@ -162,7 +163,11 @@ inline Verdict judge(State& s, const SetObligations& c) {
 }
 
 inline void effect(State& s, Emitter& out, const SetObligations& c) {
-  for (const Obligation& row : c.obligations) oblige(s, out, {row, c.name});
+  for (const Obligation& row : c.obligations)
+    if (c.name == kAccruedCommission && s.rules_version >= kRules12)
+      change_accrued(s, out, row);
+    else
+      oblige(s, out, {row, c.name});
   schedule_sweep(s);
 }
 

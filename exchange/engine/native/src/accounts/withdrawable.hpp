@@ -1,6 +1,7 @@
 // R8: how much cash an account can withdraw.
 #pragma once
 
+#include "accounts/commissions.hpp"
 #include "risk/collateral.hpp"
 #include "risk/order_holds.hpp"
 #include "risk/stale_positions.hpp"
@@ -25,7 +26,7 @@ inline Int256 free_cash(State& s, uint32_t account_id, uint32_t currency) {
   Worth w = appraise(s, account_id, currency);
   Int256 free = w.cash - s.account(account_id)->dues_in(currency).payable;
   if (limits && limits->account_type == AccountType::CASH_) {
-    free = min(w.cash - w.reserved() - w.owed, w.equity);
+    free = min(w.cash - w.reserved() - w.owed, w.equity) - commission_reserve(s, account_id, currency);
   } else if (limits && limits->account_type == AccountType::MARGIN_) {
     free = free_on_margin(s, *limits, currency, w);
   }

@@ -1,6 +1,7 @@
 // Activation of a newer rules version by an operator.
 #pragma once
 
+#include "fences/raising.hpp"
 #include "control/inherited_copies.hpp"
 #include "control/admin.hpp"
 #include "control/instrument_changes.hpp"
@@ -38,6 +39,7 @@ inline void effect(State& s, Emitter& out, const ActivateRules& c) {
       adopt_held_stops(s, *l);
       s.note_lag(*l);
     }
+    fence::follow_all(s, out);
   }
   for (const PoolId& pool : s.perpetuals.pools()) s.perpetuals.touched.insert(pool);  // some may need a warning
 }

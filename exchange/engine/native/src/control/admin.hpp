@@ -6,6 +6,7 @@
 #pragma once
 
 #include "declarations.hpp"
+#include "fences/refusals.hpp"
 
 namespace lockstep {
 
@@ -28,9 +29,6 @@ template <class Command>
 uint64_t ended_count(State& s, const Command& c) {
   return ended_by(s, c).size();
 }
-
-template <class T, class... Those>
-inline constexpr bool is_one_of = (... || std::is_same_v<T, Those>);
 
 // Frequent commands. They invalidate what they change in `Stakes`; any other clears the whole cache.
 template <class Command>
@@ -58,6 +56,11 @@ class AdminRequest {
   bool is_new, is_retry = false;
 
   [[gnu::noinline]] void decide(Verdict&& judged) { verdict = std::move(judged); }
+  // Refuses the request if it waits for an event.
+  [[gnu::noinline]] bool awaits(const std::string& event) {
+    if (!event.empty()) verdict = refuse(R::AWAITS_CLEARING_, fence::detail(event));
+    return !event.empty();
+  }
   bool takes_effect() const { return is_new && !verdict.reason; }
   [[gnu::noinline]] void answer(Emitter& out, uint8_t kind, std::string_view operator_) const {
     if (verdict.reason)
@@ -83,12 +86,12 @@ class AdminRequest {
 template <class Command>
   requires(!is_routine<Command>)
 [[gnu::cold, gnu::noinline]] void judge_request(State& s, const Command& c, AdminRequest& request) {
-  if (request.is_new) request.decide(judge(s, c));
+  if (request.is_new && !request.awaits(fence::awaited_by_command(s, c))) request.decide(judge(s, c));
 }
 template <class Command>
   requires is_routine<Command>
 [[gnu::noinline]] void judge_request(State& s, const Command& c, AdminRequest& request) {
-  if (request.is_new) request.decide(judge(s, c));
+  if (request.is_new && !request.awaits(fence::awaited_by_command(s, c))) request.decide(judge(s, c));
 }
 
 template <class Command>

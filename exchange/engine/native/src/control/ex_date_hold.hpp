@@ -1,6 +1,7 @@
 // R7.8: an instrument does not trade from an ex-date until clearing has applied the action.
 #pragma once
 
+#include "fences/raising.hpp"
 #include "auctions/call_end.hpp"
 #include "control/halts.hpp"
 
@@ -24,6 +25,7 @@ inline Listing* held_listing(State& s, std::string_view space, std::string_view 
   l.session.holds |= HaltScope::EX_DATE_;
   s.note_halt(l);
   if (is_open_phase(l.phase)) move(s, out, l, Phase::HALTED_, {kByEngine, "corporate action pending"});
+  fence::follow(s, out, l);
 }
 
 [[gnu::cold]] inline void end_hold(State& s, Emitter& out, Listing& l, uint64_t since_ns) {
@@ -48,6 +50,7 @@ inline Listing* held_listing(State& s, std::string_view space, std::string_view 
   s.timers.erase({former_ns, TimerKind::EX_DATE, l.id()});
   if (due_ns && due_ns <= s.now_ns()) return begin_hold(s, out, l);
   if (due_ns) s.timers.insert({due_ns, TimerKind::EX_DATE, l.id()});
+  fence::follow(s, out, l);
   if (l.session.holds & HaltScope::EX_DATE_) end_hold(s, out, l, former_ns);
 }
 

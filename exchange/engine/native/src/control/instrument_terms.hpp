@@ -1,6 +1,7 @@
 // What an instrument's terms set in motion: expiry, a new tick, conversion to a spot pair.
 #pragma once
 
+#include "fences/raising.hpp"
 #include "accounts/trade_booking.hpp"
 #include "control/price_bands.hpp"
 #include "control/schedule.hpp"
@@ -110,6 +111,7 @@ inline void expire_instrument(State& s, Emitter& out, Listing& l) {
   }
   if (l.phase != Phase::CLOSED_) close_listings(s, out, {&l}, {kByEngine, "expired"});
   for (Order* o : s.select(0, 0, l.id(), 0)) expire(s, out, o, CancelReason::INSTRUMENT_EXPIRED_);
+  fence::note_expiry(s, out, l);
 }
 
 }  // namespace lockstep

@@ -46,6 +46,7 @@ inline void follow_record(State& s, Emitter& out, std::string_view space, std::s
   bool is_edition = space == kPolicies && key == kEditionKey;
   if (is_edition) follow_edition(s, out);
   if (is_edition || space == kShardMap) derive_all_limits(s);
+  if (space == kClearingDue) fence::follow_due_record(s, out, key);
 }
 
 inline void store_record(State& s, Emitter& out, const PutRecord& c) {

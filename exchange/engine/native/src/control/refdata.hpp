@@ -183,6 +183,7 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   if (!is_converted) take_back(*l, aside);
   if (is_closing_price) publish_closing_price(out, *l);
   s.calls_touched.insert(l->id());
+  fence::follow(s, out, *l);
   schedule_sweep(s);
   if (!l->is_retired()) return;
   cancel_all(s, out, s.select(0, 0, l->id(), 0), CancelReason::INSTRUMENT_RETIRED_);

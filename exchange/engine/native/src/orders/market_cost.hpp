@@ -62,10 +62,11 @@ inline int64_t leaving_fees(State& s, NewOrder o, OrderTerms t, Reason reason) {
   if (!t.cash_qty || o.side != Side::BUY_ || reason != R::INSUFFICIENT_CASH_ || s.rules_version < kRules10) return 0;
   const FeeSchedule* f = schedule_of(s, o.instrument_id, o.member_id);
   const Listing& l = s.at(o.instrument_id);
-  Int256 interest = accrues_interest(s, l) ? l.worst_interest(o.order_qty) : Int256();
-  if (!f && !interest) return 0;
+  Int256 charges = accrues_interest(s, l) ? l.worst_interest(o.order_qty) : Int256();
   Int256 amount = static_cast<i128>(t.cash_qty);
-  Int256 net = amount - fee_of(amount, worst_fee_ppm(f)) - (f ? worst_fixed_fee(*f, l, o.order_qty, 1) : Int256()) - interest;
+  if (auto commission = commission_terms(s, o.account_id)) charges += commission_on(*commission, l, amount, 1);
+  if (!f && !charges) return 0;
+  Int256 net = amount - fee_of(amount, worst_fee_ppm(f)) - (f ? worst_fixed_fee(*f, l, o.order_qty, 1) : Int256()) - charges;
   if (net.negative()) return 0;
   t.cash_qty = net.low();
   o.order_qty = 0;

@@ -30,9 +30,9 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
          o.qty > closable(s, o.account_id, l, o.side);
 }
 
-// A far quote shows a real move. On margin it could also give away the venue's money.
+// A far quote shows a real move. On credit it could also give away the venue's money.
 [[gnu::cold]] inline bool can_afford(State& s, const Listing& l, const Offer& o) {
-  if (!s.margin_accounts.contains(o.account_id)) return true;
+  if (!is_on_credit(s, o.account_id)) return true;
   AccountEntry& a = *s.account(o.account_id);
   const Line* line = a.find(l.id());
   i128 others = (!line ? 0 : o.side == Side::BUY_ ? line->buy_qty : line->sell_qty) - o.former_qty;
@@ -73,7 +73,9 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
   if (taken && !(o.price && may_pass(s, l, o, taken)))
     return refusal("price protection allows no", "a plain DAY or GTC limit order starts an auction");
   if (!o.price || can_afford(s, l, o)) return 0;
-  return refusal("the account's margin does not cover the loss of this", "trade less, or wait until that moves");
+  const char* problem = s.margin_accounts.contains(o.account_id) ? "the account's margin does not cover the loss of this"
+                                                                 : "the account is in debt and cannot bear the loss of this";
+  return refusal(problem, "trade less, or wait until that moves");
 }
 
 // Whether an incoming limit meets an order beyond its protection price, and may go for it.

@@ -22,10 +22,26 @@ inline Int256 freed_margin(const AccountLimits& limits, const Listing& l, int si
   return l.is_pair && side == Side::SELL_ ? Int256() : outright(limits, l, kInitial, value, qty);
 }
 
-// Whether a margin account, with a change to its orders, can trade `qty` at a loss.
+// Whether its losses can fall on the venue: a margin account, or a cash account in debt.
+[[gnu::noinline]] inline bool is_on_credit(State& s, uint32_t account_id) {
+  if (s.margin_accounts.contains(account_id)) return true;
+  const AccountEntry& a = *s.account(account_id);
+  if (s.rules_version < kRules12 || a.limits.account_type != AccountType::CASH_) return false;
+  for (auto& [currency, amount] : a.cash)
+    if (amount.negative()) return true;
+  for (auto& [currency, dues] : a.dues)
+    if (s.balance(account_id, currency) < dues.payable) return true;
+  return false;
+}
+
+// Whether an account on credit, with a change to its orders, can trade `qty` at a loss.
 inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty, const Int256& loss) {
   Listing& l = s.at(c.instrument_id);
   const AccountLimits& limits = s.account(account_id)->limits;
+  if (limits.account_type == AccountType::CASH_) {
+    bool is_solvent = in_root(s, loss * l.scale, l.currency_id) <= collateral(s, account_id, l.currency_id).equity;
+    return is_solvent && !owes_elsewhere(s, account_id, l.currency_id);
+  }
   Int256 lag = lag_of(s, limits, l.currency_id, c, &l).margin;
   auto is_covered = [&](const Int256& amount) {
     Collateral worth = collateral(s, account_id, l.currency_id, c);
@@ -60,7 +76,7 @@ inline bool is_repriced(State& s, const Listing& l, const Order* o) {
   int64_t bound = protection_price(l, side.side);
   std::vector<Order*> far;
   for (Order* o = side.market.head; o; o = o->next)
-    if (tighter(side.side, o->cap_price(), bound) != o->cap_price() && s.margin_accounts.contains(o->account_id)) far.push_back(o);
+    if (tighter(side.side, o->cap_price(), bound) != o->cap_price() && is_on_credit(s, o->account_id)) far.push_back(o);
   for (Order* o : far) {
     s.withdraw(o);
     s.extras_of(o).cap_price = bound;
@@ -77,7 +93,7 @@ inline bool is_repriced(State& s, const Listing& l, const Order* o) {
     if (!is_in_reach(side, limit, level.price) || (side == Side::BUY_ ? mark - level.price : level.price - mark) <= width) break;
     for (Order* o : {level.queue.head, level.dark.head})
       for (; o; o = o->next)
-        if (s.margin_accounts.contains(o->account_id)) far.push_back(o);
+        if (is_on_credit(s, o->account_id)) far.push_back(o);
   }
   std::map<uint32_t, std::pair<i128, Int256>> kept;
   for (Order* o : far) {

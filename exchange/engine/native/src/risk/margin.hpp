@@ -105,6 +105,7 @@ inline void sweep(State& s, Emitter& out) {
   }
   for (auto& [key, deadline] : s.calls) accounts.insert(key.first);
   for (uint32_t account_id : accounts) {
+    if (s.fences.of_account.contains(account_id)) continue;
     std::set<std::string> currencies;
     for (const Line* line : s.account(account_id)->lines()) prefetch(line);
     for (auto& [key, deadline] : calls_of(s, account_id)) currencies.insert(key.second);
@@ -173,6 +174,7 @@ inline void close_positions(State& s, Emitter& out, uint32_t account_id, const s
 
 // Timer LIQUIDATION: the calls of an account whose deadline has come.
 inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
+  if (s.fences.of_account.contains(account_id)) return;  // the sweep that follows the fence sets the timer again
   std::vector<std::string> due;
   for (auto& [key, deadline] : calls_of(s, account_id))
     if (deadline <= s.now_ns()) due.push_back(key.second);

@@ -99,6 +99,7 @@ inline Verdict judge(State& s, const SetMarks& c) {
 inline void effect(State& s, Emitter& out, const SetMarks& c) {
   uint64_t until_ns = later(s.now_ns(), c.valid_ns);
   for (SuppliedMark row : c.marks) {
+    if (!fence::awaited_by_price(s, row.instrument_id).empty()) continue;
     Listing& l = s.at(row.instrument_id);
     if (l.perpetual) row = perp::take_index(s, l, row);
     s.drop_supplied(l);

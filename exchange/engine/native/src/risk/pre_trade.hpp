@@ -4,6 +4,8 @@
 // case nor opens a position: an account can always reduce.
 #pragma once
 
+#include "fences/refusals.hpp"
+#include "risk/shortfall.hpp"
 #include "risk/headroom_checks.hpp"
 #include "risk/order_holds.hpp"
 #include "risk/rate.hpp"
@@ -27,6 +29,7 @@ struct Ask {
   int64_t price;       // what the order is reserved at
   int64_t limit = 0;   // the order's own limit
   int64_t stop_price = 0;
+  bool is_request = true;  // false where the engine extends an order that it has accepted
 };
 
 // A stop to buy an option trades near its stop price, so today's mark says nothing of it.
@@ -180,10 +183,43 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   return note_refusal(s, ask, reason);
 }
 
-// The checks of accounts that are frozen (R16.10), reduce-only (R9.6) or in a family (R8.14).
+// R20.3. Perpetuals have their own wallets, which no event touches.
+[[gnu::cold]] inline Reason refuse_fenced(State& s, const AccountLimits& limits, const Ask& ask) {
+  const Change& c = ask.change;
+  if (ask.listing.perpetual || !ask.is_request) return 0;
+  bool is_buy = c.side == Side::BUY_, spends_cash = is_buy && limits.account_type == AccountType::CASH_;
+  i128 held = held_qty(s, ask.account_id, ask.listing);
+  i128 open = open_qty(s, ask.account_id, s.line(ask.account_id, c.instrument_id), c.side) + c.qty;
+  bool reduces = !spends_cash && open <= (is_buy ? -held : held);
+  std::string event = fence::awaited_by_order(s, ask.account_id, ask.listing, reduces);
+  if (event.empty()) return 0;
+  s.perpetuals.refusal = fence::detail(event);
+  return R::AWAITS_CLEARING_;
+}
+
+// R20.7. A buy that is short of cash even without commissions is left to the later checks.
+[[gnu::noinline]] inline Reason refuse_commission(State& s, const AccountLimits& limits, const Ask& ask) {
+  const Change& c = ask.change;
+  const Listing& l = ask.listing;
+  if (limits.account_type != AccountType::CASH_ || c.side != Side::BUY_ || l.is_future()) return 0;
+  Int256 commission = commission_reserve(s, ask.account_id, l.currency_id, c);
+  if (!commission) return 0;
+  Worth then = appraise_with(s, ask.account_id, l.currency_id, c, Offsets::applied);
+  then.buys += flow_with(s, ask.account_id, l.currency_id, c).outgoing - flow_with(s, ask.account_id, l.currency_id).outgoing;
+  Int256 left = then.cash - then.reserved() - then.owed;
+  const Line& line = s.line(ask.account_id, c.instrument_id);
+  bool buys_back = line.buy_qty + c.qty <= -line.qty;
+  if (left.negative() || left >= commission || buys_back) return 0;
+  s.perpetuals.refusal = needs_text("buying with commission", then.reserved() + commission, then.cash - then.owed, l.currency);
+  return R::INSUFFICIENT_CASH_;
+}
+
+// The checks of accounts that are fenced or pay commissions (R20), are frozen (R16.10), reduce-only (R9.6) or in a family (R8.14).
 [[gnu::noinline]] inline Reason refuse_owner(State& s, const AccountEntry& a, const Ask& ask) {
   const Change& c = ask.change;
   uint32_t id = ask.account_id;
+  if (Reason r = s.fences.of_account.contains(id) ? refuse_fenced(s, a.limits, ask) : 0) return r;
+  if (Reason r = s.has_commissions ? refuse_commission(s, a.limits, ask) : 0) return r;
   if (is_frozen(s, id)) return frozen_reason(a.limits, c.side);
   if (!a.row.parent_id && !a.row.reduce_only && a.sub_accounts.empty()) return 0;
   auto is_refused = [&](const std::string& detail) {
@@ -242,7 +278,7 @@ Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
     stop_price = o.terms().stop_price;
   }
   std::string detail = s.perpetuals.refusal;
-  Reason reason = refuse_exposure(s, {0, o.account_id, l, static_cast<int64_t>(more.qty), change, price, o.price, stop_price});
+  Reason reason = refuse_exposure(s, {0, o.account_id, l, static_cast<int64_t>(more.qty), change, price, o.price, stop_price, false});
   s.perpetuals.refusal = detail;  // no rejection reports this one
   return reason;
 }

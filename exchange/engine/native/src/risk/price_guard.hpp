@@ -153,6 +153,8 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
 
 // Timer MARK_EXPIRY: the last supplied mark stays until the market has a price of its own.
 [[gnu::cold]] inline void lapse_supplied(State& s, Emitter& out, Listing& l) {
+  bool is_settling = l.is_future() && l.is_expired(s.now_ns());
+  if (is_settling && s.fences.accounts.contains(l.id())) return;  // it is settled at the mark of its due time
   SuppliedMark last = l.supplied.mark;
   expire_supplied(s, out, l);
   if (l.perpetual || s.rules_version < kRules11) return;

@@ -96,4 +96,6 @@ inline int64_t close_valuation(State& s, Emitter& out, Listing& l) {
   return price;
 }
 
+inline bool is_settlement_doubted(State& s, const Listing& l) { return settlement_of(s, l).doubted_by; }
+
 }  // namespace lockstep

@@ -379,7 +379,15 @@ class SnapshotReader {
     State& s = *state_;
     section<StoredRecord>([&](const StoredRecord& r) { s.put_record(r); });
     section<WithdrawalHold>([&](const WithdrawalHold& r) { s.store_hold(r); });
-    if (s.rules_version >= kRules12) section<PairRow>([&](const PairRow& r) { s.changed_seqs[r.key] = r.value; });
+    if (s.rules_version < kRules12) return;
+    section<PairRow>([&](const PairRow& r) { s.changed_seqs[r.key] = r.value; });
+    section<PairRow>([&](const PairRow& r) {
+      uint32_t instrument_id = listing(static_cast<uint32_t>(r.key)).id();
+      s.fences.accounts.try_emplace(instrument_id);
+      if (r.value > s.accounts.size()) throw BadSnapshot("snapshot is damaged: a fence has an unknown account");
+      if (r.value) s.enclose(instrument_id, static_cast<uint32_t>(r.value));
+    });
+    section<PairRow>([&](const PairRow& r) { s.fences.in_the_money.insert(listing(static_cast<uint32_t>(r.key)).id()); });
   }
 
   void load_instrument_risk() {

@@ -443,7 +443,17 @@ class SnapshotWriter {
     begin();
     for (auto& [key, amount] : s_.withdrawal_holds) row(WithdrawalHold{key.first, amount, key.second});
     end();
-    if (s_.rules_version >= kRules12) pairs(s_.changed_seqs);
+    if (s_.rules_version < kRules12) return;
+    pairs(s_.changed_seqs);
+    begin();
+    for (auto& [instrument_id, accounts] : s_.fences.accounts) {
+      row(PairRow{instrument_id, 0});
+      for (uint32_t account_id : accounts) row(PairRow{instrument_id, account_id});
+    }
+    end();
+    begin();
+    for (uint32_t instrument_id : s_.fences.in_the_money) row(PairRow{instrument_id, 1});
+    end();
   }
 
   // One section of the rows that `rows_of` writes for each instrument.

@@ -1,0 +1,69 @@
+"""R16.7: a covered writer that lacks the cash for a call's value sells shares to its holder."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from exchange.engine.reference.risk.marks import quoted_mark
+from exchange.engine.reference.risk.offsets import weight_of
+from exchange.engine.reference.risk.valuation import appraise, held_qty
+from exchange.engine.reference.state import Listing, State
+from exchange.model.money.risk import POSITION_MAX, AccountType
+from exchange.model.versions.rules_version import RULES_12
+
+
+class Assignment(NamedTuple):
+    """Contracts that have been settled in cash, and what their writer has paid."""
+
+    holder_id: int
+    writer_id: int
+    qty: int
+    paid: int
+
+
+class Sale(NamedTuple):
+    """Base units of the underlying, their price, and what the holder pays for them."""
+
+    qty: int
+    price: int
+    amount: int
+
+
+def sale_after(state: State, option: Listing, assignment: Assignment) -> Sale | None:
+    """The sale that ends a writer's overdraft, if it needs one.
+
+    It is rounded up to a base unit. If the holder is a cash account that cannot pay for that, it is
+    rounded down, and the holder forgoes the rest.
+    """
+    holder_id, writer_id, assigned, paid = assignment
+    underlying, currency = option.underlying, option.instrument.currency
+    if state.rules_version < RULES_12 or underlying is None or not option.is_call:
+        return None
+    if underlying.is_future or not underlying.is_active or underlying.is_expired(state.now_ns):
+        return None
+    price = quoted_mark(underlying)
+    value = price * underlying.scale
+    if not (value and underlying.instrument.currency == currency and _is_cash(state, writer_id)):
+        return None
+    freed = -(-assigned * weight_of(option) // weight_of(underlying))
+    cover = min(freed, held_qty(state, writer_id, underlying), POSITION_MAX)
+    funds = cover * value
+    if _is_cash(state, holder_id):
+        funds = min(funds, _free_cash(state, holder_id, currency))
+    lacking = min(-_free_cash(state, writer_id, currency), paid, funds)
+    if lacking <= 0:
+        return None
+    qty = min(-(-lacking // value), funds // value)
+    return Sale(qty, price, max(qty * value, lacking))
+
+
+def _is_cash(state: State, account_id: int) -> bool:
+    limits = state.risk.account_limits.get(account_id)
+    return limits is not None and limits.account_type == AccountType.CASH
+
+
+def _free_cash(state: State, account_id: int, currency: str) -> int:
+    """What neither payables nor written puts need. Open orders give way."""
+    worth = appraise(state, account_id, currency)
+    _, payable = state.risk.owed(account_id, currency)
+    return worth.cash - worth.secured - payable

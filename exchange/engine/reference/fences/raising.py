@@ -1,0 +1,136 @@
+"""R20.1, R20.2, R20.5: put up a fence when its event is due, and lift it once that is applied."""
+
+from __future__ import annotations
+
+from exchange.engine.reference.control.timers import TimerKind
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.unfunded import cancel_unfunded
+from exchange.engine.reference.risk.marks import intrinsic, spot_of
+from exchange.engine.reference.risk.offsets import weight_of
+from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.valuation import held_qty
+from exchange.engine.reference.state import Listing, State
+from exchange.model.money.clearing_holds import number_in
+from exchange.model.money.fences import EXPIRY_DELAY, due_event, due_times
+from exchange.model.money.risk import POSITION_MAX, AccountType
+from exchange.model.versions.rules_version import RULES_12
+
+
+def follow_fence(state: State, out: Emitter, instrument_id: int) -> None:
+    """Bring an instrument's fence into line with its due times. Also timer FENCE."""
+    if state.rules_version < RULES_12:
+        return
+    listing, fences = state.listings[instrument_id], state.fences
+    if not (listing.is_active and listing.is_expired(state.now_ns)):
+        fences.in_the_money.discard(instrument_id)
+    payment_ns = due_times(listing.instrument, state.find_record, state.now_ns).payment_ns
+    if payment_ns > state.now_ns:
+        state.timers.discard(payment_ns, TimerKind.FENCE, instrument_id)
+        state.timers.add(payment_ns, TimerKind.FENCE, instrument_id)
+    if due_event(listing.instrument, state.find_record, state.now_ns):
+        _put_up(state, out, listing)
+    elif instrument_id in fences.accounts:
+        fences.lift(instrument_id)
+        schedule_sweep(state)
+
+
+def follow_fences(state: State, out: Emitter) -> None:
+    """The same for all instruments."""
+    for instrument_id in state.listings:
+        follow_fence(state, out, instrument_id)
+
+
+def follow_due_record(state: State, out: Emitter, key: str) -> None:
+    """A record of `clearing.due` was written or deleted."""
+    if key == EXPIRY_DELAY:
+        follow_fences(state, out)
+    elif (instrument_id := number_in(key.encode())) in state.listings:
+        follow_fence(state, out, instrument_id)
+
+
+def note_expiry(state: State, out: Emitter, listing: Listing) -> None:
+    """Trading has ended: schedule the fence."""
+    if state.rules_version >= RULES_12 and _payoff(listing):
+        state.fences.in_the_money.add(listing.instrument.instrument_id)
+    follow_fence(state, out, listing.instrument.instrument_id)
+
+
+def _put_up(state: State, out: Emitter, listing: Listing) -> None:
+    number = listing.instrument.instrument_id
+    state.fences.put_up(number)
+    for account_id in sorted(state.positions):
+        if _can_lose(state, account_id, listing):
+            state.fences.enclose(number, account_id)
+    if _may_be_exercised(state, listing):
+        for account_id in sorted(state.fences.accounts[number]):
+            _make_room(state, out, account_id)
+
+
+def _can_lose(state: State, account_id: int, listing: Listing) -> bool:
+    """Shares and bonds that are paid for only bring their holder something."""
+    held = state.positions[account_id]
+    if any(option_id in held for option_id in listing.options):
+        return True
+    qty = held.get(listing.instrument.instrument_id, 0)
+    if listing.underlying or listing.is_future or account_id in state.risk.margin_accounts:
+        return qty != 0
+    return qty < 0
+
+
+def _payoff(option: Listing) -> int:
+    spot = spot_of(option)
+    return 0 if spot is None else intrinsic(option, spot)
+
+
+def _may_be_exercised(state: State, option: Listing) -> bool:
+    number = option.instrument.instrument_id
+    if not (option.is_active and option.is_expired(state.now_ns)):
+        return False
+    is_in_the_money = number in state.fences.in_the_money or _payoff(option) > 0
+    return is_in_the_money and number in state.fences.accounts
+
+
+def _make_room(state: State, out: Emitter, account_id: int) -> None:
+    """Cancel the resting orders of a cash account that could spend what its expiries take."""
+    limits = state.risk.account_limits.get(account_id)
+    if limits is None or limits.account_type != AccountType.CASH:
+        return
+    if not state.open_orders.select(account_id=account_id):
+        return
+    taken = []
+    for number in sorted(state.positions.get(account_id, ())):
+        option = state.listings[number]
+        if option.underlying and _may_be_exercised(state, option):
+            cash, shares = _needs(state, account_id, option, option.underlying)
+            _add(state, account_id, option, -cash, -shares)
+            taken.append((option, cash, shares))
+    cancel_unfunded(state, out, [account_id])
+    for option, cash, shares in taken:
+        _add(state, account_id, option, cash, shares)
+
+
+def _needs(state: State, account_id: int, option: Listing, underlying: Listing) -> tuple[int, int]:
+    """The cash and the underlying that an expiry takes. What is not funded is settled in cash."""
+    terms = option.instrument
+    qty = max(min(state.position(account_id, terms.instrument_id), POSITION_MAX), -POSITION_MAX)
+    cash = max(state.risk.balance(account_id, terms.currency), 0)
+    if qty < 0:  # cover and strike are reserved already, but a call may be settled in cash
+        return min(-qty * _payoff(option) * option.scale, cash) if option.is_call else 0, 0
+    size, rest = divmod(weight_of(option), weight_of(underlying))
+    if rest or underlying.is_future:
+        return 0, 0
+    if option.is_call:
+        cost = terms.option.strike_price * option.scale
+        return min(qty, cash // cost) * cost, 0
+    held = max(held_qty(state, account_id, underlying), 0)
+    return 0, min(qty, held // size) * size
+
+
+def _add(state: State, account_id: int, option: Listing, cash: int, shares: int) -> None:
+    underlying = state.listings[option.instrument.option.underlying_id].instrument
+    if cash:
+        state.risk.add_cash(account_id, option.instrument.currency, cash)
+    if shares and underlying.base_asset:
+        state.risk.add_cash(account_id, underlying.base_asset, shares * underlying.base_scale)
+    elif shares:
+        state.move_position(account_id, underlying.instrument_id, shares)
