@@ -92,6 +92,7 @@ nav:
       - back-office/clearing.md
       - back-office/defaults.md
       - back-office/corporate-actions.md
+      - back-office/outages.md
       - back-office/statements.md
       - back-office/funding.md
       - back-office/custody.md

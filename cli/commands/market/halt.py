@@ -11,6 +11,7 @@ from cli.framework.output import TABLE, canceled_by, enum_name, warn
 from cli.framework.verb import App, Verb, reason_option, request_id_option, with_app, yes_option
 from cli.inspection.trading_states import trading_states
 from cli.inspection.valuations import ex_date_notice
+from exchange.model.versions.rules_version import RULES_12
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -101,7 +102,8 @@ def resume(
     """
     scope, kind = _scope(symbol, asset_class, market=market)
     impact = f"resumes trading of {scope}"
-    if held := symbol and app.run(lambda client: ex_date_notice(client, [symbol])):
+    held = symbol and app.run(lambda client: ex_date_notice(client, [symbol]))
+    if held and app.run(lambda client: client.rules_version()) < RULES_12:  # else it is refused
         warn(held)
         impact += " WITHOUT its split or dividend: prices, orders and positions are not adjusted"
     confirm(impact, scope, yes=yes)

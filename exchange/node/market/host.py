@@ -49,6 +49,7 @@ from exchange.node.market.capacity import CapacityWatch
 from exchange.node.market.core import Identity, MarketCore, Parts
 from exchange.node.market.engine_recovery import known_committed, recover_engine
 from exchange.node.market.entry_traces import EntryTraces
+from exchange.node.market.fence_watch import watch_fences
 from exchange.node.market.path_choice import why_python_only
 from exchange.node.market.perpetual_watch import PerpetualWatch
 from exchange.node.market.pruner import Pruner
@@ -278,6 +279,7 @@ class MarketHost:
             loop.create_task(capacity.run(), name="capacity"),
             loop.create_task(perpetuals.run(), name="perpetuals"),
             loop.create_task(watch_valuations(core), name="valuations"),
+            loop.create_task(watch_fences(core, self.clock.now_ns), name="fences"),
             loop.create_task(self._watch_disk(), name="disk"),
             loop.create_task(self._watch_clock(self._credentials), name="clock"),
             loop.create_task(self._watch_leadership(), name="leadership"),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import heapq
 import time
 from contextlib import suppress
 from copy import copy
@@ -26,11 +25,11 @@ from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import RULES_10
-from exchange.services.clearing import timetable
+from exchange.services.clearing import due_records, timetable
 from exchange.services.clearing.accounting.solvency import insolvency, real_assets
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books import valuation_price
+from exchange.services.clearing.books import fenced, valuation_price
 from exchange.services.clearing.books.chart import UNEXPLAINED
 from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
 from exchange.services.clearing.books.records import Effect
@@ -49,11 +48,12 @@ DEBT_SCAN_S = 1.0
 DEBT_SCAN_SHARE = 0.05
 """The most of its time that the service spends on looking for debts."""
 TICK_S = 30.0
-"""The least time between two clock records, in case this host's clock is ahead of the log's."""
+FIRST_TICK_S = 0.1
+"""The pause after a clock record doubles between these while the log's clock lags this host's."""
 
 _ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED", "UNKNOWN_RECORD", "ALREADY_ENGAGED"})
 _PER_CUSTOMER = frozenset({"copy_controls", "link_accounts", "port_balances"})
-_UNLOGGED = frozenset({"merge_indices", "empty_wallets", "fund_writer"})
+_UNLOGGED = frozenset({"merge_indices", "empty_wallets", "fund_writer", "fund_assignment"})
 
 
 class _Work(NamedTuple):
@@ -64,6 +64,7 @@ class _Work(NamedTuple):
     due_ns: int
     progress: Progress
     has_incidents: bool
+    records: due_records.DueRecords
 
 
 def stale_holds(books: Books) -> list[tuple[int, int, str, int]]:
@@ -86,6 +87,7 @@ class Agent:
         self._keeper, self._ctx = keeper, keeper.ctx
         self._verified_date = ""
         self._next_tick = self._next_scan = 0.0
+        self._tick_s = FIRST_TICK_S
         self._asked: set[int] = set()
         self._progress = ProgressWriter(keeper)
         self._incidents = Executor(keeper)
@@ -111,7 +113,9 @@ class Agent:
         while True:
             self._keeper.changed.clear()
             try:
-                pause_s = await self._watch_debts(await self._round())
+                with self._keeper.round():
+                    pause_s = await self._round()
+                pause_s = await self._watch_debts(pause_s)
                 self._ctx.alarm("engine", "")
             except (
                 UnavailableError,
@@ -148,7 +152,8 @@ class Agent:
         keeper = self._keeper
         await self.learn_rules()
         work = await keeper.look(_work)
-        if work.effects or work.holds:
+        is_outdated = any(due_records.outdated(x, work.records) for x in self._ctx.shards)
+        if work.effects or work.holds or is_outdated:
             # The engine forgets request ids after a day. Only the log says what is still unsent.
             await keeper.sync()
             work = await keeper.look(_work)
@@ -160,10 +165,11 @@ class Agent:
         down = [shard.name for shard in self._ctx.shards if shard.number not in up]
         for shard in up.values():
             await shard.if_up(self._progress.write(shard, work.progress, down))
-        for key, effect in work.effects:
-            await self._send(key, effect)
-            if effect.later_legs:  # they go next, once the books have seen this transfer
-                break
+        if await self._send_all(work.effects):
+            for shard in up.values():
+                await shard.if_up(due_records.write(shard, work.records))
+        if any(effect.sequence or effect.action == "hold_ex_date" for _, effect in work.effects):
+            await keeper.sync()  # a fence waits for the next round
         if work.has_incidents:
             await self._incidents.send_batch()
         if down:  # a comparison needs them all
@@ -177,8 +183,18 @@ class Agent:
             await keeper.sync()
             if await keeper.look(timetable.next_due_ns) == work.due_ns:
                 await keeper.submit(pb.ClearingCommandOutcome(request_id=new_id()))
-                self._next_tick = time.time() + TICK_S
+                is_early = await keeper.look(timetable.next_due_ns) == work.due_ns
+                self._tick_s = min(2 * self._tick_s, TICK_S) if is_early else FIRST_TICK_S
+                self._next_tick = time.time() + self._tick_s
         return pause_s
+
+    async def _send_all(self, effects: list[tuple[str, Effect]]) -> bool:
+        """Whether that was the whole queue. It ends early where the books must see a result."""
+        for key, effect in effects:
+            error = await self._send(key, effect)
+            if effect.later_legs or (error and effect.sequence):
+                return False
+        return len(effects) < ROUND_MAX
 
     async def _hold(self, shard: Shard, account: int, asset: str, amount: int) -> None:
         await shard.client.set_withdrawal_hold(
@@ -188,7 +204,8 @@ class Agent:
             **owner(self._keeper.market, account),
         )
 
-    async def _send(self, key: str, effect: Effect) -> None:
+    async def _send(self, key: str, effect: Effect) -> str:
+        """Returns why the command was refused, or ""."""
         outcome = pb.ClearingCommandOutcome(request_id=new_id(), command_id=key)
         sender = Sender(self._ctx, self._keeper.market, key, effect)
         of_default = getattr(DefaultCommands(self._keeper, effect, outcome), effect.action, None)
@@ -197,11 +214,11 @@ class Agent:
             if effect.action == "rename":  # later commands need the new symbol
                 await self._keeper.sync()
             if not (is_skipped or of_default or effect.action in _UNLOGGED):
-                return
+                return ""
         except (RefusedError, InvalidRequestError) as error:
             is_moot = error.reason in _ALREADY_DONE or effect.action == "close"
             outcome.error = "" if is_moot and not (effect.legs or of_default) else error.message
-            if effect.action == "exercise":
+            if effect.action == "exercise" or error.reason == "AWAITS_CLEARING":
                 outcome.reason, outcome.error = error.reason, error.message
         except UnavailableError as error:
             if error.reason != SERVICE_NOT_RUNNING:
@@ -214,12 +231,12 @@ class Agent:
             await self._ctx.client.put_record(CLEARING_REQUESTS, *record)
         else:
             await self._keeper.submit(outcome)
+        return outcome.error
 
 
 def _work(books: Books) -> _Work:
-    ready = [(key, effect) for key, effect in books.effects.items() if not effect.error]
-    first = heapq.nsmallest(ROUND_MAX, ready, key=lambda item: item[1].number)
-    refused = len(books.effects) - len(ready)
+    first = fenced.sendable(books)[:ROUND_MAX]
+    refused = sum(bool(effect.error) for effect in books.effects.values())
     overdue = sum(cover.is_overdue for cover in books.covers.values())
     is_external = books.rules.depository == "external"
     rejected = is_external and sum(one.is_rejected for one in books.obligations.values())
@@ -246,4 +263,5 @@ def _work(books: Books) -> _Work:
         timetable.next_due_ns(books),
         progress_of(books),
         bool(books.incidents),
+        due_records.due_records(books),
     )

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import aclosing, asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import aclosing, asynccontextmanager, contextmanager
 from functools import partial
 from itertools import groupby
 from operator import itemgetter
@@ -44,6 +44,7 @@ MERGED_LINGER_MS = 100
 IDLE_SAVE_S = 30
 _BOOKED_NS = "booked_ns"
 """The store's mark for the latest log time of any shard that the books have applied."""
+ROUND_WAIT_S = 2.0
 
 
 class Bookkeeper:
@@ -53,6 +54,7 @@ class Bookkeeper:
         self.ctx, self.store, self.market = ctx, store, books.market
         self.positions = self._received = dict(store.positions)
         self.changed = asyncio.Event()
+        self._next_round: asyncio.Future[None] = asyncio.Future()
         self._books: Books | None = books
         self._progress = asyncio.Condition()
         self._applying, self._verifying = asyncio.Lock(), asyncio.Lock()
@@ -111,6 +113,20 @@ class Bookkeeper:
             await self._reach(shard.number, await shard.hurry())
 
         await asyncio.gather(*(shard.if_up(reach(shard)) for shard in self.ctx.shards))
+
+    @contextmanager
+    def round(self) -> Iterator[None]:
+        """Around each round of the agent."""
+        ended, self._next_round = self._next_round, asyncio.Future()
+        try:
+            yield
+        finally:
+            ended.set_result(None)
+
+    async def acted(self) -> None:
+        """Wait briefly for a whole round, in which the engines learn what the books now say."""
+        self.changed.set()
+        await asyncio.wait([self._next_round], timeout=ROUND_WAIT_S)
 
     async def moved_on(self, positions: Mapping[int, Position]) -> None:
         """Wait until the books are beyond some earlier `positions`."""

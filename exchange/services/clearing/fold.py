@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import nullcontext
 from fractions import Fraction
 from functools import cached_property
@@ -25,18 +25,26 @@ from exchange.model.market.corporate_action import InstrumentSplit, OptionExerci
 from exchange.model.market.instrument import Instrument
 from exchange.model.market.runaway import RunawayAlert
 from exchange.model.money import risk_event as risk
+from exchange.model.money.clearing_holds import number_in
 from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
 from exchange.model.money.payments import FUNDING_OPERATOR
 from exchange.model.money.perpetual import MarginMoved, MarginWarning, PerpetualChanged
-from exchange.model.money.transfer import WithdrawalHoldChanged
+from exchange.model.money.transfer import ObligationChanged, WithdrawalHoldChanged
 from exchange.model.money.valuation import ValuationChanged
-from exchange.model.store.namespaces import CLEARING_REQUESTS, OWN_ACCOUNTS, POSTINGS
+from exchange.model.store.namespaces import (
+    CLEARING_DUE,
+    CLEARING_REQUESTS,
+    EX_DATES,
+    OWN_ACCOUNTS,
+    POSTINGS,
+)
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.versions.rules_version import RULES_11, RulesActivated
 from exchange.services.clearing import requests, timetable, trades
 from exchange.services.clearing.accounting import own_accounts, payments
+from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.accounts.currencies import before_listing
 from exchange.services.clearing.accounts.forced_trades import stored_flags
 from exchange.services.clearing.accounts.moves import Moves
@@ -49,9 +57,10 @@ from exchange.services.clearing.assets import (
     fixing,
     option_adjustments,
     overtaken,
+    splits,
 )
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
-from exchange.services.clearing.books import late_payments, valuation_price
+from exchange.services.clearing.books import fenced, late_payments, valuation_price
 from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, HOLD_PREFIX, Books
 from exchange.services.clearing.books.lots import note_fraction
 from exchange.services.clearing.books.records import Effect, House, Leg, StatedPrice
@@ -94,6 +103,8 @@ _OTHERS = (
 KINDS = kinds_of(ev.Trade, *_OTHERS)
 _OTHERS_MASK = kinds_of(*_OTHERS).mask
 _FEES = kinds_of(risk.TradeFees)
+_ACCRUALS = kinds_of(ObligationChanged)
+_APPLIED = kinds_of(ev.Trade, ObligationChanged, *_OTHERS)
 _OWN_REQUEST = re.compile(rf"{COMMAND_PREFIX}[0-9a-f]{{24}}\.([0-9]{{1,9}})")
 _units = attrgetter("asset_class", "currency", "qty_decimals", "base_asset")
 
@@ -115,13 +126,21 @@ def fold(books: Books, batches: Sequence[EventBatch], shard: int = 0) -> None:
         books.cause = shard, batch.head.first_seq
         timetable.advance(books, batch.head.ts_ns)
         fees = _fees([batch])
-        for _, group in groupby(batch.of_kinds(KINDS), attrgetter("command_no")):
+        for _, group in groupby(batch.of_kinds(_APPLIED), attrgetter("command_no")):
             records = list(group)
+            _follow_accruals(books, shard, (record.event for record in records))
+            records = [x for x in records if not isinstance(x.event, ObligationChanged)]
             books.cause = shard, records[0].seq
             _Command(books, fees, shard, [record.event for record in records]).apply()
         procedure.fall_due(books)  # last: the entry may have moved the guard price again
         due_ns = timetable.next_due_ns(books)
     _clear(books, run, shard)
+
+
+def _follow_accruals(books: Books, shard: int, events: Iterable[ev.Event]) -> None:
+    for event in events:
+        if isinstance(event, ObligationChanged):
+            charges.follow_accrual(books, shard, event)
 
 
 def _fees(batches: Sequence[EventBatch]) -> dict[int, tuple[int, int]]:
@@ -143,6 +162,9 @@ def _clear(books: Books, run: list[EventBatch], shard: int) -> None:
         trades.clear_columns(books, found, _fees(run), orders)
         if found[0]:
             books.last_trade_ids[shard] = found[0][-1]
+        if kinds_in(run) & _ACCRUALS.mask:
+            accruals = (record.event for batch in run for record in batch.of_kinds(_ACCRUALS))
+            _follow_accruals(books, shard, accruals)
         run.clear()
 
 
@@ -162,6 +184,7 @@ class _Command:
         self._roundings: list[Leg] = []
         self._overtaken: overtaken.Targets = {}
         self._moved: list[Leg] = []
+        self._is_booked_split = self._changes_holds = False
         self._exercised: list[OptionExercised] = []
 
     @cached_property
@@ -179,24 +202,28 @@ class _Command:
     def apply(self) -> None:
         pools = MarginPools(self._books)
         for event in self._events:
-            if own := translated(self._books, self._shard, event) if self._books.shards else event:
+            self._follow_fences(event)
+            if own := self._in_books(event):
                 self._follow_price(own)
                 self._apply(own)
                 pools.follow(own)
+        if self._effect and self._is_booked_split:
+            splits.square(self._books, self._effect, self._moved)
         if self._causeless:
             key = self._request_id.partition(".")[0]
             late_payments.match_causeless(self._books, key, self._causeless)
         elif self._books.shards and self._effect and self._effect.action == "transfer":
-            late_payments.match_excess(self._books, self._effect, self._moved)
+            cash = [leg for leg in self._moved if not self._books.market.security(leg.unit)]
+            late_payments.match_excess(self._books, self._effect, cash)
         if self._roundings:
             self._book_roundings()
         if self._overtaken and (split := self._books.market.security(self._split_unit)):
             overtaken.make_up(self._books, split, self._overtaken)
         if self._exercised:
-            exercises.book(self._books, self._exercised, self._effect)
+            exercises.book(self._books, self._exercised, self._effect, moved=self._moved)
         if self._effect and self._effect.later_legs:
             exercises.finish_payment(self._books, self._effect)
-        if self._is_ours:
+        if self._is_ours or self._changes_holds:
             corporate_actions.advance(self._books)
         books = self._books
         is_news = (books.default_cases or books.ported) and (
@@ -204,6 +231,30 @@ class _Command:
         )
         if self._is_ours or is_news or (books.price_waits and self._changes_prices()):
             procedure.advance(books)
+
+    def _in_books(self, event: ev.Event) -> ev.Event | None:
+        """An event with the books' ids; None if they have no use for it."""
+        books = self._books
+        if self._is_booked_split and isinstance(event, InstrumentSplit):
+            return None
+        own = translated(books, self._shard, event) if books.shards else event
+        return fenced.set_aside(books, self._shard, own) if own and books.engine_views else own
+
+    def _follow_fences(self, event: ev.Event) -> None:
+        books = self._books
+        match event:
+            case RecordChanged(record=record) if record.namespace == EX_DATES:
+                key = book_id(books, self._shard, number_in(record.key.encode()))
+                held = books.market.instruments.get(key)
+                if held and books.has_fences(held):
+                    due_ns = number_in(record.value)
+                    ex_date_holds.note_record(books, key, due_ns, is_ours=self._is_ours)
+                    self._changes_holds = True
+                    fenced.retry_fenced(books)
+            case RecordChanged(record=record) if record.namespace == CLEARING_DUE:
+                fenced.retry_fenced(books)
+            case ev.InstrumentChanged() if event.instrument.status == InstrumentStatus.RETIRED:
+                fenced.retry_fenced(books)
 
     def _changes_prices(self) -> bool:
         kinds = MarkChanged | ValuationChanged | ClosingPrice | ev.InstrumentChanged
@@ -272,11 +323,12 @@ class _Command:
                 self._adjust_cash(event)
             case risk.CashAdjusted():
                 self._moved.append(Leg(event.account_id, event.currency, event.amount))
-            case risk.PositionAdjusted() if not self._is_booked:
-                self._adjust(
-                    Leg(event.account_id, f"#{event.instrument_id}", event.qty, event.price),
-                    event.reason,
-                )
+            case risk.PositionAdjusted():
+                leg = Leg(event.account_id, f"#{event.instrument_id}", event.qty, event.price)
+                if self._is_booked:
+                    self._moved.append(leg)
+                else:
+                    self._adjust(leg, event.reason)
             case risk.VariationSettled() if event.amount:
                 leg = Leg(event.account_id, event.currency, event.amount)
                 books.record(
@@ -310,6 +362,8 @@ class _Command:
             key = books.queued_as(key)
         if effect := books.effects.get(key):
             self._is_ours, self._is_booked, self._effect = True, bool(effect.legs), effect
+            if effect.action == "split" and effect.sequence:
+                self._is_booked = self._is_booked_split = True
             books.effects.drop(key)
             if "reserve" not in effect.arguments:  # else its release answers
                 exercises.answer(books, effect.number)
@@ -439,6 +493,7 @@ class _Command:
 
 def _activate(books: Books, shard: int, version: int) -> None:
     books.note_rules(shard, version)
+    ex_date_holds.repeat(books)
     ex_date_holds.follow(books)
     corporate_actions.declare_owed(books)
     for key in sorted(books.expiries):

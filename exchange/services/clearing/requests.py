@@ -17,6 +17,7 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.enums import AssetClass
+from exchange.model.reject import RejectReason
 from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.services.clearing import fields, timetable
 from exchange.services.clearing.accounting import moves
@@ -31,6 +32,7 @@ from exchange.services.clearing.assets import (
 )
 from exchange.services.clearing.books import lots
 from exchange.services.clearing.books.ledger import Books, Plan
+from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.books.tables import REQUESTS
 from exchange.services.clearing.calendars import FED, WEEKDAYS, sessions
 from exchange.services.clearing.defaults import procedure
@@ -44,6 +46,7 @@ _NEEDED = frozenset(
     {
         "declare_owed",
         "hold_ex_date",
+        "release_commissions",
         "check_successor",
         "port_balances",
         "find_investors",
@@ -167,6 +170,7 @@ def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
             books.effects.drop(key)
         elif effect and outcome.error:
             books.effects.put(key, effect).error = outcome.error
+            effect.was_fenced = outcome.reason == RejectReason.AWAITS_CLEARING.name
         elif effect:
             books.effects.drop(key)
             procedure.answer(books, effect, outcome)
@@ -175,11 +179,16 @@ def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
     return plan
 
 
+def _is_needed(effect: Effect) -> bool:
+    is_booked = effect.sequence and effect.action in {"split", "retire"}
+    return bool(effect.legs or is_booked) or effect.action in _NEEDED
+
+
 def _retry(books: Books, request: pb.RetryClearingCommandsRequest) -> Plan:
     refused = {
         key: effect
         for key, effect in books.effects.items()
-        if effect.error and not (request.discard and (effect.legs or effect.action in _NEEDED))
+        if effect.error and not (request.discard and _is_needed(effect))
     }
 
     def plan() -> str:

@@ -18,6 +18,7 @@ from exchange.api.v1.asset_service_pb2 import (
 from exchange.client import kill_target
 from exchange.feeds.market.adjustments import adjustment_record
 from exchange.model.enums import InstrumentStatus
+from exchange.model.money.commissions import ACCRUED
 from exchange.model.store.namespaces import EX_DATES, INDICES
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
@@ -94,6 +95,12 @@ class Sender:
             name, amounts, self._reason, request_id=self._id
         )
 
+    async def release_commissions(
+        self, shard: int, currency: str, rows: list[tuple[int, int]]
+    ) -> None:
+        """Take amounts off the commissions that a shard has accrued."""
+        await self.declare_owed(ACCRUED, shard, currency, rows)
+
     async def exercise(
         self,
         option: int,
@@ -129,6 +136,12 @@ class Sender:
         listed = self._market.instruments[option]
         to = self._ctx.shard_of(self._symbol(listed.option.underlying_id))
         await cover_overdraft(self._ctx, self._market, to, (account, listed.currency), self._reason)
+
+    async def fund_assignment(self, option: int, account: int, amount: int) -> None:
+        """The same for what a writer is about to pay."""
+        listed = self._market.instruments[option]
+        to, debit = self._ctx.shard_of(listed.symbol), Leg(account, listed.currency, -amount)
+        await cover_debits(self._ctx, self._market, to, [debit], self._reason)
 
     async def empty_wallets(self, account: int) -> None:
         """Move what its perpetuals do not need back to an account's cash. A repeat does no harm."""

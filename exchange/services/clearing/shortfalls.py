@@ -6,7 +6,8 @@ from collections import Counter
 from typing import Any
 
 from exchange.api.v1.risk_service_pb2 import Balance
-from exchange.client import NotFoundError, RefusedError
+from exchange.client import NotFoundError, RefusedError, new_id
+from exchange.model.money.fences import CLEARING_PREFIX
 from exchange.model.money.risk import AccountType
 from exchange.rpc.translate.money import cash_amount
 from exchange.services.clearing import fields
@@ -51,6 +52,7 @@ async def cover_debits(
                     from_shard=shard.name,
                     to_shard=to.name,
                     reason=f"for {reason}",
+                    request_id=f"{CLEARING_PREFIX}move-{new_id()[-24:]}",
                     **whose,
                 )
                 lacking -= part

@@ -7,10 +7,14 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from functools import partial
 
+from exchange.model.money.commissions import ACCRUED
+from exchange.model.money.transfer import LEGS_MAX, ObligationChanged
+from exchange.model.versions.rules_version import RULES_12
 from exchange.services.clearing.accounts.restatement import replace_trade
 from exchange.services.clearing.amounts import BP, ONE, unit_of
+from exchange.services.clearing.assets import amounts_owed
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import House, Leg, OrderFills, TradeRow
+from exchange.services.clearing.books.records import EngineAccrual, House, Leg, OrderFills, TradeRow
 from exchange.services.clearing.calendars import add_days
 from exchange.services.clearing.rules import Commission
 
@@ -139,9 +143,52 @@ def collect_commissions(books: Books) -> None:
         earned: Counter[int] = Counter()
         for account, amount in owed.items():
             earned[_broker(books, account)] -= amount
-        for kind, amounts in (("commission", owed), ("brokerage", earned)):
-            legs = [Leg(account, currency, amount) for account, amount in amounts.items()]
-            books.post(kind, books.head.date, legs, House.TREASURY)
+        debits = [Leg(account, currency, amount) for account, amount in owed.items()]
+        _debit(books, books.book("commission", books.head.date, debits, House.TREASURY))
+        payments = [Leg(account, currency, amount) for account, amount in earned.items()]
+        books.post("brokerage", books.head.date, payments, House.TREASURY)
+    _release_accruals(books)
+
+
+def follow_accrual(books: Books, shard: int, event: ObligationChanged) -> None:
+    """Note what an engine has set aside for commissions (R20.7)."""
+    if event.name != ACCRUED or books.engine_rules.get(shard, 0) < RULES_12:
+        return
+    key = shard, event.obligation.account_id, event.obligation.currency
+    total, former = -event.obligation.amount, books.engine_accruals.get(key, EngineAccrual())
+    uncollected = former.uncollected + max(total - former.total, 0)
+    if total:
+        books.engine_accruals.put(key, EngineAccrual(total, uncollected))
+    else:
+        books.engine_accruals.drop(key)
+
+
+def _debit(books: Books, legs: list[Leg]) -> None:
+    """Take each commission from the shards that have set it aside, and the rest from home."""
+    reason = f"commission {books.head.date}"
+    for shard in sorted(filter(None, books.shards.values())):
+        parts, rest = [], []
+        for leg in legs:
+            accrual = books.engine_accruals.get((shard, leg.account, leg.unit), EngineAccrual())
+            part = min(max(-leg.amount, 0), accrual.uncollected)
+            parts.append(leg._replace(amount=-part))
+            rest.append(leg._replace(amount=leg.amount + part))
+        books.transfer(reason, [leg for leg in parts if leg.amount], shard=shard)
+        legs = [leg for leg in rest if leg.amount]
+    books.transfer(reason, legs)
+
+
+def _release_accruals(books: Books) -> None:
+    found = defaultdict(list)
+    for key, accrual in sorted(books.engine_accruals.items()):
+        shard, account, currency = key
+        if accrual.uncollected:
+            found[shard, currency].append((account, accrual.uncollected))
+            books.engine_accruals.put(key, accrual).uncollected = 0
+    for (shard, currency), rows in found.items():
+        for start in range(0, len(rows), LEGS_MAX):
+            terms = {"shard": shard, "currency": currency, "rows": rows[start : start + LEGS_MAX]}
+            books.command("release_commissions", "commissions are paid", **terms)
 
 
 def accrue_interest(books: Books) -> None:
@@ -153,7 +200,24 @@ def accrue_interest(books: Books) -> None:
             books.accruals.add(("interest", account, unit), round(balance * rate))
     if add_days(books.head.date, 1).endswith("-01"):
         for currency, amounts in _take(books, "interest").items():
-            books.pay("interest", books.head.date[:7], currency, amounts, House.TREASURY)
+            name, label = _interest_name(currency), ("interest", books.head.date[:7])
+            amounts_owed.pay(books, name, label, currency, amounts, payer=House.TREASURY)
+    if books.engine_rules.get(0, 0) >= RULES_12:
+        _declare_interest(books)
+
+
+def _declare_interest(books: Books) -> None:
+    """Interest on loans is payable as it accrues. Interest on cash counts once it is paid."""
+    payable: dict[str, dict[int, int]] = {currency: {} for currency in books.rules.interest}
+    for (kind, account, currency), amount in books.accruals.items():
+        if kind == "interest" and amount < 0:
+            payable.setdefault(currency, {})[account] = amount
+    for currency, amounts in sorted(payable.items()):
+        amounts_owed.declare_on(books, _interest_name(currency), 0, currency, amounts)
+
+
+def _interest_name(currency: str) -> str:
+    return f"interest on {currency} loans"
 
 
 def review_tiers(books: Books) -> None:

@@ -16,7 +16,7 @@ from exchange.services.clearing.agent import stale_holds
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.assets.bonds import accrued_amount
 from exchange.services.clearing.assets.corporate_actions import per_unit, withheld
-from exchange.services.clearing.books import valuation_price, views
+from exchange.services.clearing.books import fenced, valuation_price, views
 from exchange.services.clearing.books.history import Selection
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, Obligation
@@ -97,7 +97,7 @@ def status(
         last_trade_id=books.head.last_trade_id or books.head.last_trade,
         open_obligations=len(books.obligations),
         fails=sum(one.status == "failing" for one in books.obligations.values()),
-        queued_commands=len(books.effects) - len(refused) + len(stale_holds(books)) + busts,
+        queued_commands=len(fenced.sendable(books)) + len(stale_holds(books)) + busts,
         refused_commands=refused[:PAGE],
         waits=(waits + unpaid)[:PAGE],
         default_debts=[

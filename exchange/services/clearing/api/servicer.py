@@ -67,6 +67,8 @@ class Servicer:
         request.DiscardUnknownFields()
         summary = await self._keeper.submit(request)
         self._ctx.audit("action", call.principal, rpc, MessageToString(request, as_one_line=True))
+        if rpc in {"AdvanceBusinessDate", "AnnounceCorporateAction", "SetClearingRules"}:
+            await self._keeper.acted()  # they change what is due
         return getattr(pb, f"{rpc}Response")(summary=summary)
 
     async def GetClearingStatus(self, request: Any, call: Call) -> pb.GetClearingStatusResponse:

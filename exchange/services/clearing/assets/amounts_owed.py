@@ -9,7 +9,7 @@ from fractions import Fraction
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.transfer import LEGS_MAX
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, Owed
+from exchange.services.clearing.books.records import Effect, House, Owed
 
 Amounts = Mapping[int, Fraction | int]
 
@@ -19,7 +19,12 @@ def declare(books: Books, name: str, instrument: Instrument, exact: Amounts) -> 
     if not books.has_risk_model(instrument):
         return
     shard = books.market.traded_on.get(instrument.instrument_id, 0)
-    owed = books.owed.get(name) or Owed(shard, instrument.currency)
+    declare_on(books, name, shard, instrument.currency, exact)
+
+
+def declare_on(books: Books, name: str, shard: int, currency: str, exact: Amounts) -> None:
+    """The same for amounts that belong to no instrument."""
+    owed = books.owed.get(name) or Owed(shard, currency)
     rounded = {key: books.rounded(owed.currency, amount) for key, amount in exact.items()}
     _change(books, name, owed, {key: amount for key, amount in rounded.items() if amount})
 
@@ -43,13 +48,14 @@ def pay(
     exact: Amounts,
     *,
     withheld: Mapping[int, int] | None = None,
+    payer: House = House.ISSUERS,
 ) -> None:
     """Pay, and end each account's amount owed in the same command. `label` is kind and detail."""
     owed = books.owed.get(name)
     if owed is None:
-        books.pay(*label, currency, exact, withheld=withheld)
+        books.pay(*label, currency, exact, payer, withheld=withheld)
         return
-    books.pay(*label, currency, exact, withheld=withheld, settles=name, shard=owed.shard)
+    books.pay(*label, currency, exact, payer, withheld=withheld, settles=name, shard=owed.shard)
     owed.amounts = {
         key: amount
         for key, amount in owed.amounts.items()

@@ -8,14 +8,14 @@ from collections import Counter
 from collections.abc import Iterator
 from datetime import date
 from fractions import Fraction
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from exchange.model.enums import DayCount
 from exchange.model.market.instrument import BondTerms, Instrument
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import amounts_owed
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.calendars import date_at, following, settlement_date
+from exchange.services.clearing.calendars import add_days, date_at, following, settlement_date
 from exchange.services.clearing.settlement.netting import open_in
 
 _MONTH_DAYS = 30
@@ -90,6 +90,21 @@ def declare_coupon(books: Books, bond: Instrument) -> None:
     when = dates[min(max(bisect_right(dates, date.fromisoformat(today)), 1), len(dates) - 1)]
     is_ex = settlement_date(books.rules, bond, today) >= when.isoformat()
     amounts_owed.declare(books, _name(bond), bond, _coupon(books, bond, when) if is_ex else {})
+
+
+def next_ex_date(books: Books, bond: Instrument) -> str:
+    """The first ex-date of a coupon after today; "" if there is none."""
+    if not bond.bond.coupon_ppm:
+        return ""
+    settles = partial(settlement_date, books.rules, bond)
+    dates = _schedule(bond.bond, bond.expiry_ts_ns)
+    index = max(bisect_right(dates, date.fromisoformat(settles(books.head.date))), 1)
+    if index >= len(dates):
+        return ""
+    day = coupon_date = dates[index].isoformat()
+    while settles(add_days(day, -1)) >= coupon_date:
+        day = add_days(day, -1)
+    return day
 
 
 def _name(bond: Instrument) -> str:

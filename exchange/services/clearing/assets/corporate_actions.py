@@ -1,12 +1,16 @@
 """Carry corporate actions through their ex, record and pay dates.
 
 announced -> processing (waits for the engine) -> ex (cash is owed) -> completed
+
+Behind a fence, an action is booked at once and does not wait for the engine.
 """
 
 from __future__ import annotations
 
 from fractions import Fraction
 from math import ceil
+
+from msgspec.structs import replace
 
 from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.market.instrument import Instrument
@@ -21,9 +25,10 @@ from exchange.services.clearing.assets import (
     fixing,
     options,
     precedence,
+    splits,
 )
 from exchange.services.clearing.assets.option_adjustments import Exchange, adjust, lower_strike
-from exchange.services.clearing.books import valuation_price
+from exchange.services.clearing.books import fenced, valuation_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.lots import note_conversion, note_fraction
 from exchange.services.clearing.books.records import Action, Leg
@@ -34,17 +39,19 @@ from exchange.services.clearing.settlement.netting import transform
 def advance(books: Books) -> None:
     """Apply the ex-dates and pay dates that have come, one action per instrument at a time."""
     today = books.head.date
+    fenced.catch_up(books)
     for action in sorted(books.actions.values(), key=lambda one: precedence.rank(books, one)):
         instrument = books.market.instruments[action.instrument]
         if action.status == "announced" and action.ex_date <= today and not _is_busy(books, action):
-            _go_ex(books, books.actions.put(action.id, action), instrument)
+            _begin(books, books.actions.put(action.id, action), instrument)
         if action.status == "ex" and action.pay_date <= today:
             amounts = _amounts(action, instrument, action.entitled)
             label = "merger" if action.kind == "merger" else "dividend", _label(action)
             taxes = withheld(books, action)
-            amounts_owed.pay(
-                books, _name(action), label, instrument.currency, amounts, withheld=taxes
-            )
+            with fenced.in_sequence(books, action.instrument):
+                amounts_owed.pay(
+                    books, _name(action), label, instrument.currency, amounts, withheld=taxes
+                )
             action.status, action.entitled, action.claims = "completed", {}, {}
             books.actions.put(action.id, action)
     ex_date_holds.follow(books)
@@ -59,7 +66,8 @@ def declare_owed(books: Books) -> None:
             )
         elif action.status == "ex":
             instrument = books.market.instruments[action.instrument]
-            amounts_owed.declare(books, _name(action), instrument, net_amounts(books, action))
+            with fenced.in_sequence(books, action.instrument):
+                amounts_owed.declare(books, _name(action), instrument, net_amounts(books, action))
 
 
 def withheld(books: Books, action: Action) -> dict[int, int]:
@@ -127,7 +135,7 @@ def finish(
 
 
 def on_split(books: Books, instrument: Instrument, ratio: Fraction) -> None:
-    """Follow a split in the engine, whoever ordered it. The engine adjusts the positions."""
+    """Convert lots, obligations and options, before the positions and the price are split."""
     unit = unit_of(instrument)
     books.splits.put((instrument.instrument_id, books.head.last_trade), 1)
     for account in books.holders(instrument):
@@ -199,11 +207,48 @@ def _label(action: Action) -> str:
 def _is_busy(books: Books, action: Action) -> bool:
     """Whether an earlier change to the instrument or its options is still to be applied."""
     own = {action.instrument, action.acquirer if action.kind in distributions.KINDS else 0}
-    return bool(own & ex_date_holds.being_changed(books)) or precedence.action_waits(books, action)
+    share = books.market.instruments[action.instrument]
+    if not _is_fenced(books, action, share):
+        changing = ex_date_holds.being_changed(books)
+    elif ex_date_holds.is_in_force(books, action.instrument):
+        changing = ex_date_holds.awaiting_engine(books)
+    else:
+        return True
+    return bool(own & changing) or precedence.action_waits(books, action)
+
+
+def _is_fenced(books: Books, action: Action, share: Instrument) -> bool:
+    is_live = share.status == InstrumentStatus.ACTIVE
+    return is_live and action.kind != "symbol_change" and books.has_fences(share)
+
+
+def _split_ratio(action: Action) -> Fraction:
+    return Fraction(*action.ratio) + (action.kind == "stock_dividend")
+
+
+def _reason(action: Action) -> str:
+    return f"{action.kind} of {_label(action)}"
+
+
+def _begin(books: Books, action: Action, share: Instrument) -> None:
+    """A split that the engine may refuse is not booked ahead, so that staff can discard it."""
+    is_doubtful = action.kind in {"split", "stock_dividend"} and (
+        not splits.is_in_range(books, share, _split_ratio(action))
+        or books.was_applied("split", _reason(action))
+    )
+    if is_doubtful and fenced.is_ahead(books, share):
+        return  # it stays announced until the engine has caught up
+    if is_doubtful or not _is_fenced(books, action, share):
+        _go_ex(books, action, share)
+        return
+    fenced.run_ahead(books, share, options.written_on(books, share))
+    with fenced.in_sequence(books, action.instrument, action.acquirer):
+        _go_ex(books, action, share)
+    fenced.catch_up(books)  # a canceled action has no commands
 
 
 def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
-    key, reason = action.instrument, f"{action.kind} of {_label(action)}"
+    key, reason = action.instrument, _reason(action)
     parties = instrument, books.market.instruments[action.acquirer or key]
     action.status = "processing"
     if any(one.status == InstrumentStatus.RETIRED for one in parties):
@@ -215,6 +260,9 @@ def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
             "merge_indices", reason, instrument=key, acquirer=action.acquirer, ratio=action.ratio
         )
         books.command("retire", reason, instrument=key, price=0)
+        if fenced.is_ahead(books, instrument):
+            retired = replace(instrument, status=InstrumentStatus.RETIRED.value)
+            on_retired(books, books.market.instruments.put(key, retired))
     elif action.kind in distributions.KINDS:
         action.status, action.last_cum_trade = "completed", books.head.last_trade
         worth = distributions.value(books, action)
@@ -226,8 +274,13 @@ def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
         action.last_cum_trade = books.head.last_trade
         with amounts_owed.declaring(books, _name(action), instrument, net_amounts(books, action)):
             _detach(books, action, Fraction(action.amount, ONE), reason)
+    elif fenced.is_ahead(books, instrument):
+        ratio = _split_ratio(action)
+        split = books.command("split", reason, instrument=key, ratio=ratio.as_integer_ratio())
+        on_split(books, instrument, ratio)
+        split.legs = splits.book(books, instrument, ratio, reason)
     else:
-        ratio = Fraction(*action.ratio) + (action.kind == "stock_dividend")
+        ratio = _split_ratio(action)
         is_trading = books.market.phases.get(key) == Phase.CONTINUOUS
         was_announced = action.announcement_date < action.ex_date
         is_held = was_announced or not is_trading or ex_date_holds.is_due(books, key)
@@ -256,6 +309,8 @@ def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
     )
     valuation_price.convert_anchor(books, instrument, after / mark)
     price = books.market.set_mark(key, after // tick * tick, books.head)
+    if fenced.is_ahead(books, instrument):
+        fenced.restate_prices(books, key, price, after / mark)
     how = "reprice_unless_stale" if books.has_rules_11(instrument) else "reprice"
     books.command(how, reason, instrument=key, price=price)
     if action.kind == "cash_dividend":

@@ -10,7 +10,7 @@ from exchange.model.enums import InstrumentStatus
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import text, unit_of
 from exchange.services.clearing.assets.options import displayed
-from exchange.services.clearing.books import valuation_price
+from exchange.services.clearing.books import fenced, valuation_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.lots import note_distribution, note_fraction
 from exchange.services.clearing.books.records import Action, Leg
@@ -44,6 +44,8 @@ def distributing(books: Books, action: Action, label: str) -> Iterator[None]:
         mark = max(price // new.tick_size, 1) * new.tick_size
         market.set_mark(action.acquirer, mark, books.head)
         valuation_price.set_anchor(books, action.acquirer, mark)
+        if fenced.is_ahead(books, new):
+            fenced.restate_prices(books, action.acquirer, mark, Fraction(1))
         books.command("reprice", f"rights of {label}", instrument=action.acquirer, price=mark)
     if not action.cost_percent:
         before = displayed(share, valuation_price.price_of(books, share))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from exchange.model.enums import InstrumentStatus
+from exchange.model.money.fences import has_come
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.calendars import add_days, end_ns
 
@@ -19,6 +20,42 @@ def being_changed(books: Books) -> set[int]:
     }
 
 
+def awaiting_engine(books: Books) -> set[int]:
+    """Those of them whose change the books will only learn from the engine."""
+    return {
+        key
+        for effect in books.effects.values()
+        for key in map(effect.arguments.get, ("instrument", "underlying"))
+        if key and not effect.sequence and effect.action != "rename"
+    }
+
+
+def is_in_force(books: Books, key: int) -> bool:
+    """Whether the engine holds an instrument now, and no queued command ends that."""
+    now_ns = books.now_ns - books.head.ahead_ns
+    queued = (x.arguments for x in books.effects.values() if x.action == "hold_ex_date")
+    coming = [one["due_ns"] for one in queued if one["held"] == key]
+    return all(has_come(due_ns, now_ns) for due_ns in (books.engine_holds.get(key, 0), *coming))
+
+
+def note_record(books: Books, key: int, due_ns: int, *, is_ours: bool) -> None:
+    """Follow the engine's record of a hold. Staff or a split by hand may have written it too."""
+    for holds in [books.engine_holds] if is_ours else [books.engine_holds, books.ex_date_holds]:
+        if due_ns:
+            holds.put(key, due_ns)
+        else:
+            holds.drop(key)
+
+
+def repeat(books: Books) -> None:
+    """Send the holds of former rules again, so that the books see them in force."""
+    for key, due_ns in sorted(books.ex_date_holds.items()):
+        instrument = books.market.instruments[key]
+        is_live = instrument.status == InstrumentStatus.ACTIVE
+        if is_live and books.has_fences(instrument) and key not in books.engine_holds:
+            _send(books, key, due_ns)
+
+
 def follow(books: Books) -> None:
     """Set each hold to the next ex-date. One that has begun lasts until the action is applied."""
     wanted: dict[int, int] = {}
@@ -30,6 +67,7 @@ def follow(books: Books) -> None:
             due_ns = end_ns(add_days(action.ex_date, -1), books.rules.zone) - books.head.ahead_ns
             wanted[key] = min(max(due_ns, 1), wanted.get(key, _LATEST_NS))
     busy = being_changed(books) if books.ex_date_holds else set()
+    busy.update(books.engine_views)
     for key in sorted({*wanted, *books.ex_date_holds}):
         is_changed = wanted.get(key) != books.ex_date_holds.get(key)
         if is_changed and not (key in busy and is_due(books, key)):

@@ -14,7 +14,7 @@ from exchange.model.market.corporate_action import OptionExercised
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import AccountType
 from exchange.model.units import NOTIONAL_MAX
-from exchange.services.clearing.amounts import unit_of, unit_size, value_at
+from exchange.services.clearing.amounts import ONE, apportion, unit_of, unit_size, value_at
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, Exercise, Leg
 from exchange.services.clearing.books.tables import REQUESTS
@@ -40,6 +40,31 @@ def queue(
     )
     books.exercises.put(request.request_id, Exercise(effect.number, option.instrument_id))
     return effect
+
+
+def fund_writers(books: Books, option: Instrument, qty: int, gain: Fraction) -> None:
+    """Fetch cash from the writers' other shards first, or the engine would sell their shares."""
+    if not books.shards:
+        return
+    writers = {account: -held for account, held in books.holders(option).items() if held < 0}
+    value = value_at(option, ceil(gain * 10**option.price_decimals))
+    for account, assigned in apportion(min(qty, sum(writers.values())), writers).items():
+        if assigned and value and _is_cash(books, account):
+            terms = {"option": option.instrument_id, "account": account, "amount": assigned * value}
+            books.command("fund_assignment", f"assignment of {option.symbol}", **terms)
+
+
+def equalise(
+    books: Books, option: Instrument, contracts: Mapping[int, int], gain: Fraction = Fraction(0)
+) -> None:
+    """Pay for what an adjustment after expiry has cut off, less any loss on the rest."""
+    source = books.fixing_sources.get(option.instrument_id)
+    unpaid = Fraction(*source.unpaid) if source else Fraction(0)
+    amount = unpaid + min(gain, Fraction(0)) * option.contract_multiplier
+    if amount > 0:
+        per_unit = amount * ONE / 10**option.qty_decimals
+        amounts = {account: qty * per_unit for account, qty in contracts.items()}
+        books.pay("equalisation", option.symbol, option.currency, amounts)
 
 
 def reserve(books: Books, effect: Effect, request_id: str, spot: Fraction) -> None:
@@ -83,8 +108,17 @@ def answer(books: Books, effect_number: int, reason: str = "", message: str = ""
             books.history.add(REQUESTS, request_id, one.fingerprint, reason, message or one.summary)
 
 
-def book(books: Books, events: Sequence[OptionExercised], effect: Effect | None = None) -> None:
-    """Book an exercise that the engine has made, on `effect` or on another's command."""
+def book(
+    books: Books,
+    events: Sequence[OptionExercised],
+    effect: Effect | None = None,
+    *,
+    moved: Sequence[Leg] = (),
+) -> None:
+    """Book an exercise that the engine has made, on `effect` or on another's command.
+
+    `moved` are all of its legs. In cash, each account has two, and any more are payments in shares.
+    """
     option = books.market.instruments[events[0].instrument_id]
     asset = books.market.instruments[option.option.underlying_id]
     bought = {one.account_id: one.underlying_qty for one in events if one.underlying_qty}
@@ -92,12 +126,16 @@ def book(books: Books, events: Sequence[OptionExercised], effect: Effect | None 
     strike = events[0].underlying_price
     payoff = events[0].price if books.has_rules_11(option) else 0
     contracts, sales = {one.account_id: one.qty for one in events}, []
-    if payoff and option.option.option_type == OptionType.CALL and not has_ended(books, asset):
+    is_call = option.option.option_type == OptionType.CALL
+    if payoff and is_call and not (has_ended(books, asset) or books.has_fences(option)):
         spot = Fraction(option.option.strike_price + payoff, 10**option.price_decimals)
         prices = round(spot * 10**asset.price_decimals), payoff
         sales = payment_in_shares(books, option, contracts, legs, prices)
     books.book("exercise", option.symbol, legs + delivery(asset, bought, strike))
     defer_delivery(books, asset, bought, strike)
+    if events[0].price:
+        books.book("exercise", option.symbol, moved[2 * len(events) :])
+    equalise(books, option, contracts)
     for start in range(0, len(sales), _LEGS_PER_SALE):
         sale = books.book("exercise", option.symbol, sales[start : start + _LEGS_PER_SALE])
         has_shares = len(sale) == _LEGS_PER_SALE  # else it was rounded down to none
@@ -260,6 +298,8 @@ def _free(books: Books, account: int, option: Instrument, assigned: int = 0) -> 
         for one in books.owed.values()
         if one.currency == currency
     )
+    if books.has_fences(option):
+        cash += min(books.accruals.get(("commission", account, currency), 0), 0)
     held = total(account, unit_of(asset)) // unit_size(asset)
     for other in (market.instruments[key] for key in books.expiries):
         written = -books.total(account, unit_of(other))

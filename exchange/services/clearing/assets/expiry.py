@@ -11,6 +11,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.assets import bonds, options, precedence
+from exchange.services.clearing.books import fenced
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.records import Effect
 from exchange.services.clearing.calendars import add_days, date_at, end_ns
@@ -59,6 +60,14 @@ def expire(books: Books, instrument: Instrument, spot: Fraction | None = None) -
 
     `spot` overrides the price of an option's underlying.
     """
+    if instrument.asset_class == AssetClass.FUTURE:  # one command, which can wait for a price
+        _expire(books, instrument, spot)
+        return
+    with fenced.in_sequence(books, instrument.instrument_id, instrument.option.underlying_id):
+        _expire(books, instrument, spot)
+
+
+def _expire(books: Books, instrument: Instrument, spot: Fraction | None) -> None:
     key, price = instrument.instrument_id, 0
     books.expiries.drop(key)
     if instrument.option.underlying_id:
@@ -98,12 +107,26 @@ def settled_by(
     return bool(is_own), waiting, withheld
 
 
+def _refuse_before_adjustment(books: Books, option: Instrument) -> None:
+    """Nobody could tell whether such a price is that of a share before or after the action."""
+    last_day = date_at(option.expiry_ts_ns, books.rules.zone)
+    for action in books.actions.ordered() if books.has_fences(option) else ():
+        is_ahead = action.status == "announced" and action.ex_date <= last_day
+        adjusts = action.kind not in {"cash_dividend", "symbol_change"}
+        if is_ahead and adjusts and action.instrument == option.option.underlying_id:
+            raise fields.refused(
+                f"{option.symbol} will be adjusted for the {action.kind} of {action.symbol} on "
+                f"{action.ex_date}; state its final price after that"
+            )
+
+
 def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
     """Check a final settlement price. It also settles the contracts that wait for it."""
     contract = books.market.instrument(request.symbol)
     is_own, waiting, withheld = settled_by(books, contract)
     if not (is_own or waiting):
         raise fields.refused(f"{contract.symbol} is not a future or option that awaits expiry")
+    _refuse_before_adjustment(books, contract)
     priced = books.market.instruments.get(contract.option.underlying_id, contract)
     price = fields.price(request.price, priced)
     if is_own and priced is contract and price % contract.tick_size:

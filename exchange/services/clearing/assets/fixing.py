@@ -77,6 +77,13 @@ def follow_adjustment(
         books.final_prices.put(key, max(units, 1))
 
 
+def pay_at_settlement(books: Books, option: Instrument, amount: Fraction) -> None:
+    """Owe an amount per expired contract, which may yet be abandoned or get another price."""
+    source = books.fixing_sources[option.instrument_id]
+    unpaid = Fraction(*source.unpaid) + amount
+    books.fixing_sources.put(option.instrument_id, source).unpaid = unpaid.as_integer_ratio()
+
+
 def _is_final(books: Books, option: Instrument) -> bool:
     """A settlement that only an action holds up takes no auction or bust after the delay."""
     is_over = option.expiry_ts_ns + precedence.delay_ns(books) <= books.now_ns

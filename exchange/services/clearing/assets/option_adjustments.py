@@ -13,6 +13,7 @@ from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import fixing, options
 from exchange.services.clearing.assets.options import displayed, intrinsic
+from exchange.services.clearing.books import fenced, valuation_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.settlement.fails import purchase
 
@@ -67,6 +68,9 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
         adjusted = replace(option, option=replace(option.option, strike_price=units))
         lost = max(lost, gain - intrinsic(adjusted, change.price_after) * size)
     fixing.follow_adjustment(books, option, underlying, (size, units), lost)
+    if known is not None and books.has_fences(option):
+        fixing.pay_at_settlement(books, option, lost)
+        lost = Fraction(0)
     _equalise(books, option, per_unit := lost * ONE / 10**option.qty_decimals)
     if per_unit and size == before:  # otherwise the earlier trades become final
         key = option.instrument_id, books.head.last_trade
@@ -162,6 +166,7 @@ def _send(
     books: Books, option: Instrument, underlying: Instrument, terms: tuple[int, int], mark: Fraction
 ) -> None:
     tick = option.tick_size
+    price = max(round(mark / tick), 1) * tick if mark else 0
     books.command(
         "adjust_option",
         f"adjustment of {option.symbol}",
@@ -169,5 +174,21 @@ def _send(
         underlying=underlying.instrument_id,
         size=terms[0],
         strike=terms[1],
-        price=max(round(mark / tick), 1) * tick if mark else 0,
+        price=price,
     )
+    if books.sequence and fenced.is_ahead(books, option):
+        _book_terms(books, option, underlying, terms, price)
+
+
+def _book_terms(
+    books: Books, option: Instrument, underlying: Instrument, terms: tuple[int, int], price: int
+) -> None:
+    market, key, (size, strike) = books.market, option.instrument_id, terms
+    contract = replace(option.option, underlying_id=underlying.instrument_id, strike_price=strike)
+    adjusted = replace(option, option=contract, contract_multiplier=size)
+    market.keep_former(adjusted, books.head)
+    market.instruments.put(key, adjusted)
+    market.supplied.drop(key)
+    if price:
+        fenced.restate_prices(books, key, price, Fraction(option.contract_multiplier, size))
+        valuation_price.set_anchor(books, key, price)

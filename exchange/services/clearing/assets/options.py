@@ -61,7 +61,11 @@ def exercise(books: Books, request: pb.ExerciseOptionRequest) -> Plan:
         if request.abandon:
             books.abandoned.put((option.instrument_id, account), qty)
             return f"{request.qty} {option.symbol} will lapse at expiry"
-        if books.has_risk_model(option):
+        if books.has_fences(option):
+            if _pays_cash(books, option) and (spot := spot_of(books, option)):
+                exercises.fund_writers(books, option, qty, intrinsic(option, spot))
+            exercises.queue(books, request, option, account, qty)
+        elif books.has_risk_model(option):
             effect = exercises.queue(books, request, option, account, qty)
             if _pays_cash(books, option) and (spot := spot_of(books, option)):
                 exercises.reserve(books, effect, request.request_id, spot)
@@ -77,9 +81,12 @@ def expire(books: Books, option: Instrument, spot: Fraction | None = None) -> No
     key = option.instrument_id
     if spot is None:
         spot = spot_of(books, option, at_expiry=True)
-    if spot is not None and intrinsic(option, spot) > 0 and not is_right(books, option):
+    if spot is not None and not is_right(books, option):
         longs = {a: q - books.abandoned.get((key, a), 0) for a, q in books.holders(option).items()}
-        _exercise(books, option, {a: qty for a, qty in longs.items() if qty > 0}, spot)
+        longs = {account: qty for account, qty in longs.items() if qty > 0}
+        exercises.equalise(books, option, _assigned(books, option, longs), _gain(option, spot))
+        if intrinsic(option, spot) > 0:
+            _exercise(books, option, longs, spot)
     lapsed = [Leg(account, unit_of(option), -qty) for account, qty in books.holders(option).items()]
     books.post("expiry", option.symbol, lapsed)
     forget(books, option)
@@ -142,17 +149,26 @@ def _pays_cash(books: Books, option: Instrument) -> bool:
 
 def intrinsic(option: Instrument, spot: Fraction) -> Fraction:
     """What exercise gains per unit of the underlying."""
-    gain = spot - displayed(option, option.option.strike_price)
-    return max(gain if option.option.option_type == OptionType.CALL else -gain, Fraction(0))
+    return max(_gain(option, spot), Fraction(0))
+
+
+def _gain(option: Instrument, spot: Fraction) -> Fraction:
+    above = spot - displayed(option, option.option.strike_price)
+    return above if option.option.option_type == OptionType.CALL else -above
+
+
+def _assigned(books: Books, option: Instrument, longs: Mapping[int, int]) -> Counter[int]:
+    """Assign writers pro rata. Contracts that were deposited have their writer outside."""
+    writers = {account: -qty for account, qty in books.holders(option).items() if qty < 0}
+    contracts = Counter(longs)
+    contracts.subtract(apportion(min(contracts.total(), sum(writers.values())), writers))
+    return contracts
 
 
 def _exercise(
     books: Books, option: Instrument, longs: Mapping[int, int], spot: Fraction | None
 ) -> None:
-    """Assign writers pro rata. Contracts that were deposited have their writer outside."""
-    writers = {account: -qty for account, qty in books.holders(option).items() if qty < 0}
-    contracts = Counter(longs)
-    contracts.subtract(apportion(min(contracts.total(), sum(writers.values())), writers))
+    contracts = _assigned(books, option, longs)
     asset = books.market.instruments[option.option.underlying_id]
     size = exercises.contract_size(option, asset)
     payoff = 0 if spot is None else round(intrinsic(option, spot) * 10**option.price_decimals)

@@ -1,6 +1,7 @@
 """Keep corporate actions and option expiries in the order of their dates (rules version 11).
 
-After an outage, several fall due before the engine has applied the commands of the first.
+Without fences, an outage lets several fall due before the engine has applied the first. With them,
+each is booked at its due time, and only an action whose hold is not in force yet makes others wait.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ def waiting(books: Books, options: list[Instrument]) -> set[int]:
     changing = {
         one.arguments["instrument"]
         for one in books.effects.values()
-        if one.action in {"adjust_option", "reprice_unless_stale"}
+        if one.action in {"adjust_option", "reprice_unless_stale"} and not one.sequence
     }
 
     def waits(option: Instrument) -> bool:
@@ -68,7 +69,9 @@ def delay_ns(books: Books) -> int:
 def as_adjusted(books: Books, options: list[Instrument]) -> list[Instrument]:
     """Options with the terms that their queued adjustments will give them."""
     found = {one.instrument_id: one for one in options}
-    queued = (one for one in books.effects.values() if one.action == "adjust_option")
+    queued = (
+        one for one in books.effects.values() if one.action == "adjust_option" and not one.sequence
+    )
     for effect in sorted(queued, key=lambda one: one.number) if found else ():
         new = effect.arguments
         if (old := found.get(new["instrument"])) and books.has_rules_11(old):

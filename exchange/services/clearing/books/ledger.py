@@ -16,9 +16,10 @@ from typing import Any
 import sqlalchemy as sa
 
 from exchange.model.market.instrument import Instrument
+from exchange.model.money.fences import CLEARING_PREFIX
 from exchange.model.money.perpetual import PaymentCause
 from exchange.model.money.transfer import LEGS_MAX
-from exchange.model.versions.rules_version import RULES_10, RULES_11
+from exchange.model.versions.rules_version import RULES_10, RULES_11, RULES_12
 from exchange.services.clearing.amounts import ONE, unit_of, unit_size
 from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.balance_index import (
@@ -34,6 +35,8 @@ from exchange.services.clearing.books.records import (
     Cover,
     DefaultCase,
     Effect,
+    EngineAccrual,
+    EngineView,
     Exercise,
     FixingSource,
     Head,
@@ -51,7 +54,7 @@ from exchange.services.clearing.rules import Rules
 Plan = Callable[[], str]
 """Applies a request that has passed its checks, and returns a summary."""
 
-COMMAND_PREFIX = "clr-"
+COMMAND_PREFIX = CLEARING_PREFIX
 _APPLIED = "a shard applied this before another shard was restored"
 ALREADY_APPLIED = f"{_APPLIED}; discard this repeat"
 ALREADY_MOVED = f"{_APPLIED}; reverse that, then retry this command"
@@ -98,6 +101,10 @@ class Books:
         price_waits: why a "default", "fail" or "expiry" waits, by member, obligation or option.
         close_outs_due: when to look again at a default that waits for a price or for funds.
         ex_date_holds: from when the engine has been told to hold each instrument, in log time.
+        engine_holds: from when it does hold each, from rules version 12 on.
+        engine_views: the instruments in which the books are ahead of the engine.
+        engine_accruals: by shard, account and currency.
+        sequence: the `Effect.sequence` of the commands that are queued now.
         incidents: those with pending trades.
         splits: its keys are the instrument and the number of the last trade before each split.
         last_trade_ids: by shard, since these books were loaded.
@@ -162,6 +169,10 @@ class Books:
         self.price_waits = Stored(db, "price_wait", tuple[str, int], str)
         self.close_outs_due = Stored(db, "close_out_due", int, int)
         self.ex_date_holds = Stored(db, "ex_date_hold", int, int)
+        self.engine_holds = Stored(db, "engine_hold", int, int)
+        self.engine_views = Stored(db, "engine_view", int, EngineView)
+        self.engine_accruals = Stored(db, "engine_accrual", tuple[int, int, str], EngineAccrual)
+        self.sequence: tuple[int, ...] = ()
         self.incidents = Stored(db, "incident", str, Incident)
         self.splits = Stored(db, "split", tuple[int, int], int)
         self.last_trade_ids: dict[int, int] = {}
@@ -191,6 +202,11 @@ class Books:
         """Whether the instrument's shard runs rules version 11 or later."""
         shard = self.market.traded_on.get(instrument.instrument_id, 0)
         return self.engine_rules.get(shard, 0) >= RULES_11
+
+    def has_fences(self, instrument: Instrument) -> bool:
+        """Whether the instrument's shard runs rules version 12 or later."""
+        shard = self.market.traded_on.get(instrument.instrument_id, 0)
+        return self.engine_rules.get(shard, 0) >= RULES_12
 
     def note_rules(self, shard: int, version: int) -> None:
         """Follow the rules version of a shard."""
@@ -397,6 +413,10 @@ class Books:
         """Queue an engine command. Its id follows from its cause, so a replay recognises it."""
         return self._queue(action, reason, arguments)[1]
 
+    def was_applied(self, action: str, reason: str) -> bool:
+        """Whether a shard applied such a command before another lost its cause."""
+        return self._next_id(action, reason)[1] in self.causeless
+
     def queued_as(self, sent: str) -> str:
         """The key in `effects` of a command in the log; `sent` if it has none.
 
@@ -419,10 +439,10 @@ class Books:
         cause, key = self._next_id(action, reason)
         self.causes.add(cause, 1)
         self.head.last_effect += 1
-        effect = Effect(self.head.last_effect, action, reason, arguments)
+        effect = Effect(self.head.last_effect, action, reason, arguments, sequence=self.sequence)
         if earlier := self.causeless.get(key):
             effect.attempt = earlier.attempt + 1  # the engine has seen the request id
-            if action not in {"exercise", "declare_owed", "hold_ex_date"}:
+            if action not in {"exercise", "declare_owed", "hold_ex_date", "release_commissions"}:
                 effect.error = ALREADY_MOVED if action == "transfer" else ALREADY_APPLIED
             self.causeless.drop(key)
         return key, self.effects.put(key, effect)

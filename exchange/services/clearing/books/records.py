@@ -7,6 +7,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.margin import MarkChanged
 from exchange.model.money.valuation import ValuationChanged
 from exchange.services.clearing.rules import Rules
 
@@ -62,6 +64,7 @@ class FixingSource(msgspec.Struct):
         guard_path: the guard prices up to expiry, which show whether they lagged the trades.
         is_provisional: an earlier corporate action had not been applied at expiry.
         equalised: what writers have paid per contract since, as a ratio; negative for a put.
+        unpaid: the size of the part of that which only exercised contracts get, at settlement.
     """
 
     underlying: int
@@ -77,6 +80,7 @@ class FixingSource(msgspec.Struct):
     guard_path: tuple[StatedPrice, ...] = ()
     is_provisional: bool = False
     equalised: tuple[int, int] = (0, 1)
+    unpaid: tuple[int, int] = (0, 1)
 
 
 class Obligation(msgspec.Struct, omit_defaults=True, gc=False):
@@ -143,6 +147,9 @@ class Effect(msgspec.Struct):
 
     `later_legs` are booked, but go in a second transfer that depends on the result of this one.
     They are in the shares of before `split_since`.
+
+    It waits for earlier commands with one of the instruments in its `sequence`. `was_fenced` says
+    that its `error` came from a fence.
     """
 
     number: int
@@ -154,6 +161,24 @@ class Effect(msgspec.Struct):
     error: str = ""
     later_legs: list[Leg] = []
     split_since: tuple[int, int] = (1, 1)
+    sequence: tuple[int, ...] = ()
+    was_fenced: bool = False
+
+
+class EngineView(msgspec.Struct):
+    """An instrument as the engine has it, while the books are ahead by an action on `share`."""
+
+    share: int
+    instrument: Instrument
+    valuation: ValuationChanged | None
+    supplied: MarkChanged | None
+
+
+class EngineAccrual(msgspec.Struct):
+    """The commissions that a shard counts as owed, and the part that no collection has covered."""
+
+    total: int = 0
+    uncollected: int = 0
 
 
 class Action(msgspec.Struct):

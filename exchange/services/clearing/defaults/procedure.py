@@ -22,6 +22,7 @@ from exchange.model.money.risk_event import AccountLimitsChanged, CashAdjusted, 
 from exchange.model.units import NS_PER_S
 from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
+from exchange.services.clearing.books import fenced
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
 from exchange.services.clearing.defaults import porting, prices
@@ -133,7 +134,7 @@ def fall_due(books: Books) -> None:
 def advance(books: Books) -> None:
     """Take all steps that can be taken. Running defaults go first, as they use up funds."""
     default.advance(books)
-    if books.to_forward and all(effect.error for effect in books.effects.values()):
+    if books.to_forward and not fenced.sendable(books):
         porting.forward(books, sorted(books.to_forward), DefaultCase())
         books.to_forward.drop(*books.to_forward)
     for member in sorted(books.default_cases, key=lambda x: (books.defaulted[x][0] in _WAITING, x)):
@@ -155,7 +156,7 @@ def rate_wait(member: str, missing: set[str]) -> str:
 def _is_idle(books: Books, member: int) -> bool:
     """A refused command holds up only its own default."""
     own = reason_of(books, member), f"close-out {books.market.members[member]}"
-    return all(effect.error and effect.reason not in own for effect in books.effects.values())
+    return not (fenced.sendable(books) or any(x.reason in own for x in books.effects.values()))
 
 
 def _go(books: Books, member: int, step: str) -> None:

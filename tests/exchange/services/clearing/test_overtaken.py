@@ -30,6 +30,7 @@ async def call_in_the_money(desk):
         ((1, 3), ("33", "-9096"), ("33", "9402"), ["33"]),
     ],
 )
+@pytest.mark.usefixtures("without_fences")
 async def test_a_split_by_hand_converts_what_expired_in_an_outage(
     desk, ratio, holder, writer, lots
 ):
@@ -48,6 +49,7 @@ async def test_a_split_by_hand_converts_what_expired_in_an_outage(
         assert await desk.lots("alice", "qty") == lots
 
 
+@pytest.mark.usefixtures("without_fences")
 async def test_the_conversion_waits_for_a_refused_delivery(desk):
     async def refused(count):
         return len((await desk.call("GetClearingStatus")).refused_commands) == count

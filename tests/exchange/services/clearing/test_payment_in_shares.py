@@ -1,4 +1,4 @@
-"""Clearing stops between an early exercise in cash and the covered writer's payment in shares."""
+"""Rules version 11: clearing stops between an exercise in cash and the payment in shares."""
 
 from __future__ import annotations
 
@@ -25,6 +25,8 @@ from tests.exchange.services.clearing.test_risk_model import (
 from tests.service_rig import refusal
 from tests.shard_rig import sharded
 from tests.waiting import eventually
+
+pytestmark = pytest.mark.usefixtures("without_fences")
 
 
 @asynccontextmanager
@@ -174,7 +176,7 @@ async def test_a_writer_pays_in_cash_for_the_shares_it_has_sold(desk, sold, writ
 @pytest.mark.slow
 @pytest.mark.parametrize(("sold", "cash"), [(0, "0 0"), (100, "500 500")])
 async def test_the_payable_ends_on_the_second_shard(tmp_path, sold, cash):
-    async with sharded(tmp_path, "clearing") as v:
+    async with sharded(tmp_path, "clearing", edition="0.4") as v:
         desk, shards = Desk(tmp_path, v.admin, v.client), await v.admin.shard_clients()
         desk.venue, second = v, Desk(tmp_path, shards["s2"], v.client)
         await desk.option("C", "20", underlying="XYZ")
@@ -221,7 +223,7 @@ async def test_the_payable_ends_on_the_second_shard(tmp_path, sold, cash):
     [(0, ["ETH 8", "USD 300"]), (95, ["ETH 5", "USD 375"]), (100, ["USD 500"])],
 )
 async def test_a_writer_pays_in_coins_on_the_shard_of_the_option(tmp_path, sold, holder):
-    async with sharded(tmp_path, "clearing") as v:
+    async with sharded(tmp_path, "clearing", edition="0.4") as v:
         desk, shards = Desk(tmp_path, v.admin, v.client), await v.admin.shard_clients()
         second = Desk(tmp_path, shards["s2"], v.client)
         await desk.add("ETH-USD", "crypto", "25", base_asset="ETH")

@@ -115,6 +115,7 @@ async def test_an_action_goes_ex_as_soon_as_the_price_before_it_is_confirmed(des
 
 
 @pytest.mark.parametrize("later", ["auction", "bust"])
+@pytest.mark.usefixtures("without_fences")
 async def test_nothing_after_the_delay_changes_what_cash_is_paid(desk, later):
     """Nor does a split that rounds the multiplier from 12.5 to 12."""
     await call_in_the_money(desk)
@@ -168,6 +169,7 @@ async def test_a_rounded_multiplier_is_paid_for_once(desk, kind, strike, cash, p
     assert await desk.balances("alice") == {"USD": cash}
 
 
+@pytest.mark.usefixtures("without_fences")
 async def test_later_trades_of_an_acquirer_do_not_set_the_price(desk):
     await call_in_the_money(desk)
     await desk.configure(instruments={"C": {"cash_settled": True}})
@@ -180,6 +182,7 @@ async def test_later_trades_of_an_acquirer_do_not_set_the_price(desk):
 
 
 @pytest.mark.parametrize(("ratios", "price"), [([(1, 2)], "210"), ([(2, 1), (2, 1)], "26")])
+@pytest.mark.usefixtures("without_fences")
 async def test_trades_after_a_late_expiry_do_not_change_its_price(desk, ratios, price):
     await call_in_the_money(desk)
     await desk.shares("alice", "ABC", -1)

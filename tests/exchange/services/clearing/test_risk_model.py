@@ -285,6 +285,7 @@ async def covered_call_in_cash(desk):
     await desk.trade("mm1 mm2 1 ABC 103")
 
 
+@pytest.mark.usefixtures("without_fences")
 async def test_a_holder_cannot_spend_what_pays_for_the_writers_shares(desk):
     await covered_call_in_cash(desk)
 
@@ -306,6 +307,7 @@ async def test_a_holder_cannot_spend_what_pays_for_the_writers_shares(desk):
     await desk.reconcile()
 
 
+@pytest.mark.usefixtures("without_fences")
 async def test_no_cash_stays_reserved_after_an_exercise_or_its_refusal(desk):
     await covered_call_in_cash(desk)
     await desk.client("alice").submit_order("C", "sell", 1, "13")

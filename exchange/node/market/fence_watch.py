@@ -1,0 +1,49 @@
+"""The alarm for an event that clearing has not applied within a minute (R20.6)."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from exchange.model.money.fences import FENCE_ALARM_NS, due_event, due_interest
+from exchange.model.venue.findings import some_of
+from exchange.model.versions.rules_version import RULES_12
+from exchange.node.market.core import MarketCore
+
+PERIOD_S = 1.0
+PAGE = 200
+PAGE_GAP_S = 0.1
+"""Instruments are read in pages, so that orders do not wait."""
+_OVERDUE = (
+    "clearing has yet to apply {}, and the accounts concerned are fenced; start the clearing "
+    "service, or see `exctl clearing status`"
+)
+
+
+async def watch_fences(core: MarketCore, now_ns: Callable[[], int]) -> None:
+    """Keep the alarm up to date until canceled.
+
+    An event must be seen twice: an action that is announced for today is overdue from the start.
+    """
+    seen: set[str] = set()
+    try:
+        while True:
+            await asyncio.sleep(PERIOD_S)
+            overdue = await _due_by(core, now_ns() - FENCE_ALARM_NS)
+            lasting = sorted(overdue & seen)
+            core.alarms.set("fence", _OVERDUE.format(some_of(lasting)) if lasting else "")
+            seen = overdue
+    except Exception as error:  # outermost: the node must not go on unwatched
+        core.fail(error)
+
+
+async def _due_by(core: MarketCore, moment_ns: int) -> set[str]:
+    find = core.directory.records.get
+    instruments = list(core.directory.instruments())
+    events = {due_interest(find, moment_ns)}
+    for start in range(0, len(instruments), PAGE):
+        events.update(due_event(one, find, moment_ns) for one in instruments[start : start + PAGE])
+        await asyncio.sleep(PAGE_GAP_S)
+    events.discard("")
+    has_fences = events and await core.query(lambda engine: engine.rules_version >= RULES_12)
+    return events if has_fences else set()

@@ -1,0 +1,113 @@
+"""Tell each shard what will fall due, and what accrues, while this service may be down (R20)."""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from math import ceil
+from typing import NamedTuple
+
+from exchange.model.enums import InstrumentStatus
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.commissions import RATE_SCALE, CommissionTerms
+from exchange.model.money.fences import EXPIRY_DELAY, INTEREST_DUE, NEVER
+from exchange.model.money.risk import FIXED_FEE_DECIMALS
+from exchange.model.store.namespaces import CLEARING_DUE, COMMISSIONS
+from exchange.model.versions.rules_version import RULES_12
+from exchange.services.clearing.amounts import BP
+from exchange.services.clearing.assets import bonds, precedence
+from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.calendars import add_days, end_ns
+from exchange.services.runtime import Shard
+
+RecordName = tuple[str, str]
+
+
+class DueRecords(NamedTuple):
+    """What the engines should know once they have applied the queued commands.
+
+    Attributes:
+        shards: the numbers of those that have fences.
+        common: the records of all of them.
+        payments: by symbol, the due times that do not follow from the expiry and its delay.
+    """
+
+    shards: set[int]
+    common: dict[RecordName, str]
+    payments: dict[str, int]
+
+
+def due_records(books: Books) -> DueRecords:
+    """The records that fit the books."""
+    shards = {shard for shard, version in books.engine_rules.items() if version >= RULES_12}
+    if not shards:
+        return DueRecords(shards, {}, {})
+    common = {(CLEARING_DUE, EXPIRY_DELAY): str(precedence.delay_ns(books))}
+    if any(terms.debit_bp for terms in books.rules.interest.values()):
+        common[CLEARING_DUE, INTEREST_DUE] = str(_start_ns(books, add_days(books.head.date, 1)))
+    for name, stated in books.rules.commissions.items():
+        member = books.market.member(name)
+        terms = CommissionTerms(
+            broker_account_id=books.market.accounts_of[member][0],
+            rate=ceil(Fraction(stated.bp) * BP * RATE_SCALE),
+            minimum=ceil(stated.minimum * 10**FIXED_FEE_DECIMALS),
+            is_per_order=int(stated.per == "order"),
+        )
+        common[COMMISSIONS, str(member)] = terms.text()
+    return DueRecords(shards, common, _payments(books))
+
+
+def outdated(shard: Shard, records: DueRecords) -> dict[RecordName, str]:
+    """The records of a shard that must change, with their new values; "" deletes one."""
+    if shard.number not in records.shards:
+        return {}
+    wanted = {}
+    for symbol, due_ns in records.payments.items():
+        listed = shard.directory.instrument_by_symbol(symbol)
+        if listed and listed.status == InstrumentStatus.ACTIVE:
+            wanted[CLEARING_DUE, str(listed.instrument_id)] = str(due_ns)
+    wanted |= records.common
+    stored = {
+        (namespace, key): record.value
+        for namespace in (CLEARING_DUE, COMMISSIONS)
+        for key, record in shard.directory.records.items(namespace)
+    }
+    changed = {name: value for name, value in wanted.items() if value.encode() != stored.get(name)}
+    return changed | {name: "" for name in stored if name not in wanted}
+
+
+async def write(shard: Shard, records: DueRecords) -> None:
+    """Bring the records of a shard up to date."""
+    changes = outdated(shard, records)
+    for name, value in changes.items():
+        if value:
+            await shard.client.put_record(*name, value.encode())
+        else:
+            await shard.client.delete_record(*name)
+    if changes:
+        await shard.sync()
+
+
+def _payments(books: Books) -> dict[str, int]:
+    retiring = {x.arguments["instrument"] for x in books.effects.values() if x.action == "retire"}
+    found = {}
+    for key, instrument in books.market.instruments.items():
+        is_dated = instrument.expiry_ts_ns and instrument.status == InstrumentStatus.ACTIVE
+        if not is_dated or key in retiring or key in books.engine_views:
+            continue
+        if (due_ns := _unusual_due_ns(books, instrument)) is not None:
+            found[instrument.symbol] = due_ns
+    return found
+
+
+def _unusual_due_ns(books: Books, instrument: Instrument) -> int | None:
+    expiry_ns = books.expiries.get(instrument.instrument_id)
+    if expiry_ns is None:  # it was listed after its expiry, or staff discarded its retirement
+        return NEVER
+    settlement_ns = expiry_ns + precedence.delay_ns(books)
+    if ex_date := bonds.next_ex_date(books, instrument):
+        return min(_start_ns(books, ex_date), settlement_ns)
+    return None if expiry_ns == instrument.expiry_ts_ns else settlement_ns
+
+
+def _start_ns(books: Books, day: str) -> int:
+    return end_ns(add_days(day, -1), books.rules.zone) - books.head.ahead_ns

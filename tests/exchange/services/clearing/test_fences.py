@@ -1,0 +1,259 @@
+"""R20: an outage of clearing refuses requests, and changes no result. Values are worked by hand."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from unittest import mock
+
+import pytest
+
+from exchange.client import ClientError
+from exchange.client.messages import Instrument, Mark
+from exchange.model.reject import RejectReason as R
+from exchange.services.clearing.sender import Sender
+from tests.exchange.services.clearing.rig import january, set_clock
+from tests.exchange.services.clearing.test_outage import restart
+from tests.exchange.services.clearing.test_overtaken import call_in_the_money
+from tests.exchange.services.clearing.test_recovery import lose_database
+from tests.exchange.services.clearing.test_risk_model import account, owed
+from tests.service_rig import refusal
+from tests.waiting import eventually
+
+
+async def at(desk, day, hour=15, minute=0):
+    """Move the clock while clearing is down."""
+    set_clock(desk.path, january(day, hour).replace(minute=minute))
+    await desk.admin.put_record("test", "clock", b"")
+
+
+async def holds(desk, member, name=""):
+    (held,) = await desk.admin.portfolios(member, account=name or member)
+    found = {row.currency: Decimal(row.cash) for row in held.balances}
+    found |= {row.symbol: row.qty for row in held.holdings}
+    return {unit: amount for unit, amount in found.items() if amount}
+
+
+async def order(desk, member, text, **more):
+    side, qty, symbol, price = text.split()
+    return (await desk.client(member).submit_order(symbol, side, qty, price, **more)).reject_reason
+
+
+async def waits_for(event, request):
+    with pytest.raises(ClientError, match=f"{event} is due") as refused:
+        await request
+    assert refused.value.reason == "AWAITS_CLEARING"
+
+
+async def test_what_an_expiry_has_taken_cannot_be_spent(desk, monkeypatch):
+    monkeypatch.setattr("exchange.node.market.fence_watch.PERIOD_S", 0.01)
+    await desk.option("P", "110", "put")
+    await desk.option("C", "90")
+    await account(desk, "alice", "cash", "300")
+    await account(desk, "bob", "cash", "9300")
+    for symbol in ("ABC", "XYZ"):
+        await desk.shares("alice", symbol, 100)
+    await desk.trade("alice mm1 1 P 3")
+    await desk.trade("bob mm1 1 C 3")
+    assert not await order(desk, "bob", "buy 100 XYZ 24", tif="GTC")
+    await desk.venue.stop("clearing")
+    await at(desk, 19, 21, 32)
+
+    assert await order(desk, "alice", "sell 100 ABC 100") == R.AWAITS_CLEARING
+    await waits_for("the expiry of C", desk.cash("bob", "-9000"))
+    assert not await order(desk, "mm2", "sell 100 XYZ 24", tif="IOC")
+    await desk.trade("mm2 alice 100 XYZ 25")
+
+    async def alarms():
+        return " ".join((await desk.admin.status()).nodes[0].alarms)
+
+    await eventually(alarms)
+    assert "clearing has yet to apply the expiry of C" in await alarms()
+    await restart(desk)
+    assert await holds(desk, "alice") == {"USD": 13_500}
+    assert await holds(desk, "bob") == {"ABC": 100}
+    await desk.cash("alice", "-13500")
+
+
+async def test_a_call_that_expired_worthless_liquidates_nothing(desk):
+    await desk.option("C", "105")
+    await account(desk, "bob", "margin", "1")
+    await desk.shares("bob", "XYZ", 1400)
+    await desk.trade("mm1 bob 10 C 3")
+    await desk.venue.stop("clearing")
+    await at(desk, 20, 14)
+    await order(desk, "mm2", "buy 5000 XYZ 24.50")
+    await desk.trade("mm1 mm2 1000 ABC 118")
+    for moment in ((14, 1), (15, 5), (15, 10)):
+        await at(desk, 20, *moment)
+    await restart(desk)
+    assert await holds(desk, "bob") == {"USD": 3001, "XYZ": 1400}
+
+
+async def test_a_dividend_fences_a_short_but_not_a_paid_for_holding(desk):
+    await account(desk, "bob", "margin", "50000")
+    await account(desk, "alice", "cash", "100001")
+    await desk.trade("alice bob 1000 ABC 100")
+    await desk.announce("ABC", "special_dividend", 10, amount="40", pay_date="2040-01-12")
+    day_ns = 24 * 3600 * 10**9
+    await desk.admin.set_marks([Mark(symbol="ABC", mark_price="100")], day_ns // 2)
+    await desk.venue.stop("clearing")
+    await at(desk, 10)
+
+    event, mark = "the corporate action on ABC", Mark(symbol="ABC", mark_price="61")
+    await waits_for(event, desk.cash("bob", "-1"))
+    await waits_for(event, desk.admin.set_marks([mark], day_ns))
+    await waits_for(event, desk.admin.resume("why", symbol="ABC"))
+    await desk.admin.set_marks([mark, Mark(symbol="XYZ", mark_price="26")], day_ns)
+    await desk.cash("alice", "-1")
+    await restart(desk)
+    assert await refusal(desk.cash("bob", "-20001")) == "INSUFFICIENT_BALANCE"
+    await desk.cash("bob", "-20000")
+
+
+async def test_deliveries_wait_for_a_split_a_coupon_and_a_maturity(desk):
+    await desk.bond(january(12, 0))
+    await desk.shares("alice", "BND", 10)
+    await desk.shares("alice", "XYZ", 2500)
+    await desk.announce("XYZ", "split", 10, ratio="1:25")
+    await desk.venue.stop("clearing")
+    await at(desk, 11)
+    await waits_for("the corporate action on XYZ", desk.shares("alice", "XYZ", -2500))
+    await waits_for("the corporate action on XYZ", desk.shares("bob", "XYZ", 100))
+    await waits_for("the coupon of BND", desk.shares("alice", "BND", -10))
+    await at(desk, 12)
+    await waits_for("the expiry of BND", desk.shares("alice", "BND", -10))
+    await restart(desk)
+    assert await holds(desk, "alice") == {"USD": 10_300, "XYZ": 100}
+
+
+@pytest.mark.parametrize(
+    ("kind", "terms", "gain"),
+    [("split", {"ratio": "2:1"}, 900), ("merger", {"ratio": "4", "new_symbol": "XYZ"}, 700)],
+)
+async def test_an_action_and_an_expiry_use_the_prices_of_their_due_times(desk, kind, terms, gain):
+    await desk.option("C", "90")
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await desk.trade("alice bob 1 C 3")
+    await desk.trade("mm1 mm2 100 ABC 102")
+    await desk.announce("ABC", kind, 18, **terms)
+    await desk.refused("state its final price after that", "SetFinalPrice", symbol="C", price="51")
+    await desk.venue.stop("clearing")
+    await at(desk, 23)
+    repriced = Instrument(symbol="ABC", reference_price=52 * 10**9)
+    await waits_for("on ABC", desk.admin.update_instrument(repriced, ["reference_price"]))
+    await desk.trade("mm1 mm2 100 XYZ 26")
+    await restart(desk)
+    await lose_database(desk)
+    assert await holds(desk, "alice") == {"USD": gain}
+
+
+async def test_options_wait_for_their_terms_after_a_split_by_hand(desk):
+    await desk.option("C", "90")
+    await desk.trade("alice bob 1 C 3")
+    await desk.venue.stop("clearing")
+    await desk.admin.close_session("ABC")
+    await desk.admin.apply_ex_date("ABC", "by hand", ratio=(2, 1))
+    await desk.admin.open_session("ABC")
+    assert await order(desk, "mm1", "buy 1 C 3", tif="IOC") == R.INSTRUMENT_HALTED
+    await restart(desk)
+    assert (await desk.admin.get_instrument("C")).contract_multiplier == 200
+    assert not await order(desk, "mm1", "buy 1 C 3", tif="IOC")
+
+
+async def test_a_refused_delivery_keeps_its_fence_and_the_split_behind_it(desk):
+    async def is_stuck():
+        status = await desk.call("GetClearingStatus")
+        return status.refused_commands and not status.queued_commands
+
+    await call_in_the_money(desk)
+    await desk.announce("ABC", "split", 20, ratio="1:3")
+    with mock.patch.object(Sender, "transfer", side_effect=ValueError("out of range")):
+        await at(desk, 20)
+        await eventually(is_stuck)
+    assert await holds(desk, "bob") == {"USD": 300, "ABC": 200, "C": -1}
+    assert await refusal(desk.cash("bob", "-1")) == "AWAITS_CLEARING"
+    await desk.do("RetryClearingCommands")
+    assert await holds(desk, "bob") == {"USD": 9402, "ABC": 33}
+    await desk.cash("bob", "-1")
+
+
+async def test_an_abandoned_option_gets_nothing_for_a_rounded_multiplier(desk):
+    await desk.option("C", "90")
+    await desk.trade("alice bob 1 C 3")
+    await desk.go(january(19, 21).replace(minute=10))
+    await desk.announce("ABC", "split", 19, ratio="1:3")
+    await desk.of("alice").call("ExerciseOption", symbol="C", qty="1", abandon=True)
+    await desk.go(20)
+    assert await holds(desk, "alice") == {"USD": -300}
+
+
+async def test_an_exercise_in_cash_takes_the_writers_shares_at_once(desk):
+    await desk.option("C", "90")
+    await account(desk, "alice", "cash", "300")
+    await account(desk, "bob", "cash", "1")
+    await desk.shares("bob", "ABC", 100)
+    await desk.trade("alice bob 1 C 3")
+    await desk.cash("bob", "-301")
+    await desk.venue.stop("clearing")
+    await desk.admin.apply_exercise("alice", "alice", "C", 1, reason="why", cash_settled=True)
+    assert (await holds(desk, "alice"), await holds(desk, "bob")) == ({"ABC": 10}, {"ABC": 90})
+    await restart(desk)
+
+
+async def test_a_commission_counts_from_the_order_on(desk):
+    async def wire(amount):
+        await desk.admin.adjust_cash("alice", "client", "USD", amount, reason="wire")
+
+    await desk.configure(commissions={"alice": {"bp": 50}})
+    await desk.venue.stop("clearing")
+    await desk.admin.create_account("alice", "client")
+    await wire("100499")
+    assert await order(desk, "alice", "buy 1000 ABC 100", account="client") == R.INSUFFICIENT_CASH
+    await wire("1")
+    assert not await order(desk, "alice", "buy 1000 ABC 100", account="client")
+    assert await refusal(wire("-1")) == "INSUFFICIENT_BALANCE"
+    await order(desk, "mm1", "sell 1000 ABC 100")
+    assert await refusal(wire("-1")) == "INSUFFICIENT_BALANCE"
+    await at(desk, 10)
+    await order(desk, "mm1", "buy 10 ABC 100")
+    await order(desk, "alice", "sell 10 ABC 100", account="client")
+    await restart(desk)
+    assert await holds(desk, "alice", "client") == {"USD": 1000, "ABC": 990}
+    assert await owed(desk) == ["alice -5"]
+    await desk.go(11)
+    assert (await owed(desk), await holds(desk, "alice")) == ([], {"USD": 505})
+
+
+async def test_interest_on_a_loan_counts_from_each_midnight_on(desk):
+    await desk.configure(interest={"USD": {"debit_bp": 900}}, default_cycle="immediate")
+    await account(desk, "bob", "margin", "100000")
+    await desk.trade("bob mm1 2000 ABC 100")
+    await desk.venue.stop("clearing")
+    await at(desk, 23)
+    await desk.trade("mm1 bob 2000 ABC 100")
+    await waits_for("the daily interest on loans", desk.cash("bob", "-100000"))
+    await restart(desk)
+
+    async def is_counted():
+        return await refusal(desk.cash("bob", "-99651")) == "INSUFFICIENT_BALANCE"
+
+    await eventually(is_counted)
+    await desk.cash("bob", "-99650")
+    await desk.go(january(1).replace(month=2))
+    assert (await holds(desk, "bob"), await owed(desk)) == ({}, [])
+
+
+async def test_an_account_in_debt_cannot_give_its_shares_away(desk):
+    await account(desk, "bob", "cash", "10000")
+    await order(desk, "mm1", "sell 100 ABC 100")
+    await order(desk, "bob", "buy 100 ABC 100")
+    assert not await order(desk, "bob", "sell 50 ABC 1")
+    legs = [
+        {"member": "bob", "account": "bob", "asset": "USD", "amount": "-10000"},
+        {"asset": "USD", "amount": "10000"},
+    ]
+    await desk.admin.transfer(legs, "recall", allow_overdraft=True)
+    assert await order(desk, "bob", "sell 50 ABC 1") == R.PRICE_OUT_OF_BAND
+    await order(desk, "alice", "buy 100 ABC 1")
+    assert await holds(desk, "bob") == {"USD": -10_000, "ABC": 100}
+    assert not await order(desk, "bob", "sell 50 ABC 99")
