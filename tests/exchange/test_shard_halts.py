@@ -136,6 +136,9 @@ async def test_a_later_control_does_not_hide_the_cancels_of_a_halt(tmp_path, in_
             await rig.admin.move_symbol("ABC", shard)
             assert len(await rig.admin.list_orders(symbol="ABC", live_only=True)) == left
             await resume()
+        in_transit.extend([partial(halt, cancel_orders=True), resume])
+        await rig.admin.move_symbol("ABC", "s2")
+        assert await rig.admin.list_orders(symbol="ABC", live_only=True) == []
 
 
 async def test_a_symbol_that_missed_the_resume_reopens_by_auction(tmp_path, in_transit):

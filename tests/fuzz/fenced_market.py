@@ -35,6 +35,10 @@ class FencedMarket(MarginMarket):
         request_id, operator = self.by()
         return CLEARING_PREFIX + request_id, operator
 
+    def exercise(self):
+        command = super().exercise()
+        return replace(command, request_id=self.pick("", CLEARING_PREFIX) + command.request_id)
+
     def due(self):
         if self.pick(0, 1):
             return self.put(CLEARING_DUE, EXPIRY_DELAY, self.pick(0, 5 * SECOND, 10**19 - 1))

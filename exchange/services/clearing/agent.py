@@ -192,7 +192,7 @@ class Agent:
         """Whether that was the whole queue. It ends early where the books must see a result."""
         for key, effect in effects:
             error = await self._send(key, effect)
-            if effect.later_legs or (error and effect.sequence):
+            if effect.later_legs or error:
                 return False
         return len(effects) < ROUND_MAX
 

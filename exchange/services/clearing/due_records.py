@@ -29,11 +29,13 @@ class DueRecords(NamedTuple):
         shards: the numbers of those that have fences.
         common: the records of all of them.
         payments: by symbol, the due times that do not follow from the expiry and its delay.
+        is_behind: an amount owed was refused, so the due times that are stored must stay.
     """
 
     shards: set[int]
     common: dict[RecordName, str]
     payments: dict[str, int]
+    is_behind: bool = False
 
 
 def due_records(books: Books) -> DueRecords:
@@ -53,7 +55,8 @@ def due_records(books: Books) -> DueRecords:
             is_per_order=int(stated.per == "order"),
         )
         common[COMMISSIONS, str(member)] = terms.text()
-    return DueRecords(shards, common, _payments(books))
+    is_behind = any(x.error and x.action == "declare_owed" for x in books.effects.values())
+    return DueRecords(shards, common, _payments(books), is_behind)
 
 
 def outdated(shard: Shard, records: DueRecords) -> dict[RecordName, str]:
@@ -72,7 +75,11 @@ def outdated(shard: Shard, records: DueRecords) -> dict[RecordName, str]:
         for key, record in shard.directory.records.items(namespace)
     }
     changed = {name: value for name, value in wanted.items() if value.encode() != stored.get(name)}
-    return changed | {name: "" for name in stored if name not in wanted}
+    changed |= {name: "" for name in stored if name not in wanted}
+    for namespace, key in stored if records.is_behind else ():
+        if namespace == CLEARING_DUE and key != EXPIRY_DELAY:
+            changed.pop((namespace, key), None)
+    return changed
 
 
 async def write(shard: Shard, records: DueRecords) -> None:
@@ -103,7 +110,7 @@ def _unusual_due_ns(books: Books, instrument: Instrument) -> int | None:
     expiry_ns = books.expiries.get(instrument.instrument_id)
     if expiry_ns is None:  # it was listed after its expiry, or staff discarded its retirement
         return NEVER
-    settlement_ns = expiry_ns + precedence.delay_ns(books)
+    settlement_ns = expiry_ns + precedence.delay_ns(books) - books.head.ahead_ns
     if ex_date := bonds.next_ex_date(books, instrument):
         return min(_start_ns(books, ex_date), settlement_ns)
     return None if expiry_ns == instrument.expiry_ts_ns else settlement_ns

@@ -97,7 +97,8 @@ class Executor:
                 key = step.instrument
                 since_seqs[key] = await self._transfer(step, since_seqs[key])
         except (RefusedError, InvalidRequestError) as error:
-            return None if step.legs and error.reason in _CHECK_AGAIN else error.message
+            is_outdated = step.legs and error.reason in _CHECK_AGAIN
+            return None if is_outdated or error.reason == "AWAITS_CLEARING" else error.message
         return ""
 
     async def _bust(self, step: _Step) -> bool:

@@ -180,7 +180,7 @@ def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
 
 
 def _is_needed(effect: Effect) -> bool:
-    is_booked = effect.sequence and effect.action in {"split", "retire"}
+    is_booked = effect.sequence and effect.action in {"adjust_option", "retire", "split"}
     return bool(effect.legs or is_booked) or effect.action in _NEEDED
 
 

@@ -252,10 +252,12 @@ class Books:
         try:
             await self.ctx.home.client.call(request)
         except ClientError as error:
-            if error.reason != "INSUFFICIENT_BALANCE":
+            if error.reason not in {"INSUFFICIENT_BALANCE", "AWAITS_CLEARING"}:
                 raise
             # Final: the engine repeats a refusal to any retry that is still on its way.
-            await self.change(payment, state=FAILED, note="the funds were no longer available")
+            is_short = error.reason == "INSUFFICIENT_BALANCE"
+            note = "the funds were no longer available" if is_short else error.message
+            await self.change(payment, state=FAILED, note=note)
         await self.catch_up()
 
     async def _follow(self, start: Position) -> None:

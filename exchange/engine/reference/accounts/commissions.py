@@ -64,7 +64,8 @@ def accrue_commission(state: State, out: Emitter, trade: TradeRecord, order: Ord
         return
     instrument = state.listings[trade.instrument_id].instrument
     value = min(instrument.traded_value(trade.price, trade.qty), NOTIONAL_MAX)
-    pays_minimum = not terms.is_per_order or order.cum_qty == trade.qty
+    may_be_first_today = order.cum_qty == trade.qty or order.entry_ts_ns < state.day_start_ns
+    pays_minimum = not terms.is_per_order or may_be_first_today
     if amount := commission_on(terms, instrument, value, int(pays_minimum)):
         change_accrued(state, out, Obligation(order.account_id, -amount, trade.currency))
 

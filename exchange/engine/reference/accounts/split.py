@@ -81,7 +81,9 @@ def judge_split(state: State, command: SplitInstrument) -> Verdict:
         return refuse(R.SPLIT_NOT_ALLOWED, "base_asset")
     if listing.phase != Phase.CLOSED and not listing.session.holds & HaltScope.EX_DATE:
         return refuse(R.WRONG_PHASE, listing.instrument.symbol)
-    for price in (listing.instrument.reference_price, listing.last_price):
+    # Clearing may have booked its split already, and does not know an outdated last price.
+    is_booked = state.rules_version >= RULES_12 and command.request_id.startswith(CLEARING_PREFIX)
+    for price in (listing.instrument.reference_price, 0 if is_booked else listing.last_price):
         if price and not 1 <= _price_after(listing, command, price) <= PRICE_MAX:
             return refuse(R.SPLIT_OUT_OF_RANGE, "price")
     for held in state.positions.values():
@@ -89,7 +91,7 @@ def judge_split(state: State, command: SplitInstrument) -> Verdict:
             return refuse(R.SPLIT_OUT_OF_RANGE, "position")
     if state.risk.adv_qty.get(command.instrument_id, 0) * num // den > POSITION_MAX:
         return refuse(R.SPLIT_OUT_OF_RANGE, "adv_qty")
-    for option in listing.options.values():
+    for option in _converted_options(state, listing):
         if not is_ratio(*_ratio_after(option, command), state.rules_version):
             return refuse(R.SPLIT_OUT_OF_RANGE, "options")
     return verdict
@@ -112,7 +114,8 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     former, former_last = listing.instrument.reference_price, listing.last_price
     price, aside = final_price(listing), set_aside(state, listing)
     reference = _price_after(listing, command, former)
-    listing.last_price = _price_after(listing, command, former_last)
+    if former_last:
+        listing.last_price = max(_kept(listing, command, former_last), listing.instrument.tick_size)
     prices = (former, reference, former_last, listing.last_price)
     why = (command.operator, command.reason)
     ratio = (command.num, command.den)
@@ -131,7 +134,7 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     for account_id in owners:
         _split_position(state, out, command, account_id, price)
         state.fences.enclose(instrument_id, account_id)
-    for option in listing.options.values():
+    for option in _converted_options(state, listing):
         option.option_state.split_num, option.option_state.split_den = _ratio_after(option, command)
     expire_supplied(state, out, instrument_id)
     convert_guard(state, out, listing, convert(listing.guard.valuation.price), convert)
@@ -149,6 +152,11 @@ def _hold_options(state: State, out: Emitter, listing: Listing, command: SplitIn
     for number, option in sorted(listing.options.items()):
         if option.is_active:
             write_record(state, out, PutRecord(ANY_VERSION, EX_DATES, str(number), now, *by))
+
+
+def _converted_options(state: State, listing: Listing) -> list[Listing]:
+    """Nobody adjusts a retired option, so its ratio would only grow."""
+    return [x for x in listing.options.values() if x.is_active or state.rules_version < RULES_12]
 
 
 def _ratio_after(option: Listing, command: SplitInstrument) -> tuple[int, int]:

@@ -8,6 +8,7 @@ from exchange.engine.reference.control.inherited_copies import adopt_sub_account
 from exchange.engine.reference.control.instrument_changes import ALL_INSTRUMENTS, note_change
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.raising import follow_fences
+from exchange.engine.reference.orders.unfunded import cancel_unfunded
 from exchange.engine.reference.retirement.retire import start_retiring
 from exchange.engine.reference.risk.limits_in_force import derive_all_limits
 from exchange.engine.reference.risk.price_guard import follow_edition
@@ -57,7 +58,14 @@ def _activate(state: State, out: Emitter, command: ActivateRules) -> None:
         for listing in state.listings.values():
             adopt_held_stops(state, listing)
         follow_fences(state, out)
+        cancel_unfunded(state, out, _bond_traders(state))
     state.perpetuals.touched.update(state.perpetuals.pools())  # some may need a warning
+
+
+def _bond_traders(state: State) -> list[int]:
+    """Their orders may date from before a buy reserved accrued interest (R14.4)."""
+    bonds = [number for number, one in state.listings.items() if one.instrument.bond.coupon_ppm]
+    return [order.account_id for order in state.open_orders.of_instruments(bonds)]
 
 
 def start_under(state: State, command: ActivateRules) -> None:

@@ -79,6 +79,8 @@ def carry_out(
             rule.effect(state, out, command)
     if reason == RejectReason.TRADE_RETIRED:
         return  # the node recalls the trade and sends the same request again
+    if reason == RejectReason.AWAITS_CLEARING and getattr(command, "allow_overdraft", 0):
+        return  # it books a fact, such as a fill elsewhere, so its sender repeats it
     state.remembered_requests.setdefault(
         key, RememberedRequest(origin.fingerprint, target_id, reason, state.now_ns, detail)
     )

@@ -21,7 +21,7 @@ from exchange.model.reject import RejectReason
 from exchange.model.store.shard_transfer import ExportSymbol, MoveFunds
 from exchange.model.versions.rules_version import RULES_12
 
-_SENT_BY_CLEARING = (ApplyExDate, ExerciseOption, MoveFunds, Transfer, UpdateInstrument)
+_SENT_BY_CLEARING = (ApplyExDate, MoveFunds, Transfer, UpdateInstrument)
 """Only staff and services choose the request ids of these."""
 
 
@@ -64,7 +64,7 @@ def _by_movement(state: State, command: Any) -> str:
             is_debit = command.direction == CashDirection.WITHDRAWAL
             return _on_leg(state, command.account_id, command.instrument_id, is_debit=is_debit)
         case ExerciseOption():
-            return _on_leg(state, command.account_id, command.instrument_id, is_debit=True)
+            return _on_exercise(state, command)
         case Transfer():
             for leg in command.legs:
                 is_debit = leg.amount < 0 and not command.allow_overdraft
@@ -108,6 +108,14 @@ def _on_debit(state: State, account_id: int) -> str:
         return event_of(state, min(fences))
     can_borrow = account_id in state.risk.margin_accounts
     return due_interest(state.find_record, state.now_ns) if can_borrow else ""
+
+
+def _on_exercise(state: State, command: ExerciseOption) -> str:
+    """Clearing holds an expiry back for an exercise that it has accepted, but no other event."""
+    if not command.request_id.startswith(CLEARING_PREFIX):
+        return _on_leg(state, command.account_id, command.instrument_id, is_debit=True)
+    others = state.fences.of_account.get(command.account_id, set()) - {command.instrument_id}
+    return event_of(state, min(others)) if others else ""
 
 
 def _on_leg(state: State, account_id: int, instrument_id: int, *, is_debit: bool) -> str:

@@ -69,7 +69,7 @@ from exchange.model.store.namespaces import PARCELS
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, StoredRecord
 from exchange.model.store.shard_transfer import SHARD_OPERATOR, ImportSymbol
 from exchange.model.units import NS_PER_S
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_12
 from exchange.model.wire.records import COMMAND_KIND, COMMANDS
 
 _ACCEPTED = e.EventKind.ACCEPTED.value
@@ -134,7 +134,7 @@ def _import(state: State, out: Emitter, command: ImportSymbol) -> None:
     _take_used_ids(state, parcel)
     for row in parcel.earlier_ids:
         state.names.add_earlier(orders[row.key].order_id, row.value)
-    if command.cancels and listing.phase == Phase.HALTED:
+    if command.cancels and (listing.phase == Phase.HALTED or state.rules_version >= RULES_12):
         cancel_all(state, out, list(orders.values()), CancelReason.CANCEL_ON_TRADING_HALT)
     _catch_up(state, out, listing, head, others)
     if head.holds & command.resumes and may_reopen(listing):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from exchange.model.enums import InstrumentStatus
 from exchange.model.money.fences import has_come
+from exchange.services.clearing.books import fenced
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.calendars import add_days, end_ns
 
@@ -16,7 +17,7 @@ def being_changed(books: Books) -> set[int]:
         effect.arguments[name]
         for effect in books.effects.values()
         for name in ("instrument", "underlying")
-        if effect.arguments.get(name)
+        if effect.arguments.get(name) and not fenced.can_wait(effect)
     }
 
 

@@ -21,7 +21,10 @@ from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, EngineView
 from exchange.services.clearing.books.shard_events import book_id
 
-_MOVES_NO_MONEY = frozenset({"adjust_history", "merge_indices"})
+
+def can_wait(effect: Effect) -> bool:
+    """Whether a refused command holds nothing up: no account waits for the marketdata service."""
+    return bool(effect.error and effect.sequence) and effect.action == "merge_indices"
 
 
 @contextmanager
@@ -42,7 +45,7 @@ def sendable(books: Books) -> list[tuple[str, Effect]]:
     for key, effect in sorted(books.effects.items(), key=lambda item: item[1].number):
         if not effect.error and blocked.isdisjoint(effect.sequence):
             found.append((key, effect))
-        elif effect.action not in _MOVES_NO_MONEY:
+        elif not can_wait(effect):
             blocked.update(effect.sequence)
     return found
 
@@ -106,7 +109,7 @@ def catch_up(books: Books) -> None:
     if not books.engine_views:
         return
     market = books.market
-    queued = {key for effect in books.effects.values() for key in effect.sequence}
+    queued = {key for one in books.effects.values() if not can_wait(one) for key in one.sequence}
     for key, view in list(books.engine_views.items()):
         if view.share in queued:
             continue

@@ -15,7 +15,7 @@ from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_outage import restart
 from tests.exchange.services.clearing.test_overtaken import call_in_the_money
 from tests.exchange.services.clearing.test_recovery import lose_database
-from tests.exchange.services.clearing.test_risk_model import account, owed
+from tests.exchange.services.clearing.test_risk_model import account, exercise, owed
 from tests.service_rig import refusal
 from tests.waiting import eventually
 
@@ -42,6 +42,18 @@ async def waits_for(event, request):
     with pytest.raises(ClientError, match=f"{event} is due") as refused:
         await request
     assert refused.value.reason == "AWAITS_CLEARING"
+
+
+async def refuse_until(desk, action, day):
+    """Let time pass while one kind of clearing's commands is refused."""
+
+    async def is_stuck():
+        status = await desk.call("GetClearingStatus")
+        return status.refused_commands and not status.queued_commands
+
+    with mock.patch.object(Sender, action, side_effect=ValueError("out of range")):
+        await at(desk, day)
+        await eventually(is_stuck)
 
 
 async def test_what_an_expiry_has_taken_cannot_be_spent(desk, monkeypatch):
@@ -161,20 +173,45 @@ async def test_options_wait_for_their_terms_after_a_split_by_hand(desk):
 
 
 async def test_a_refused_delivery_keeps_its_fence_and_the_split_behind_it(desk):
-    async def is_stuck():
-        status = await desk.call("GetClearingStatus")
-        return status.refused_commands and not status.queued_commands
-
     await call_in_the_money(desk)
     await desk.announce("ABC", "split", 20, ratio="1:3")
-    with mock.patch.object(Sender, "transfer", side_effect=ValueError("out of range")):
-        await at(desk, 20)
-        await eventually(is_stuck)
+    await desk.option("LATER", "20", underlying="XYZ", expiry_time=january(26))
+    await desk.trade("alice mm1 1 LATER 3")
+    await refuse_until(desk, "transfer", 20)
+    await waits_for("on ABC", exercise(desk, "alice", "LATER"))
     assert await holds(desk, "bob") == {"USD": 300, "ABC": 200, "C": -1}
     assert await refusal(desk.cash("bob", "-1")) == "AWAITS_CLEARING"
     await desk.do("RetryClearingCommands")
     assert await holds(desk, "bob") == {"USD": 9402, "ABC": 33}
     await desk.cash("bob", "-1")
+
+
+async def test_no_account_waits_for_the_indices_of_a_merger(desk):
+    await desk.shares("bob", "ABC", 100)
+    await desk.announce("ABC", "merger", 10, ratio="4", new_symbol="XYZ")
+    await refuse_until(desk, "merge_indices", 10)
+    await desk.shares("bob", "XYZ", -400)
+    await desk.do("RetryClearingCommands")
+    assert await holds(desk, "bob") == {}
+
+
+async def test_interest_that_the_engine_has_refused_keeps_its_fence(desk):
+    await desk.configure(interest={"USD": {"debit_bp": 900}}, default_cycle="immediate")
+    await account(desk, "bob", "margin", "100000")
+    await desk.trade("bob mm1 2000 ABC 100")
+    await refuse_until(desk, "declare_owed", 10)
+    await desk.call("SetClearingRules", rules_json="{}")  # it waits for a round
+    await waits_for("the daily interest on loans", desk.cash("bob", "-1"))
+    await desk.do("RetryClearingCommands")
+
+
+async def test_a_retired_option_stops_no_later_split(desk):
+    await desk.option("C", "110", expiry_time=january(9, 21))
+    await desk.shares("bob", "ABC", 100)
+    for day in range(10, 15):
+        await desk.announce("ABC", "split", day, ratio="103:100")
+    await desk.go(15)
+    assert (await holds(desk, "bob"))["ABC"] == 115
 
 
 async def test_an_abandoned_option_gets_nothing_for_a_rounded_multiplier(desk):

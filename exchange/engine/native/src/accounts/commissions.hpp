@@ -71,7 +71,8 @@ struct CommissionTerms {
   if (!terms) return;
   const Listing& l = s.at(r.instrument_id);
   Int256 value = min(l.traded_value(r.price, r.qty), Int256(kNotionalMax));
-  bool pays_minimum = !terms->is_per_order || o->cum_qty == r.qty;
+  bool may_be_first_today = o->cum_qty == r.qty || o->entry_ts_ns < s.window.day_start_ns;
+  bool pays_minimum = !terms->is_per_order || may_be_first_today;
   if (Int256 amount = commission_on(*terms, l, value, pays_minimum)) change_accrued(s, out, {o->account_id, -amount, r.currency});
 }
 

@@ -12,6 +12,14 @@
 
 namespace lockstep {
 
+// Nobody adjusts a retired option, so its ratio would only grow.
+inline std::vector<Listing*> converted_options(const State& s, const Listing& l) {
+  std::vector<Listing*> found;
+  for (auto [id, option] : l.options)
+    if (!option->is_retired() || s.rules_version < kRules12) found.push_back(option);
+  return found;
+}
+
 constexpr uint64_t kRatioMax = 10'000, kRatioTermMax = 1'000'000'000;
 
 inline bool is_ratio(uint64_t num, uint64_t den, uint32_t rules_version) {
@@ -44,7 +52,9 @@ inline Verdict judge(State& s, const SplitInstrument& c) {
     return refuse(R::SPLIT_NOT_ALLOWED_, "asset_class");
   if (l.is_pair) return refuse(R::SPLIT_NOT_ALLOWED_, "base_asset");
   if (l.phase != Phase::CLOSED_ && !(l.session.holds & HaltScope::EX_DATE_)) return refuse(R::WRONG_PHASE_, l.symbol);
-  for (int64_t price : {l.instrument.reference_price, l.last_price}) {
+  // Clearing may have booked its split already, and does not know an outdated last price.
+  bool is_booked = s.rules_version >= kRules12 && c.request_id.starts_with(kClearingPrefix);
+  for (int64_t price : {l.instrument.reference_price, is_booked ? 0 : l.last_price}) {
     i128 after = price_after(l, c, price);
     if (price && (after < 1 || after > kPriceMax)) return refuse(R::SPLIT_OUT_OF_RANGE_, "price");
   }
@@ -58,7 +68,7 @@ inline Verdict judge(State& s, const SplitInstrument& c) {
   auto adv = s.adv_qty.find(c.instrument_id);
   if (adv != s.adv_qty.end() && static_cast<i128>(adv->second) * c.num / c.den > most)
     return refuse(R::SPLIT_OUT_OF_RANGE_, "adv_qty");
-  for (auto [id, option] : l.options)
+  for (const Listing* option : converted_options(s, l))
     if (auto [num, den] = ratio_after(*option, c); !is_ratio(num, den, s.rules_version))
       return refuse(R::SPLIT_OUT_OF_RANGE_, "options");
   return v;
@@ -155,7 +165,7 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
   int64_t former = l.instrument.reference_price, former_last = l.last_price, price = final_price(l);
   SetAside aside = set_aside(s, l);
   int64_t reference = static_cast<int64_t>(price_after(l, c, former));
-  l.last_price = static_cast<int64_t>(price_after(l, c, former_last));
+  if (former_last) l.last_price = std::max(kept_price(l, c, former_last), l.instrument.tick_size);
   out.emit(InstrumentSplit{l.id(), c.num, c.den, former, reference, former_last, l.last_price,
                            owners.size(), c.operator_, c.reason});
   if (reference != former) {
@@ -183,7 +193,7 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
     split_position(s, out, c, account_id, price);
     s.enclose(l.id(), account_id);
   }
-  for (auto [id, option] : l.options) {
+  for (Listing* option : converted_options(s, l)) {
     auto [num, den] = ratio_after(*option, c);
     option->option_state.split_num = static_cast<uint32_t>(num);
     option->option_state.split_den = static_cast<uint32_t>(den);

@@ -26,10 +26,19 @@ inline void convert_state(State& s, uint32_t version) {
   s.link_options();
   schedule_sweep(s);
 }
+// Their orders may date from before a buy reserved accrued interest (R14.4).
+inline std::set<uint32_t> bond_traders(State& s) {
+  std::set<uint32_t> found;
+  for (auto& l : s.listings)
+    if (l->instrument.bond.coupon_ppm)
+      for (const Order* o : s.select(0, 0, l->id(), 0)) found.insert(o->account_id);
+  return found;
+}
 inline void effect(State& s, Emitter& out, const ActivateRules& c) {
   uint32_t previous = s.rules_version;
   out.emit(RulesActivated{c.version, previous});
   convert_state(s, c.version);
+  s.stakes.forget();
   follow_edition(s, out);
   if (c.version >= kRules11) derive_all_limits(s);
   if (previous < kRules11 && c.version >= kRules11) adopt_sub_accounts(s, out);
@@ -40,6 +49,7 @@ inline void effect(State& s, Emitter& out, const ActivateRules& c) {
       s.note_lag(*l);
     }
     fence::follow_all(s, out);
+    cancel_unfunded(s, out, bond_traders(s));
   }
   for (const PoolId& pool : s.perpetuals.pools()) s.perpetuals.touched.insert(pool);  // some may need a warning
 }

@@ -119,6 +119,9 @@ void carry_out(State& s, Emitter& out, const Command& c, const Origin& origin, u
   judge_request(s, c, request);
   request.answer(out, origin.kind, operator_);
   if (request.takes_effect()) take_effect(s, out, c);
+  // It books a fact, such as a fill elsewhere, so its sender repeats it.
+  if constexpr (requires { c.allow_overdraft; })
+    if (c.allow_overdraft && request.verdict.reason == R::AWAITS_CLEARING_) return;
   request.remember();
 }
 

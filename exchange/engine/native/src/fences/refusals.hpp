@@ -80,7 +80,14 @@ inline std::string awaited_by(State& s, const MoveMargin& c) {
 inline std::string awaited_by(State& s, const AdjustPosition& c) {
   return on_leg(s, c.account_id, c.instrument_id, c.direction == CashDirection::WITHDRAWAL_);
 }
-inline std::string awaited_by(State& s, const ExerciseOption& c) { return on_leg(s, c.account_id, c.instrument_id, true); }
+// Clearing holds an expiry back for an exercise that it has accepted, but no other event.
+inline std::string awaited_by(State& s, const ExerciseOption& c) {
+  if (!c.request_id.starts_with(kClearingPrefix)) return on_leg(s, c.account_id, c.instrument_id, true);
+  if (auto fences = s.fences.of_account.find(c.account_id); fences != s.fences.of_account.end())
+    for (uint32_t id : fences->second)
+      if (id != c.instrument_id) return event_of(s, id);
+  return "";
+}
 inline std::string awaited_by(State& s, const Transfer& c) {
   for (const TransferLeg& leg : c.legs) {
     std::string event = on_leg(s, leg.account_id, leg.instrument_id, leg.amount.negative() && !c.allow_overdraft);
@@ -105,7 +112,7 @@ template <class Command>
 std::string awaited_by_command(State& s, const Command& c) {
   if (s.rules_version < kRules12) return "";
   // Only staff and services choose the request ids of these.
-  if constexpr (is_one_of<Command, ApplyExDate, ExerciseOption, MoveFunds, Transfer, UpdateInstrument>)
+  if constexpr (is_one_of<Command, ApplyExDate, MoveFunds, Transfer, UpdateInstrument>)
     if (c.request_id.starts_with(kClearingPrefix)) return "";
   return awaited_by(s, c);
 }

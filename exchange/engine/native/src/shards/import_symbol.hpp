@@ -70,7 +70,8 @@ class Import {
     for (const MovedOrder& row : p.orders) take_order(row);
     take_places();
     take_used_ids();
-    if (c.cancels && l.phase == Phase::HALTED_) cancel_all(s, out, std::exchange(orders, {}), CancelReason::CANCEL_ON_TRADING_HALT_);
+    if (c.cancels && (l.phase == Phase::HALTED_ || s.rules_version >= kRules12))
+      cancel_all(s, out, std::exchange(orders, {}), CancelReason::CANCEL_ON_TRADING_HALT_);
     catch_up();
     if (head.holds & c.resumes && may_reopen(l)) reopen(s, out, l, {c.operator_, c.reason});
   }

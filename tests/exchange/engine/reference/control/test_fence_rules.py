@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from exchange.model.command import UpdateInstrument
-from exchange.model.enums import AssetClass, ExerciseStyle, InstrumentStatus, OptionType
-from exchange.model.market.instrument import OptionTerms, mask_of
+from exchange.model.enums import AssetClass, DayCount, ExerciseStyle, InstrumentStatus, OptionType
+from exchange.model.market.instrument import BondTerms, OptionTerms, mask_of
 from exchange.model.money.fences import EXPIRY_DELAY
 from exchange.model.money.risk import AccountLimits, AccountType, CashDirection
 from exchange.model.money.risk_command import AdjustCash, SetAccountLimits
@@ -15,9 +15,10 @@ from exchange.model.money.transfer import Transfer, TransferLeg
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import CLEARING_DUE
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
-from exchange.model.units import CASH_SCALE, NS_PER_S
+from exchange.model.units import CASH_SCALE, DAY_NS, NS_PER_S
+from exchange.model.versions.rules_version import RULES_10, RULES_12, ActivateRules
 from tests.exchange.engine.reference.shards.shard_engines import Shard
-from tests.recorder import ABC, START_NS, sell
+from tests.recorder import ABC, START_NS, buy, sell
 
 DELAY = ANY_VERSION, CLEARING_DUE, EXPIRY_DELAY
 
@@ -82,3 +83,30 @@ def test_a_resting_sale_gives_way_only_to_a_put_in_the_money(strike, left):
     venue.send(sell(1, "s", 30, 1_200))
     venue.wait(2 * NS_PER_S)
     assert venue.book() == ([], [(1_200, left, 1)])
+
+
+def test_a_fenced_booking_can_be_repeated_under_its_request_id():
+    venue = market(1_100)
+    venue.wait(2 * NS_PER_S)
+    legs = TransferLeg(2, 2, 5, 0, ""), TransferLeg(0, 2, -5, 0, "")
+    booking = Transfer(1, legs, "fill", "op", "why")
+    assert venue.send(booking)[0].reason == R.AWAITS_CLEARING
+    venue.send(DeleteRecord(*DELAY, "delete", "op"), booking, booking)
+    assert [one.qty for one in venue.engine.positions(2)] == [5]
+
+
+def test_the_upgrade_cancels_a_bond_buy_that_cannot_pay_its_accrued_interest():
+    venue = Shard()
+    venue.start_under(RULES_10)
+    terms = BondTerms(100, 60_000, 2, DayCount.THIRTY_E_360, START_NS - DAY_NS)
+    maturity_ns = START_NS + 900 * DAY_NS
+    venue.open_market(
+        replace(ABC, asset_class=AssetClass.BOND, bond=terms, expiry_ts_ns=maturity_ns)
+    )
+    for account_id, dollars in ((1, 30), (2, 32)):  # 31/30 of the coupon of ten bonds is 31
+        limits = AccountLimits(account_id, AccountType.CASH)
+        venue.send(SetAccountLimits(limits, venue.request_id(), "op"))
+        adjust(venue, account_id, CashDirection.DEPOSIT, dollars * CASH_SCALE)
+        venue.send(buy(account_id, f"b{account_id}", 10, 1_000))
+    assert "canceled b1 10 UNFUNDED" in venue.told(ActivateRules(RULES_12, "upgrade", "op"))
+    assert venue.book() == ([(1_000, 10, 1)], [])
