@@ -1,0 +1,79 @@
+"""How long an event fences its holders while clearing runs, beside a node in one process.
+
+`python -m tests.bench.fence_bench [HOLDERS]`. Each has shares, and has bought or written a call.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import tempfile
+import time
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from exchange.client.messages import Instrument
+from exchange.model.enums import InstrumentStatus
+from exchange.model.store.namespaces import EX_DATES
+from tests.exchange.services.clearing.rig import Desk
+from tests.service_rig import venue
+
+AT_ONCE = 100
+POLL_S = 0.02
+ACTIONS = {"cash_dividend": {"amount": "1"}, "split": {"ratio": "3:2"}}
+
+
+async def _furnish(desk, holders):
+    await desk.configure(expiry_delay_minutes=0)
+    await desk.option("C", "90")
+    for first in range(0, holders, AT_ONCE):
+        names = [f"h{number}" for number in range(first, first + AT_ONCE)]
+        await asyncio.gather(*(desk.admin.create_account("alice", name) for name in names))
+        legs = [
+            {"symbol": "ABC", "qty": -101 * AT_ONCE},
+            {"asset": "USD", "amount": str(-10_000 * AT_ONCE)},
+        ]
+        for number, name in enumerate(names):
+            whose = {"member": "alice", "account": name}
+            legs += [
+                {"symbol": "ABC", "qty": 101, **whose},
+                {"symbol": "C", "qty": 1 if number % 2 else -1, **whose},
+                {"asset": "USD", "amount": "10000", **whose},
+            ]
+        await desk.admin.transfer(legs, "opening", allow_overdraft=True)
+    await desk.idle()
+
+
+async def _expiry_s(desk):
+    due = datetime.now(UTC) + timedelta(seconds=3)
+    await desk.admin.update_instrument(Instrument(symbol="C", expiry_time=due), ["expiry_time"])
+    while (await desk.admin.get_instrument("C")).status != InstrumentStatus.RETIRED:  # noqa: ASYNC110
+        await asyncio.sleep(POLL_S)
+    return time.time() - due.timestamp()
+
+
+async def _action_s(desk, kind):
+    await desk.idle()
+    began = time.monotonic()
+    action = {"symbol": "ABC", "kind": kind, "ex_date": "today", **ACTIONS[kind]}
+    await desk.call("AnnounceCorporateAction", action=action)
+    while await desk.admin.list_records(EX_DATES):  # noqa: ASYNC110
+        await asyncio.sleep(POLL_S)
+    return time.monotonic() - began
+
+
+async def _run(holders, where):
+    async with venue(where, "clearing") as rig:
+        desk = Desk(where, rig.admin, rig.client)
+        await _furnish(desk, holders)
+        seconds = {"expiry": await _expiry_s(desk)}
+        for kind in ACTIONS:
+            seconds[kind] = await _action_s(desk, kind)
+        await desk.reconcile()
+    return seconds
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as folder:
+        count = int(sys.argv[1]) if sys.argv[1:] else 10_000
+        sys.stdout.write(f"{asyncio.run(_run(count, Path(folder)))}\n")
