@@ -12,7 +12,7 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.store.namespaces import CREDENTIAL_CHANGES
 from exchange.rpc.access.credential_rule import Change, change_key, is_in_force, last_change
 from exchange.rpc.access.identities import Identities, User
-from exchange.rpc.access.permissions import OPERATOR, TRADER
+from exchange.rpc.access.permissions import OPERATOR, TRADER, canonical_role
 from exchange.rpc.call import Call
 from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
@@ -24,11 +24,12 @@ def credential_owner(identities: Identities, request: Any) -> tuple[str, User]:
     """The user name, if any, and the rights that a request of AccessService gives access to."""
     if isinstance(request, pb.CreateUserRequest):
         new = request.user
-        return new.name, User("", new.role, new.member, new.account)
+        return new.name, User("", canonical_role(new.role), new.member, new.account)
     if isinstance(request, pb.UpdateUserRequest):
         user = identities.user(request.name) or _NOBODY
         if request.role:
-            user = User("", request.role, request.member or user.member, request.account)
+            role = canonical_role(request.role)
+            user = User("", role, request.member or user.member, request.account)
         return request.name, user
     named = identities.credential(request.key) if hasattr(request, "key") else request
     if name := getattr(named, "user", ""):

@@ -92,6 +92,11 @@ GRANTS: dict[Permission, tuple[str, set[str]]] = {
 """For each permission but PUBLIC: the scope that an API key needs, and the roles that have it."""
 
 
+def canonical_role(text: str) -> str:
+    """A role as it is stored, from any spelling that a request may use."""
+    return text.strip().lower().replace(" ", "-").replace("_", "-")
+
+
 def role_of(principal: Principal) -> str:
     """The caller's role; "" if unauthenticated. A member without a user counts as a trader."""
     return principal.role or (principal.operator and OPERATOR) or (principal.member and TRADER)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import secrets
 import time
 from collections import Counter
@@ -24,6 +23,7 @@ from exchange.rpc.access.permissions import (
     STAFF_ROLES,
     Permission,
     allows,
+    canonical_role,
     denied,
     role_of,
 )
@@ -194,7 +194,7 @@ class UserServicer:
         return user
 
     def _validated(self, user: User, principal: Principal, default_member: str) -> User:
-        role = re.sub(r"[ _]", "-", user.role.strip().lower())
+        role = canonical_role(user.role)
         if role not in (roles := (*STAFF_ROLES, *MEMBER_ROLES)):
             raise invalid("role", f"{user.role!r} is not one of {', '.join(roles)}")
         if role in STAFF_ROLES and user.member:

@@ -82,6 +82,8 @@ async def test_an_admin_appoints_no_approver_alone_under_any_policy(v):
     for call in (
         v.one.create_user("puppet", "risk"),
         v.one.update_user("reader", role="admin"),
+        v.one.create_user("shouter", " ADMIN"),
+        v.one.update_user("reader", role="market_operator"),
         v.one.create_api_key(user="two"),
         v.one.create_api_key(operator="puppet"),
         v.one.invite_user("two"),
