@@ -115,11 +115,13 @@ async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) ->
         return await payouts.books.change(one, state=REVIEW, is_approved=False, **step)
     if custodian:
         try:
-            answer = await custodian.withdrawal("cancel", one)
+            # `cancel` also fails an id that the custodian has forgotten, or that staff paid.
+            answer = await custodian.withdrawal("status" if is_reverted else "cancel", one)
         except CustodyUnavailable as error:
             raise refused(f"{one.id} may have been paid, so it is not refunded: {error}") from error
         if answer.status != FAILED:
-            raise (await payouts.apply(answer)).conflict(f"{one.custodian} did not cancel it")
+            why = f"reports it as {answer.status}" if is_reverted else "did not cancel it"
+            raise (await payouts.apply(answer)).conflict(f"{one.custodian} {why}")
     if is_reverted:
         return await payouts.books.change(one, state=FAILED, undone_as=COMPLETED, note=note, **step)
     return await payouts.apply(Outcome(one.id, "failed", reason=note), **step)

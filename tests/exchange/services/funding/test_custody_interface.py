@@ -178,6 +178,8 @@ async def test_a_completed_payout_is_refunded_once_its_custodian_confirms_a_fail
         await d.report(incoming("a", "10"))
         await d.reaches(key := await d.withdraw("2"), "completed")
         assert await refusal(d.settle(key, "failed")) == "CONFLICT"
+        del d.wallet.states[key]  # paid, but the custodian has lost its record
+        assert await refusal(d.settle(key, "failed")) == "CONFLICT"
         d.wallet.states[key] = "failed"  # reorganised away, and then reverted
         await d.settle(key, "failed")
         assert await d.booked() == "10"
