@@ -465,15 +465,19 @@ class Reconciler:
         # A surplus can be a deposit that is not reported yet, and that hides the shortfall.
         is_covered = row.result in {MATCHED, EXPLAINED} or (row.result == SURPLUS and run.by_staff)
         is_stopped = self._solvency.is_stopped(row.asset)
+        # A released shortfall still counts in a deficit, which has a release of its own.
+        is_released = old and old.is_accepted and not self._solvency.is_on
         if row.result == SHORTFALL:
             amount, is_accepted = -cash_amount(row.unexplained, "unexplained"), False
             if old and amount <= (left := old.unbooked(losses)):
                 is_doubtful = row.in_flight or run.needs_approval  # it may only look smaller
                 amount, is_accepted = left if is_doubtful else amount, old.is_accepted
             new = Shortfall(amount, date, is_accepted, losses=losses)
-        elif old and is_covered and run.needs_approval and is_stopped and not old.is_accepted:
+        elif old and is_covered and run.needs_approval and is_stopped and not is_released:
             stated = f"a statement of {row.held} against books of {row.books} ({row.result})"
-            new = msgspec.structs.replace(old, covered_by=stated, is_insolvent=equity < 0)
+            new = msgspec.structs.replace(
+                old, is_accepted=False, covered_by=stated, is_insolvent=equity < 0
+            )
         elif old and is_covered and equity < 0 and not old.is_accepted:
             new = Shortfall(0, old.date, is_insolvent=True)
         elif old and is_covered:

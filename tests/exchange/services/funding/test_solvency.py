@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from exchange.client import ClientError
+from exchange.model.store.namespaces import SHORTFALLS
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import funded, incoming
 from tests.exchange.services.funding.test_equity_guards import move, unapproved
@@ -83,3 +86,15 @@ async def test_payouts_wait_for_capital_and_for_clearing(tmp_path, monkeypatch):
         monkeypatch.undo()
         await d.review(key, "claim")
         await eventually(lambda: not alarms(d))
+
+
+async def test_one_statement_ends_no_deficit_whose_shortfall_edition_0_4_released(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.report(incoming("a", "10"))
+        await stated(d, "6")
+        ctx, key = d.v.context("funding"), "BTC/vault/statement"
+        released = json.loads(ctx.records.get(SHORTFALLS, key).value) | {"is_accepted": True}
+        await ctx.put_record(SHORTFALLS, key, json.dumps(released).encode())
+        await d.admin.require_approval(["cash"])
+        assert "until a second person" in (await stated(d, "10")).stop
+        assert "a statement of 10" in await exctl(d.v, "funding", "stops")
