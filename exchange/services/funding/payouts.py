@@ -83,11 +83,14 @@ class Payouts:
         """At the start, deal with the withdrawals that a restore has left in doubt."""
         await self._doubt_lost_claims()
         is_open = PAYMENTS.c.state.in_([PENDING, REVIEW, APPROVED, SENDING])
-        for one in await self.books.where(is_open, kind=WITHDRAWAL):
-            if not one.address:
-                failed = replace(one, state=FAILED, note=ADDRESS_LOST, is_unnoticed=True)
-                changed = replace(one, state=UNKNOWN) if one.state == SENDING else failed
-                await self._store.write(partial(save, payment=changed))
+        lost = [x for x in await self.books.where(is_open, kind=WITHDRAWAL) if not x.address]
+        is_new_start = bool(lost) and await self.start_holds.is_new_start()
+        for one in lost:
+            if one.state == SENDING or is_new_start or self.start_holds.holds(one):
+                changed = replace(one, state=UNKNOWN)
+            else:
+                changed = replace(one, state=FAILED, note=ADDRESS_LOST, is_unnoticed=True)
+            await self._store.write(partial(save, payment=changed))
 
     async def _doubt_lost_claims(self) -> None:
         """A fork loses claims. Release 0.3.0 logged only that there was one, under HANDOVER."""

@@ -41,10 +41,7 @@ class StartHolds:
         ctx = self._ctx
         self._with_balance = {f"{x}/{configured_name(name)}" for x, name in unconfirmed.former}
         waiting = await self._books.where(PAYMENTS.c.state.in_(NOT_HANDED_OVER), kind=WITHDRAWAL)
-        is_checked = ctx.config.confirm_start and self._books.in_use.is_set()
-        if is_checked and node_watch.logged_nodes(ctx).isdisjoint(
-            await node_watch.running_nodes(ctx)
-        ):
+        if await self.is_new_start():
             records, paused = ctx.records, self._pause.waiting()  # staff reconcile those anyway
             terms = [
                 records.decoded_or(ASSETS, key, Terms, None) for key, _ in records.items(ASSETS)
@@ -54,6 +51,13 @@ class StartHolds:
                 _key(x) for x in places if x.custodian != SANDBOX and x.asset not in paused
             }
         self._doubted = {one.id: _key(one) for one in waiting if self.holds(one)}
+
+    async def is_new_start(self) -> bool:
+        """Whether the whole venue has started since the nodes were logged, and that is checked."""
+        ctx = self._ctx
+        if not (ctx.config.confirm_start and self._books.in_use.is_set()):
+            return False
+        return node_watch.logged_nodes(ctx).isdisjoint(await node_watch.running_nodes(ctx))
 
     def holds(self, payment: Payment) -> bool:
         """Whether a withdrawal must not be handed over."""

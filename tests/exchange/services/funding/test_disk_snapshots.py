@@ -135,6 +135,18 @@ async def test_staff_confirm_the_banks_payments_after_a_start_of_the_whole_venue
         await d.review(late, "claim")
 
 
+async def test_a_lost_address_refunds_nothing_after_a_start_of_the_whole_venue(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.wire("100")
+        await d.review(key := await d.withdraw("60", asset="USD"), "approve")
+        await d.v.stop("funding")
+        shutil.rmtree(d.v.context("funding").data_dir)  # its snapshot is older than the log's
+        await reboot(d, confirm_start=True)
+        assert await d.booked("USD") == "40"
+        await d.settle(key, "failed")
+        assert await d.booked("USD") == "100"
+
+
 @pytest.mark.parametrize("was_paid", [False, True])
 async def test_the_custodian_is_asked_about_each_open_payout(tmp_path, was_paid):
     async with funded(tmp_path, "clearing") as d:
