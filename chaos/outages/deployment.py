@@ -13,6 +13,7 @@ from chaos.outages.venue import Failure, ServiceProcess, Venue
 from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient
 from exchange.client.calls.service import Api
+from exchange.model.store.namespaces import CLEARING_PROGRESS
 from exchange.model.venue.editions import NEWEST_EDITION, edition_under
 from exchange.rpc.catalogue import request_for, rpc_of
 
@@ -85,7 +86,7 @@ class Deployment:
     async def tick(self) -> None:
         """Log an entry on every shard, so that engines and services see the time."""
         for shard in self.shards:
-            await shard.put_record("outages", "tick", b"")
+            await shard.put_record(CLEARING_PROGRESS, "tick", b"")  # a key that nothing reads
 
     async def settle(self) -> None:
         """Wait until the services that run have nothing left to do."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from exchange.model.command import UpdateInstrument
+from exchange.model.market.fences import CLEARING_PREFIX, EXPIRY_DELAY, INTEREST_DUE
 from exchange.model.market.instrument import mask_of
 from exchange.model.money import risk_command as rc
 from exchange.model.money.commissions import ACCRUED
-from exchange.model.money.fences import CLEARING_PREFIX, EXPIRY_DELAY, INTEREST_DUE
 from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.money.transfer import Obligation, SetObligations, Transfer, TransferLeg
 from exchange.model.store.namespaces import CLEARING_DUE, COMMISSIONS

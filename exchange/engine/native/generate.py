@@ -21,12 +21,11 @@ from exchange.model import enums, reject
 from exchange.model.command import CommandKind
 from exchange.model.event import EventKind
 from exchange.model.layout import FIXED_CODES, STRING_MAX, Layout
-from exchange.model.market import matching_rules, runaway
+from exchange.model.market import fences, matching_rules, runaway
 from exchange.model.market.trading_rules import BAND_PERCENT_MAX
 from exchange.model.money import (
     clearing_holds,
     commissions,
-    fences,
     margin,
     perpetual,
     risk,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from exchange.model.money.fences import FENCE_ALARM_NS, due_event, due_interest
+from exchange.model.market.fences import FENCE_ALARM_NS, due_event, due_interest
 from exchange.model.venue.findings import some_of
 from exchange.model.versions.rules_version import RULES_12
 from exchange.node.market.core import MarketCore

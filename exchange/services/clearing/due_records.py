@@ -7,9 +7,9 @@ from math import ceil
 from typing import NamedTuple
 
 from exchange.model.enums import InstrumentStatus
+from exchange.model.market.fences import EXPIRY_DELAY, INTEREST_DUE, NEVER
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.commissions import RATE_SCALE, CommissionTerms
-from exchange.model.money.fences import EXPIRY_DELAY, INTEREST_DUE, NEVER
 from exchange.model.money.risk import FIXED_FEE_DECIMALS
 from exchange.model.store.namespaces import CLEARING_DUE, COMMISSIONS
 from exchange.model.versions.rules_version import RULES_12

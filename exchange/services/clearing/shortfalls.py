@@ -7,7 +7,7 @@ from typing import Any
 
 from exchange.api.v1.risk_service_pb2 import Balance
 from exchange.client import NotFoundError, RefusedError, new_id
-from exchange.model.money.fences import CLEARING_PREFIX
+from exchange.model.market.fences import CLEARING_PREFIX
 from exchange.model.money.risk import AccountType
 from exchange.rpc.translate.money import cash_amount
 from exchange.services.clearing import fields

@@ -51,7 +51,7 @@ from exchange.model.market.corporate_action import (
     SplitInstrument,
     is_ratio,
 )
-from exchange.model.money.fences import CLEARING_PREFIX, EXPIRY_DELAY
+from exchange.model.market.fences import CLEARING_PREFIX, EXPIRY_DELAY
 from exchange.model.money.margin import MARGIN_AMOUNT_MAX, MarginTermsChanged
 from exchange.model.money.risk import POSITION_MAX, RiskReference
 from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted, RiskReferenceChanged

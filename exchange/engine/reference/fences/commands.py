@@ -11,7 +11,7 @@ from exchange.engine.reference.state import State
 from exchange.model.command import CreateInstrument, Resume, UpdateInstrument
 from exchange.model.enums import HaltScope
 from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption, SplitInstrument
-from exchange.model.money.fences import CLEARING_PREFIX, due_interest, fence_detail
+from exchange.model.market.fences import CLEARING_PREFIX, due_interest, fence_detail
 from exchange.model.money.margin import SetMarks
 from exchange.model.money.perpetual import MoveMargin
 from exchange.model.money.risk import CashDirection

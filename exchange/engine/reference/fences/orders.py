@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from exchange.engine.reference.state import Listing, State
-from exchange.model.money.fences import due_event
+from exchange.model.market.fences import due_event
 
 
 def event_of(state: State, instrument_id: int) -> str:

@@ -10,8 +10,8 @@ from exchange.engine.reference.risk.offsets import weight_of
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.risk.valuation import held_qty
 from exchange.engine.reference.state import Listing, State
+from exchange.model.market.fences import EXPIRY_DELAY, due_event, due_times
 from exchange.model.money.clearing_holds import number_in
-from exchange.model.money.fences import EXPIRY_DELAY, due_event, due_times
 from exchange.model.money.risk import POSITION_MAX, AccountType
 from exchange.model.versions.rules_version import RULES_12
 

@@ -60,7 +60,7 @@ from exchange.engine.reference.risk.valuation import (
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import AssetClass, OrderFlag, OrdType, Phase, Side
-from exchange.model.money.fences import fence_detail
+from exchange.model.market.fences import fence_detail
 from exchange.model.money.risk import BASIS_POINTS, AccountFlag, AccountLimits, AccountType
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
@@ -83,7 +83,6 @@ class Ask(NamedTuple):
 
     `order_qty` is the whole order's; `change` is zero or negative where it asks for less. `price`
     is what the order is reserved at. `flags` are those of a new or replaced order, else 0.
-    `is_request` is false where the engine extends an order that it has accepted.
     """
 
     member_id: int
@@ -94,7 +93,6 @@ class Ask(NamedTuple):
     price: int
     is_stop_loss: bool = False
     flags: int = 0
-    is_request: bool = True
 
     def adds_nothing(self, state: State) -> bool:
         """Whether it adds nothing. Where slippage counts, a lower limit of a sale adds risk."""
@@ -154,13 +152,16 @@ def is_outside_collar(state: State, listing: Listing, order: NewOrder, terms: Or
     return breaks_collar(state, limits, order, price, terms.stop_price)
 
 
-def refuse_exposure(state: State, ask: Ask) -> int:
-    """R8.9 to R8.13: the reason why an ask is refused, or 0."""
+def refuse_exposure(state: State, ask: Ask, *, is_request: bool = True) -> int:
+    """R8.9 to R8.13: the reason why an ask is refused, or 0.
+
+    `is_request` is false where the engine extends an order that it has accepted.
+    """
     limits = state.risk.account_limits.get(ask.account_id)
     if limits is None or ask.adds_nothing(state):
         return 0
     reason = (
-        _refuse_fenced(state, limits, ask)
+        (_refuse_fenced(state, limits, ask) if is_request else 0)
         or _refuse_commission(state, limits, ask)
         or _refuse_owner(state, limits, ask)
         or _refuse_exposure(state, limits, ask)
@@ -172,7 +173,7 @@ def refuse_exposure(state: State, ask: Ask) -> int:
 
 def _refuse_fenced(state: State, limits: AccountLimits, ask: Ask) -> int:
     """R20.3. Perpetuals have their own wallets, which no event touches."""
-    if ask.account_id not in state.fences.of_account or ask.listing.perpetual or not ask.is_request:
+    if ask.account_id not in state.fences.of_account or ask.listing.perpetual:
         return 0
     spends_cash = limits.account_type == _CASH and ask.change.side == _BUY
     reduces = not (spends_cash or _exceeds_position(state, ask))
@@ -360,9 +361,8 @@ def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], pr
     stop_price = order.terms.stop_price if isinstance(order, Order) else 0
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, stop_price)
     ask = Ask(order.member_id, order.account_id, listing, qty, change, price, is_stop_loss)
-    ask = ask._replace(is_request=False)
     detail = state.perpetuals.refusal
-    reason = refuse_exposure(state, ask)
+    reason = refuse_exposure(state, ask, is_request=False)
     state.perpetuals.refusal = detail  # no rejection reports this one
     return reason
 

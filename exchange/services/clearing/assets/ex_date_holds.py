@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from exchange.model.enums import InstrumentStatus
-from exchange.model.money.fences import has_come
+from exchange.model.market.fences import has_come
+from exchange.model.units import NS_PER_S
 from exchange.services.clearing.books import fenced
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.calendars import add_days, end_ns
 
 _LATEST_NS = 2**63 - 1
+_SKEW_NS = 10 * NS_PER_S
+"""A hold that begins at once is dated back, in case its shard's clock is behind."""
 
 
 def being_changed(books: Books) -> set[int]:
@@ -66,6 +69,8 @@ def follow(books: Books) -> None:
         instrument = books.market.instruments[key := action.instrument]
         if books.has_rules_11(instrument) and instrument.status == InstrumentStatus.ACTIVE:
             due_ns = end_ns(add_days(action.ex_date, -1), books.rules.zone) - books.head.ahead_ns
+            if books.has_fences(instrument):
+                due_ns = _not_long_ago(books, key, due_ns)
             wanted[key] = min(max(due_ns, 1), wanted.get(key, _LATEST_NS))
     busy = being_changed(books) if books.ex_date_holds else set()
     busy.update(books.engine_views)
@@ -73,6 +78,14 @@ def follow(books: Books) -> None:
         is_changed = wanted.get(key) != books.ex_date_holds.get(key)
         if is_changed and not (key in busy and is_due(books, key)):
             _send(books, key, wanted.get(key, 0))
+
+
+def _not_long_ago(books: Books, key: int, due_ns: int) -> int:
+    """A hold for today that dated from midnight would raise an alarm, and end in an auction."""
+    now_ns = books.now_ns - books.head.ahead_ns
+    if due_ns <= now_ns and is_due(books, key):
+        return books.ex_date_holds[key]
+    return max(due_ns, now_ns - _SKEW_NS)
 
 
 def is_due(books: Books, key: int) -> bool:

@@ -15,8 +15,8 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from exchange.model.market.fences import CLEARING_PREFIX
 from exchange.model.market.instrument import Instrument
-from exchange.model.money.fences import CLEARING_PREFIX
 from exchange.model.money.perpetual import PaymentCause
 from exchange.model.money.transfer import LEGS_MAX
 from exchange.model.versions.rules_version import RULES_10, RULES_11, RULES_12

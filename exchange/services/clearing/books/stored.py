@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cache
 from typing import Any, TypeVar
 
 import msgspec
@@ -16,11 +17,21 @@ V = TypeVar("V")
 
 PAGE_ROWS = 2000
 _SEPARATOR = "\x1e"  # JSON cannot contain it
+_OF_KIND = sa.select(STATE.c.key, STATE.c.body).where(STATE.c.kind == sa.bindparam("kind"))
 
 
 def json_text(value: object) -> str:
     """Compact JSON."""
     return msgspec.json.encode(value).decode()
+
+
+@cache
+def _page_query(size: int, *, is_first: bool) -> sa.Select[Any]:
+    """The count, last key and joined text of a page. Building it takes longer than running it."""
+    rows = _OF_KIND if is_first else _OF_KIND.where(STATE.c.key > sa.bindparam("after"))
+    page = rows.order_by(STATE.c.key).limit(size).subquery().c
+    joined = sa.func.group_concat(page.key.concat(_SEPARATOR).concat(page.body), _SEPARATOR)
+    return sa.select(sa.func.count(), sa.func.max(page.key), joined)
 
 
 def _rows(db: sa.Connection, kind: str) -> Iterator[tuple[str, str]]:
@@ -29,23 +40,17 @@ def _rows(db: sa.Connection, kind: str) -> Iterator[tuple[str, str]]:
     SQLite joins each page into one row. Its driver releases the GIL for every row, and then waits
     for it while other services of the process are busy.
     """
-    rows = sa.select(STATE.c.key, STATE.c.body).where(STATE.c.kind == kind)
     if db.dialect.name != "sqlite":
-        yield from ((key, body) for key, body in db.execute(rows))
+        yield from ((key, body) for key, body in db.execute(_OF_KIND, {"kind": kind}))
         return
-    rest, count = rows, PAGE_ROWS
+    query, last, count = _page_query(PAGE_ROWS, is_first=True), "", PAGE_ROWS
     while count == PAGE_ROWS:
-        page = rest.order_by(STATE.c.key).limit(PAGE_ROWS).subquery().c
-        joined = sa.func.group_concat(page.key.concat(_SEPARATOR).concat(page.body), _SEPARATOR)
-        count, last, text = db.execute(
-            sa.select(sa.func.count(), sa.func.max(page.key), joined)
-        ).one()
+        count, last, text = db.execute(query, {"kind": kind, "after": last}).one()
         cells = text.split(_SEPARATOR) if text else []
         if len(cells) != 2 * count:
             raise msgspec.DecodeError("a key or body is not JSON")
         yield from zip(cells[::2], cells[1::2], strict=True)
-        if count:
-            rest = rows.where(STATE.c.key > last)
+        query = _page_query(PAGE_ROWS, is_first=False)
 
 
 class Stored(dict[K, V]):

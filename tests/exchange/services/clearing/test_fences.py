@@ -10,6 +10,7 @@ import pytest
 from exchange.client import ClientError
 from exchange.client.messages import Instrument, Mark
 from exchange.model.reject import RejectReason as R
+from exchange.model.store.namespaces import EX_DATES
 from exchange.services.clearing.sender import Sender
 from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_outage import restart
@@ -193,6 +194,16 @@ async def test_no_account_waits_for_the_indices_of_a_merger(desk):
     await desk.shares("bob", "XYZ", -400)
     await desk.do("RetryClearingCommands")
     assert await holds(desk, "bob") == {}
+
+
+async def test_the_hold_for_an_action_of_today_does_not_date_from_midnight(desk):
+    action = {"symbol": "ABC", "kind": "split", "ex_date": "today", "ratio": "2:1"}
+    with mock.patch.object(Sender, "split", side_effect=ValueError("out of range")):
+        await desk.call("AnnounceCorporateAction", action=action)
+        await refuse_until(desk, "split", 9)
+    (hold,) = await desk.admin.list_records(EX_DATES)
+    await desk.do("RetryClearingCommands")
+    assert int(hold.value) > (january(9).timestamp() - 60) * 10**9
 
 
 async def test_interest_that_the_engine_has_refused_keeps_its_fence(desk):

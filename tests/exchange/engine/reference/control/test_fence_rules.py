@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from exchange.model.command import UpdateInstrument
 from exchange.model.enums import AssetClass, DayCount, ExerciseStyle, InstrumentStatus, OptionType
+from exchange.model.market.fences import EXPIRY_DELAY
 from exchange.model.market.instrument import BondTerms, OptionTerms, mask_of
-from exchange.model.money.fences import EXPIRY_DELAY
 from exchange.model.money.risk import AccountLimits, AccountType, CashDirection
 from exchange.model.money.risk_command import AdjustCash, SetAccountLimits
 from exchange.model.money.transfer import Transfer, TransferLeg
