@@ -64,11 +64,18 @@ def _total(statements: list[_Statement]) -> StatedBalance:
                 f"account {first.account} closes {first.date} at {first.closing}, but opens "
                 f"{second.date} at {second.opening}; a statement is missing or repeated"
             )
+    days = {one.account: one.date for one in statements}
+    early, late = min(days, key=days.__getitem__), max(days, key=days.__getitem__)
+    if early != late:
+        raise ValueError(
+            f"accounts {early} and {late} close on different days, {days[early]} and "
+            f"{days[late]}; export all accounts up to the same day"
+        )
     closing = {one.account: one.closing for one in statements}
     return StatedBalance(
         asset=statements[0].currency,
         balance=f"{sum(closing.values()):f}",
-        date=max(one.date for one in statements),
+        date=days[late],
         itemized=True,
         transactions=[line for one in statements for line in one.transactions],
     )

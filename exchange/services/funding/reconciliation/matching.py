@@ -73,12 +73,12 @@ def match(
             unnamed.append(one)
             continue
         flight = Flight(payment.id, payment.amount if payment.kind == DEPOSIT else -payment.net)
-        is_unclaimed = payment.kind == WITHDRAWAL and payment.state in {REVIEW, APPROVED}
-        if is_unclaimed:
-            found.unclaimed.append(payment)
         if one.amount != flight.amount:
             unnamed.append(one)  # such as the bank's charge for it
             continue
+        is_unclaimed = payment.kind == WITHDRAWAL and payment.state in {REVIEW, APPROVED}
+        if is_unclaimed:
+            found.unclaimed.append(payment)
         if payment.id in seen:
             found.unmatched.append((one, f"{payment.id} is listed twice"))
         elif flight in waiting or is_unclaimed:

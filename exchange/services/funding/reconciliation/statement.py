@@ -32,7 +32,8 @@ def read_statement(path: str, date_order: str | None = None, **reading: Any) -> 
     days = [row.cells["date"] for row in table.rows if "date" in row.cells]
     order, stated = dates.date_order(days, date_order or ""), []
     for row in table.rows:
-        stated.append(one := StatedBalance(row=row.number, **row.cells))
+        cells: dict[str, Any] = row.cells
+        stated.append(one := StatedBalance(row=row.number, **cells))
         if days and not one.date:
             table.errors.append(f"row {row.number}, column date: is empty")
         try:

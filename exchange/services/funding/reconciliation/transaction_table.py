@@ -65,6 +65,8 @@ def read_transactions(
         except ClientFault as error:
             table.errors.append(f"row {row.number}, column {error.message}")
         accounts[row.cells["asset"].upper(), row.cells.get("custodian", "").lower()].append(row)
+    for rows in accounts.values():
+        table.errors.extend(_mixed_debits(rows))
     if balance and len(accounts) > 1:
         table.errors.append("has several assets or custodians; use a column instead of --balance")
     refuse(path, table.errors)
@@ -90,6 +92,17 @@ def _amount(row: Row) -> Decimal:
     if sum(map(bool, (amount, debit, credit))) > 1:
         raise invalid("amount", "fill only one of amount, debit and credit")
     return debit.copy_abs().copy_negate() if debit else amount or credit
+
+
+def _mixed_debits(rows: list[Row]) -> list[str]:
+    """With both signs, some debits are reversals, and nothing says which."""
+    signs = [(row.number, x < 0) for row in rows if (x := Decimal(row.cells.get("debit", 0)))]
+    return [
+        f"row {number}, column debit: its sign differs from that in row {signs[0][0]}; "
+        "enter a reversal as a credit"
+        for number, sign in signs
+        if sign != signs[0][1]
+    ][:1]
 
 
 def _transaction(row: Row) -> StatedTransaction:

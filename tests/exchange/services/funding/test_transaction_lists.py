@@ -60,6 +60,12 @@ def test_each_payment_or_entry_explains_one_transaction(lines, difference, expec
     assert (verdict.result, verdict.unexplained, len(found.unmatched)) == expected
 
 
+def test_only_its_own_amount_shows_an_unclaimed_withdrawal_as_paid():
+    line = wire(1, 100, "approved")
+    assert match([line], [], []).unclaimed == [line.payment]
+    assert not match([line._replace(amount=1)], [], []).unclaimed
+
+
 def read(tmp_path, text, **options):
     (file := tmp_path / "statement").write_text(text)
     (one,) = read_file(str(file), transactions=True, **options)
@@ -129,6 +135,8 @@ def test_camt_053_splits_batches_and_adds_up_accounts(tmp_path):
 
 BAD_FILES = {
     "row 3, column balance": HEAD + ROWS[0] * 2,
+    "row 3, column debit": HEAD + "29.01.2027;EUR;5;;;\n29.01.2027;EUR;-5;;7;",
+    "different days": camt(statement(1, 1), statement(2, 2, day="2027-01-28", account="2")),
     "only one of": HEAD + "29.01.2027;EUR;1;2;3;",
     "has no balance of EUR": HEAD + "29.01.2027;EUR;1;;;",
     "could close at 4 or 5": HEAD + "29.01.2027;EUR;1;;4;\n29.01.2027;EUR;;1;5;",
