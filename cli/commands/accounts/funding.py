@@ -228,8 +228,11 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
     Examples:
       exctl funding release broker/ann
       exctl funding release BTC
+      exctl funding release USD:start
     """
     if not (found := target and app.rows("ListPayoutStops", target=target)):
+        if held := app.rows("ListPayoutStops", target=f"{target}:start"):
+            raise click.UsageError(f"{held[0].reason}; to confirm them, release {held[0].target}")
         raise click.UsageError(
             f"{target!r} is not stopped; give an ASSET or MEMBER/ACCOUNT from `exctl funding stops`"
         )
@@ -238,7 +241,12 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
         "ReleasePayouts", target=target, version=version, up_to=up_to, request_id=request_id
     )
     app.output.rows("released", done.released, _columns("target", "reason"))
-    app.output.note(f"released: the payouts of {target} are no longer stopped")
+    name = target.removesuffix(":start")
+    other = f"{name}:start" if name == target else name
+    if left := app.rows("ListPayoutStops", target=other):
+        app.output.note(f"released, but {other} is still stopped: {left[0].reason}")
+    else:
+        app.output.note(f"released: the payouts of {name} are no longer stopped")
 
 
 @funding.command("erase", cls=Verb)

@@ -29,6 +29,7 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.reversals import reverse
 from exchange.services.funding.schema import PAYMENTS
+from exchange.services.funding.start_holds import UNANSWERED
 from exchange.services.funding.stops import is_short
 from exchange.services.funding.terms import line, terms_of
 
@@ -84,7 +85,7 @@ def checked_outcome(request: pb.SettlePaymentRequest) -> tuple[str, str, str]:
 
 
 async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) -> Payment:
-    """Record an outcome. An automatic custodian must confirm that it will not pay."""
+    """Record an outcome. An automatic custodian must confirm a failure."""
     outcome, reference, note = checked_outcome(request)
     one, step = await payouts.books.get(request.id), _step(request.request_id, outcome, by)
     if one.last_request == step["last_request"]:
@@ -110,7 +111,9 @@ async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) ->
     if outcome == COMPLETED:
         return await payouts.apply(Outcome(one.id, "completed", reference), **step)
     if outcome == UNSENT:
-        if custodian or not one.address:
+        if (one.state, one.note) == (UNKNOWN, UNANSWERED):
+            step["note"] = ""
+        elif custodian or not one.address:
             raise one.conflict("it cannot go back to review; settle it as failed")
         return await payouts.books.change(one, state=REVIEW, is_approved=False, **step)
     if custodian:

@@ -47,7 +47,7 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
 from exchange.services.funding.solvency import Solvency
-from exchange.services.funding.start_holds import StartHolds
+from exchange.services.funding.start_holds import UNANSWERED, StartHolds
 from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
@@ -76,8 +76,8 @@ class Payouts:
         self._ctx, self._store = books.ctx, books.store
         self.pause, self.own_money = ForkPause(books, self._doubt_lost_claims), OwnMoney(books)
         self.unconfirmed = Unconfirmed(books.ctx)
-        self.solvency = Solvency(books)
-        self.start_holds = StartHolds(books, self.pause)
+        self.start_holds = StartHolds(books, self.pause, self.unconfirmed)
+        self.solvency = Solvency(books, self.start_holds.holds_asset)
 
     async def recover(self) -> None:
         """At the start, deal with the withdrawals that a restore has left in doubt."""
@@ -136,7 +136,7 @@ class Payouts:
             raise block
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
-        await self.solvency.require(payment)
+        self.solvency.require(payment)
         if self.unconfirmed.holds(payment):
             raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
         if terms_of(records, payment.asset).withdrawals_paused:
@@ -156,6 +156,8 @@ class Payouts:
     async def apply(self, outcome: Outcome, **changes: Any) -> Payment:
         """Take in an outcome. Repeated and overtaken ones change nothing."""
         one = await self.books.get(outcome.id)
+        if one.note == UNANSWERED:
+            one = await self.books.change(one, note="")
         change, status = partial(self.books.change, one, **changes), outcome.status
         if status == COMPLETED and one.state != COMPLETED:
             if one.state in UNDONE:

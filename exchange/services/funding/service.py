@@ -29,7 +29,7 @@ async def run(ctx: Context[Config]) -> None:
     payouts.pause.report()
     servicer = Servicer(payouts, publisher)
     await servicer.reconciler.start()
-    await payouts.start_holds.start(payouts.unconfirmed)
+    await payouts.start_holds.start()
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["FundingService"], servicer)
     ctx.ready()
     await books.in_use.wait()

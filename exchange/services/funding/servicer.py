@@ -158,15 +158,22 @@ class Servicer(CustomerDesk):
 
         async def release() -> list[pb.PayoutStop]:
             await self._ctx.home.sync()
-            return await stops.release(self._ctx, request, self._asset_stops())
+            holds, assets = self._payouts.start_holds, self._asset_stops()
+            await holds.keep_doubts(stops.to_release(self._ctx.records, request, assets))
+            released = await stops.release(self._ctx, request, assets)
+            await holds.update()
+            return released
 
         lifted = await self._books.exclusively(release)
         if lifted and stops.deficit(self._ctx.records, lifted[0].target):
             await self._payouts.solvency.assess(lifted[0].target)
         self.reconciler.report()
-        self._payouts.start_holds.report()
         for stop in lifted:
             self._ctx.audit("action", call.principal, "release", f"{stop.target}: {stop.reason}")
+        for stop in self._payouts.solvency.asset_stops() if self._payouts.solvency.is_on else ():
+            if lifted and stop.target == lifted[0].target:
+                message = f"the deficit has outgrown this release: {stop.reason}; check it again"
+                raise ClientFault("CONFLICT", message)
         return pb.ReleasePayoutsResponse(released=lifted)
 
     async def ApplyCustodyReport(self, request: Any, call: Call) -> pb.ApplyCustodyReportResponse:
@@ -249,7 +256,9 @@ class Servicer(CustomerDesk):
         return f"Return {what} to review, as not paid.{see}"
 
     def _asset_stops(self) -> list[pb.PayoutStop]:
-        return self._payouts.solvency.asset_stops() + self._payouts.start_holds.stops()
+        solvency = self._payouts.solvency
+        statements = stops.unapproved_statements(self._ctx.records) if solvency.is_on else []
+        return solvency.asset_stops() + statements + self._payouts.start_holds.stops()
 
     async def _page(self, kind: str, request: Any, call: Call) -> dict[str, Any]:
         (size, before), period = lookups.page(request), lookups.period(request)

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Callable
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
@@ -42,8 +44,9 @@ class _Reading(NamedTuple):
 class Solvency:
     """Decides which assets are stopped. Without `check_solvency`, each shortfall is a stop."""
 
-    def __init__(self, books: Books) -> None:
-        self._books, self._ctx = books, books.ctx
+    def __init__(self, books: Books, is_held: Callable[[str], bool] = lambda _: False) -> None:
+        """`is_held` says whether an asset's payouts wait for a check after a start."""
+        self._books, self._ctx, self._is_held = books, books.ctx, is_held
         self._readings: dict[str, _Reading] = {}
         self._assessing = asyncio.Lock()
 
@@ -62,18 +65,21 @@ class Solvency:
         if not is_fresh and payment.custodian != SANDBOX:
             await self.assess(payment.asset)
 
-    async def require(self, payment: Payment) -> None:
-        """Refuse a payout that fails the test. The customer reads why, so it has no figures."""
+    def require(self, payment: Payment) -> None:
+        """After `prepare`, refuse a payout that fails. The customer reads why, so no figures."""
         asset = payment.asset
         if self.is_on and payment.custodian != SANDBOX:
-            await self.prepare(payment, payment.updated_ns)
-            if self._readings.get(asset, _Reading()).problem:
+            last = self._readings.get(asset)
+            if not last or last.problem or last.began_ns < payment.updated_ns <= time.time_ns():
                 raise refused(f"payouts of {asset} wait for the clearing service")
         if self.is_stopped(asset):
             raise refused(f"payouts of {asset} wait until the venue has reconciled custody")
 
     async def assess(self, asset: str) -> None:
-        """Bring an asset's deficit up to date. A failure holds its payouts, with an alarm."""
+        """Bring an asset's deficit up to date. A failure holds its payouts, with an alarm.
+
+        Call it outside `Books.exclusively`, which it takes so as not to write during a release.
+        """
         if not self.is_on:
             return
         async with self._assessing:
@@ -81,7 +87,8 @@ class Solvency:
             try:
                 async with asyncio.timeout(SHEET_S):
                     cover = await self._cover(asset)
-                await self._record(asset, max(-cover, 0))
+                if cover < 0 or self._ctx.records.version(DEFICITS, asset):
+                    await self._books.exclusively(partial(self._record, asset, max(-cover, 0)))
             except ClientError as error:
                 problem = error.message
             except TimeoutError:
@@ -120,6 +127,10 @@ class Solvency:
         if self.is_stopped(asset):
             remedy = stops.remedy(key, short) if short else "the venue's deficit is covered"
             return f"stopped until {remedy}"
+        if short and short.covered_by:
+            return f"the shortfall counts until {stops.remedy(key, short)}"
+        if short and self._is_held(asset):
+            return "payouts wait for the check after the start"
         if records.version(DEFICITS, asset):
             return "released by staff"
         return "payouts go on, since the venue's equity covers it" if short else ""
@@ -146,10 +157,15 @@ class Solvency:
                 f"{until}. {advice}. To pay anyway, run `exctl funding release ASSET`"
             )
         shortfalls = stops.asset_stops(records)
-        covered = [x.reason for x in shortfalls if not records.version(DEFICITS, x.target)]
+        covered = [x for x in shortfalls if not records.version(DEFICITS, x.target)]
         if not covered:
             return ""
-        return f"{some_of(covered)}. Payouts go on while the venue's equity covers that. {advice}"
+        effect = "Payouts go on while the venue's equity covers that"
+        if held := {x.target for x in covered if self._is_held(x.target)}:
+            effect = f"Payouts of {some_of(held)} wait for the check after the start"
+        if covered == stops.unapproved_statements(records):
+            advice = "To confirm the statement, run `exctl funding release ASSET`"
+        return f"{some_of([x.reason for x in covered])}. {effect}. {advice}"
 
     def _problems(self) -> dict[str, str]:
         readings = self._readings.items() if self.is_on else ()

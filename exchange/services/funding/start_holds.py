@@ -2,7 +2,7 @@
 
 Only custodians know what was paid after a snapshot. Each is asked about its open withdrawals. A
 withdrawal that the venue has lost altogether shows only in a balance, which `Unconfirmed` checks.
-Where a custodian reports none, the hold lasts until staff release it.
+Where a custodian reports none, or a suspect one, the hold lasts until staff release it.
 """
 
 from __future__ import annotations
@@ -11,35 +11,36 @@ import asyncio
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.client import ClientError
-from exchange.model.money.payments import WITHDRAWAL, configured_name
+from exchange.model.money.payments import WITHDRAWAL, configured_name, ledger_name
 from exchange.model.store.namespaces import ASSETS, START_HOLDS
 from exchange.model.venue.findings import some_of
 from exchange.services.funding import node_watch
 from exchange.services.funding.accounts import refused
 from exchange.services.funding.books import RETRY_S, Books
-from exchange.services.funding.config import SANDBOX
+from exchange.services.funding.config import MANUAL, SANDBOX
 from exchange.services.funding.fork_pause import ForkPause
-from exchange.services.funding.payment import APPROVED, PENDING, REVIEW, Payment
+from exchange.services.funding.payment import APPROVED, PENDING, REVIEW, UNKNOWN, Payment
 from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
 from exchange.services.funding.schema import PAYMENTS
+from exchange.services.funding.stops import start_target
 from exchange.services.funding.terms import Terms
 
 NOT_HANDED_OVER = (PENDING, REVIEW, APPROVED)
+UNANSWERED = "the custodian has not said whether it was paid before the venue's restart"
 
 
 class StartHolds:
     """A hold is a record under ASSET/CUSTODIAN, so a second restart does not end it."""
 
-    def __init__(self, books: Books, pause: ForkPause) -> None:
+    def __init__(self, books: Books, pause: ForkPause, unconfirmed: Unconfirmed) -> None:
         self._books, self._ctx, self._pause = books, books.ctx, pause
         self._unwritten: set[str] = set()
-        self._with_balance: set[str] = set()
+        self._unconfirmed = unconfirmed
         self._doubted: dict[str, str] = {}  # the hold of each withdrawal that may have been paid
 
-    async def start(self, unconfirmed: Unconfirmed) -> None:
+    async def start(self) -> None:
         """Decide what is held. It writes nothing, so that the service starts on a full disk."""
         ctx = self._ctx
-        self._with_balance = {f"{x}/{configured_name(name)}" for x, name in unconfirmed.former}
         waiting = await self._books.where(PAYMENTS.c.state.in_(NOT_HANDED_OVER), kind=WITHDRAWAL)
         if await self.is_new_start():
             records, paused = ctx.records, self._pause.waiting()  # staff reconcile those anyway
@@ -51,6 +52,12 @@ class StartHolds:
                 _key(x) for x in places if x.custodian != SANDBOX and x.asset not in paused
             }
         self._doubted = {one.id: _key(one) for one in waiting if self.holds(one)}
+        for (asset, name), former in self._unconfirmed.former.items():
+            key = f"{asset}/{configured_name(name)}"
+            if is_logged := ctx.records.version(START_HOLDS, key):
+                former.unexplained = ""  # it may have been found under this hold
+            if is_logged or key in self._unwritten:
+                self._unconfirmed.start_held.add((asset, name))
 
     async def is_new_start(self) -> bool:
         """Whether the whole venue has started since the nodes were logged, and that is checked."""
@@ -63,6 +70,12 @@ class StartHolds:
         """Whether a withdrawal must not be handed over."""
         key = _key(payment)
         return key in self._unwritten or bool(self._ctx.records.version(START_HOLDS, key))
+
+    def holds_asset(self, asset: str) -> bool:
+        """Whether any payouts of an asset wait for a check after a start."""
+        keys = [*self._unwritten, *(key for key, _ in self._ctx.records.items(START_HOLDS))]
+        places = self._unconfirmed.former if self._ctx.config.reconcile else ()
+        return any(x.startswith(f"{asset}/") for x in keys) or any(x == asset for x, _ in places)
 
     def doubts(self, payment: Payment) -> bool:
         """Whether a withdrawal that looks unsent may have been paid."""
@@ -96,8 +109,20 @@ class StartHolds:
             reason = (
                 f"the payouts at custodian {name} are unconfirmed since the whole venue started"
             )
-            found.append(pb.PayoutStop(target=asset, reason=reason, version=record.version))
+            if difference := self._unconfirmed.differences.get((asset, ledger_name(name))):
+                reason += f", and its balance differs by {difference} {asset}"
+            target = start_target(asset)
+            found.append(pb.PayoutStop(target=target, reason=reason, version=record.version))
         return found
+
+    async def keep_doubts(self, released: list[pb.PayoutStop]) -> None:
+        """Before a release, make unanswered withdrawals unknown, inside `Books.exclusively`."""
+        versions = {stop.version for stop in released}
+        for payment_id, key in list(self._doubted.items()):
+            if self._ctx.records.version(START_HOLDS, key) in versions:
+                one = await self._books.get(payment_id)
+                if one.custodian != MANUAL and self.doubts(one):
+                    await self._books.change(one, state=UNKNOWN, note=UNANSWERED)
 
     async def update(self) -> None:
         """Log new holds, and end those that need no staff. Runs inside `Books.exclusively`."""
@@ -105,9 +130,11 @@ class StartHolds:
         for key in sorted(self._unwritten):
             await ctx.put_record(START_HOLDS, key, b"")
             self._unwritten.discard(key)
-        for key in sorted(self._with_balance):
-            is_held = ctx.records.version(START_HOLDS, key)
-            if is_held and not await self.doubted(key.partition("/")[2]):
+        for place in sorted(self._unconfirmed.start_held):
+            name = configured_name(place[1])
+            if not ctx.records.version(START_HOLDS, key := f"{place[0]}/{name}"):
+                self._unconfirmed.release(place)
+            elif place not in self._unconfirmed.former and not await self.doubted(name):
                 await ctx.home.client.delete_record(START_HOLDS, key)
                 await ctx.home.sync()
         if not ctx.records.count(START_HOLDS):
@@ -116,11 +143,11 @@ class StartHolds:
 
     def report(self) -> None:
         """Raise or clear the alarm."""
-        assets = {stop.target for stop in self.stops()}
+        assets = {key.partition("/")[0] for key, _ in self._ctx.records.items(START_HOLDS)}
         text = (
             f"payouts of {some_of(assets)} are held, since the whole venue has started, perhaps "
             "from a disk snapshot. Check that `exctl withdrawal list` has every payout that the "
-            "custodian has made, then run `exctl funding release ASSET`"
+            "custodian has made, then run `exctl funding release ASSET:start`"
         )
         self._ctx.alarm("start", text if assets else "")
 

@@ -96,6 +96,22 @@ def deficit_stops(records: Records) -> Iterator[pb.PayoutStop]:
             yield pb.PayoutStop(target=asset, reason=reason, version=version)
 
 
+def unapproved_statements(records: Records) -> list[pb.PayoutStop]:
+    """The shortfalls whose end awaits a second person, unless a deficit's stop includes them."""
+    stopped = {stop.target for stop in deficit_stops(records)}
+    versions = {
+        record.version
+        for key, record in records.items(SHORTFALLS)
+        if (found := shortfall(records, key)) and found.covered_by
+    }
+    return [x for x in asset_stops(records) if x.version in versions and x.target not in stopped]
+
+
+def start_target(asset: str) -> str:
+    """Start holds have a target of their own, so that their release accepts no deficit."""
+    return f"{asset}:start"
+
+
 def is_short(records: Records, asset: str) -> bool:
     """Whether the asset has a shortfall that staff have not accepted."""
     return any(stop.target == asset for stop in asset_stops(records))
@@ -113,6 +129,8 @@ def stops_of(records: Records, target: str, assets: AssetStops = None) -> list[p
     """Those of an asset, or else of an account by any of its names."""
     member, _, account = (target := target.strip()).partition("/")
     every = list(all_stops(records, assets))
+    if target.lower().endswith(":start") and not account:
+        return [stop for stop in every if stop.target.upper() == target.upper()]
     for name in (
         target if account else target.upper(),
         stop_key(records, member, account or member),

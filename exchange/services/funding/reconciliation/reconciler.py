@@ -29,7 +29,6 @@ from exchange.model.money.payments import (
 from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import ASSETS, POSTINGS, SHORTFALLS
 from exchange.model.units import DAY_NS
-from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.schedule.moments import field_date
 from exchange.services.funding.accounts import refused
@@ -64,6 +63,7 @@ from exchange.services.funding.stops import (
     LIVE,
     STATEMENT,
     shortfall,
+    start_target,
 )
 from exchange.services.funding.terms import ASSETS_MAX, Terms, line, terms_of
 from exchange.services.runtime.lookups import timestamp
@@ -194,7 +194,7 @@ class Reconciler:
     async def keep_reconciling(self) -> None:
         """Follow the schedule until cancelled."""
         ctx, last, is_well = self._ctx, time.monotonic(), False
-        began = last
+        began, problem = last, ""
         while True:
             self.report()
             period_s = ctx.config.reconcile_s
@@ -203,7 +203,7 @@ class Reconciler:
             if self._unconfirmed.former:  # soon, and then at doubling intervals
                 period_s = min(period_s, max(last - began, RETRY_S / 10))
             if not ctx.config.reconcile:
-                ctx.alarm("reconciliation", "")
+                problem = ""
             elif time.monotonic() >= last + period_s:
                 try:
                     keys = map(_key, await self.ask(by_staff=False))
@@ -211,13 +211,9 @@ class Reconciler:
                 except (ClientError, ClientFault) as error:
                     is_early = self._unconfirmed.former and time.monotonic() < began + LEDGER_S
                     problem = "" if is_early else error.message  # clearing may be starting too
-                if problem and (held := {asset for asset, _ in self._unconfirmed.former}):
-                    problem += (
-                        f". Automatic payouts of {some_of(held)} wait until it is, or until "
-                        "staff accept that with `exctl funding reconcile`"
-                    )
-                ctx.alarm("reconciliation", problem and f"custody is not reconciled: {problem}")
                 last, is_well = time.monotonic(), not problem
+            text = f"custody is not reconciled: {problem}{self._unconfirmed.advice()}"
+            ctx.alarm("reconciliation", problem and text)
             await asyncio.sleep(min(RETRY_S, period_s))
 
     def report(self) -> None:
@@ -311,10 +307,14 @@ class Reconciler:
     async def _ask(self, row: pb.Reconciliation, network: str | None, *, by_staff: bool) -> None:
         since_ns = await self._begin()
         self._problems.pop(key := _key(row), None)
+        place = row.asset, row.custodian
+        may_accept = by_staff and place not in self._unconfirmed.start_held
         if network is not None and (held := await self._balance(row, network)) is not None:
             row.held = cash_text(held)
             await self._compare(row, since_ns)
-            if not by_staff and self._unconfirmed.is_suspect(row):  # the former result must stay
+            if not may_accept and self._unconfirmed.is_suspect(row):  # the former result must stay
+                self._unconfirmed.differences[place] = row.difference
+                row.stop = f"held until `exctl funding release {start_target(row.asset)}`"
                 if row.result == SHORTFALL:
                     await self._decide(row, _Run())
                 self._problems[key] = (
@@ -331,7 +331,7 @@ class Reconciler:
                     "unclear; settle the payments in `exctl funding reconciliations`"
                 )
             return
-        if by_staff:
+        if may_accept:
             self._unconfirmed.confirm(row)
         if row.custodian in self._custodians and row.custodian != SANDBOX:
             self._problems[key] = await self._silence(row)
@@ -465,15 +465,15 @@ class Reconciler:
         # A surplus can be a deposit that is not reported yet, and that hides the shortfall.
         is_covered = row.result in {MATCHED, EXPLAINED} or (row.result == SURPLUS and run.by_staff)
         is_stopped = self._solvency.is_stopped(row.asset)
-        # A released shortfall still counts in a deficit, which has a release of its own.
-        is_released = old and old.is_accepted and not self._solvency.is_on
+        # The solvency test counts every shortfall, even one that stops nothing now.
+        is_in_force = self._solvency.is_on or (is_stopped and old and not old.is_accepted)
         if row.result == SHORTFALL:
             amount, is_accepted = -cash_amount(row.unexplained, "unexplained"), False
             if old and amount <= (left := old.unbooked(losses)):
                 is_doubtful = row.in_flight or run.needs_approval  # it may only look smaller
                 amount, is_accepted = left if is_doubtful else amount, old.is_accepted
             new = Shortfall(amount, date, is_accepted, losses=losses)
-        elif old and is_covered and run.needs_approval and is_stopped and not is_released:
+        elif old and is_covered and run.needs_approval and is_in_force:
             stated = f"a statement of {row.held} against books of {row.books} ({row.result})"
             new = msgspec.structs.replace(
                 old, is_accepted=False, covered_by=stated, is_insolvent=equity < 0

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.model.money.payments import ledger_name
+from exchange.model.venue.findings import some_of
 from exchange.services.funding.config import Config
 from exchange.services.funding.payment import Payment
 from exchange.services.funding.reconciliation.verdict import EXPLAINED, MATCHED, SHORTFALL, SURPLUS
@@ -15,11 +16,19 @@ from exchange.services.runtime import Context
 
 
 class Unconfirmed:
-    """`former` has the last result before this start, by asset and custodian, until confirmed."""
+    """Everything is by asset and custodian.
+
+    Attributes:
+        former: the last result before this start, until confirmed.
+        start_held: where a start hold is in force, so that only its release accepts a difference.
+        differences: that of the newest suspect result.
+    """
 
     def __init__(self, ctx: Context[Config]) -> None:
         self._ctx = ctx
         self.former: dict[tuple[str, str], pb.Reconciliation] = {}
+        self.start_held: set[tuple[str, str]] = set()
+        self.differences: dict[tuple[str, str], str] = {}
 
     def holds(self, payment: Payment) -> bool:
         """Whether a withdrawal must wait."""
@@ -38,3 +47,20 @@ class Unconfirmed:
     def confirm(self, row: pb.Reconciliation) -> None:
         """End a hold."""
         self.former.pop((row.asset, row.custodian), None)
+        self.differences.pop((row.asset, row.custodian), None)
+
+    def release(self, place: tuple[str, str]) -> None:
+        """Note that a start hold has ended. A balance that was never compared is still due."""
+        self.start_held.discard(place)
+        if self.differences.pop(place, None):
+            self.former.pop(place, None)
+
+    def advice(self) -> str:
+        """What the alarm adds about the holds."""
+        if not (held := {asset for asset, _ in self.former}):
+            return ""
+        command = "release ASSET:start" if self.former.keys() & self.start_held else "reconcile"
+        return (
+            f". Automatic payouts of {some_of(held)} wait until it is, or until "
+            f"staff accept that with `exctl funding {command}`"
+        )

@@ -10,13 +10,15 @@ from msgspec.structs import replace
 from exchange.services.runtime.state.rewinding import OtherLog
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import call, funded, incoming
+from tests.exchange.services.funding.test_equity_guards import move, unapproved
 from tests.service_rig import refusal
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
+EDITION_04 = {"check_solvency": False, "confirm_start": False}
 
 
-async def reboot(d, *rolled_back, confirm_start=False):
+async def reboot(d, *rolled_back, confirm_start=False, **settings):
     """Put folders back as the snapshot has them. The first reboot takes it."""
     v, snapshot = d.v, d.v.path / "snapshot"
     await v.host.stop()
@@ -30,7 +32,7 @@ async def reboot(d, *rolled_back, confirm_start=False):
         shutil.rmtree(v.path / name)
         shutil.copytree(snapshot / name, v.path / name)
     await v.start_node(replace(v.node.config, listen=v.endpoint))
-    own = {"custodians": [d.wallet.settings], "poll_s": 0.05, "hold_hours": 0}
+    own = {"custodians": [d.wallet.settings], "poll_s": 0.05, "hold_hours": 0, **settings}
     if not confirm_start:  # the other guards must work without it
         own["confirm_start"] = False
     v.host = await v.start_services(*v.host.runners, config={"funding": own})
@@ -117,6 +119,73 @@ async def test_the_custodians_balance_is_checked_before_the_first_payout(
             await d.reaches(await d.withdraw("1"), "completed")
 
 
+async def test_a_short_statement_stops_the_second_claim_of_a_bank_payment(tmp_path):
+    async with funded(tmp_path, "clearing", **EDITION_04) as d:
+        await d.wire("100")
+        await d.review(key := await d.withdraw("60", asset="USD"), "approve")
+        await reboot(d, **EDITION_04)
+        await d.review(key, "claim")
+        await reboot(d, "node", "services", **EDITION_04)
+        await d.review(key, "claim")  # nothing at the venue knows of the first claim yet
+        await reboot(d, "node", "services", **EDITION_04)
+        statement = [{"asset": "USD", "balance": "40"}]
+        await d.staff("ReconcileCustody", statement=statement)
+        assert "manual lacks 60 USD" in alarms(d)
+        assert await refusal(d.review(key, "claim")) == "FAILED_PRECONDITION"
+        await d.settle(key, "completed", reference="on the statement")
+        await d.staff("ReconcileCustody", statement=statement)
+        assert (alarms(d), await d.booked("USD")) == ("", "40")
+
+
+async def stops(d):
+    return {x.target: x.reason for x in (await d.staff("ListPayoutStops")).stops}
+
+
+async def test_only_a_release_accepts_a_new_difference_after_a_start(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await unapproved(d, "SetOwnAccount", owner="bob")
+        await d.report(incoming("capital", "50", account="bob/bob"))
+        await d.report(incoming("a", "3"))
+        d.wallet.received = 53
+        await d.staff("ReconcileCustody")
+        d.wallet.received -= 2  # paid after the snapshot
+        await reboot(d, confirm_start=True)
+        key = await d.withdraw("2")
+        for is_restarted in (False, True):
+            if is_restarted:
+                await d.v.restart("funding")
+            (row,) = (await d.staff("ReconcileCustody", asset="BTC")).results
+            assert "go on" not in row.stop + alarms(d)
+            await eventually(lambda: "have it repeat" in alarms(d))
+            assert "funding reconcile" not in alarms(d)
+            assert "differs by -2" in (await stops(d))["BTC:start"]
+
+        await move(d, "custody:vault house:other 51")
+        await eventually(lambda: "more than it has" in alarms(d))
+        await exctl(d.v, "funding", "release", "BTC:start")
+        assert ((await stops(d)).keys(), d.wallet.sends) == ({"BTC", "USD:start"}, 0)
+        await exctl(d.v, "funding", "release", "BTC", "--up-to", "9")
+        await d.reaches(key, "completed")
+
+
+async def test_a_release_keeps_unanswered_withdrawals_in_doubt(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "12"))
+        paid, unpaid, settled = [await d.withdraw("4") for _ in range(3)]
+        d.wallet.is_down, d.wallet.states[paid] = True, "completed"
+        await reboot(d, confirm_start=True)
+        await eventually(lambda: "exctl funding release" in alarms(d))
+        await exctl(d.v, "funding", "release", min(await stops(d)))
+        await d.v.restart("funding")
+        assert await refusal(call(d.ann, "CancelWithdrawal", id=paid)) == "CONFLICT"
+        await d.settle(settled, "unsent")
+        await call(d.ann, "CancelWithdrawal", id=settled)
+        d.wallet.is_down = False
+        await d.reaches(paid, "completed")
+        assert not (await d.reaches(unpaid, "review")).note
+        assert await d.booked() == "4"
+
+
 async def test_staff_confirm_the_banks_payments_after_a_start_of_the_whole_venue(tmp_path):
     async with funded(tmp_path) as d:
         await d.wire("7060")
@@ -130,7 +199,7 @@ async def test_staff_confirm_the_banks_payments_after_a_start_of_the_whole_venue
         assert await refusal(d.review(early, "reject", note="no")) == "FAILED_PRECONDITION"
         await eventually(lambda: "exctl funding release" in alarms(d))
         await d.settle(early, "completed", reference="on the statement")
-        await exctl(d.v, "funding", "release", "USD")
+        await exctl(d.v, "funding", "release", "usd:start")
         await d.v.restart("funding")
         await d.review(late, "claim")
 

@@ -8,6 +8,7 @@ import pytest
 
 from exchange.client import ClientError
 from exchange.model.store.namespaces import SHORTFALLS
+from exchange.services.funding import solvency, stops
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import funded, incoming
 from tests.exchange.services.funding.test_equity_guards import move, unapproved
@@ -28,7 +29,7 @@ async def approved(d, amount, *by, **more):
     return key
 
 
-async def test_a_booked_loss_beyond_equity_stops_payouts_until_a_release(tmp_path):
+async def test_a_booked_loss_beyond_equity_stops_payouts_until_a_release(tmp_path, monkeypatch):
     async with funded(tmp_path, "clearing") as d:
         await d.report(incoming("a", "100000"))
         await move(d, "custody:vault house:other 40000")
@@ -48,6 +49,17 @@ async def test_a_booked_loss_beyond_equity_stops_payouts_until_a_release(tmp_pat
         await move(d, "custody:vault house:other 1")
         assert await refusal(d.review(keys[2], "claim")) == "FAILED_PRECONDITION"
 
+        accept = stops.release
+
+        async def accept_after_a_loss(*arguments):
+            await move(d, "custody:vault house:other 100")
+            return await accept(*arguments)
+
+        monkeypatch.setattr(stops, "release", accept_after_a_loss)
+        (stop,) = (await d.staff("ListPayoutStops")).stops
+        with pytest.raises(ClientError, match="owes 40111"):
+            await d.staff("ReleasePayouts", target="BTC", version=stop.version, up_to="40020")
+
 
 async def test_a_shortfall_only_warns_while_equity_covers_it(tmp_path):
     async with funded(tmp_path, "clearing") as d:
@@ -64,6 +76,15 @@ async def test_a_shortfall_only_warns_while_equity_covers_it(tmp_path):
 
         await stated(d, "1049984", custodian="vault")  # equity on its way out covers nothing
         assert await refusal(d.review(await approved(d, "100"), "claim")) == "FAILED_PRECONDITION"
+
+        await stated(d, "1049985", custodian="vault")
+        await d.admin.require_approval(["cash"])
+        assert "a second person" in (await stated(d, "1050000", custodian="vault")).stop
+        assert "lacked 15 BTC" in alarms(d)["shortfall"]
+        await d.review(await approved(d, "100"), "claim")
+        (stop,) = (await d.staff("ListPayoutStops")).stops
+        await unapproved(d, "ReleasePayouts", target="BTC", version=stop.version)
+        assert "shortfall" not in alarms(d)
 
 
 async def test_payouts_wait_for_capital_and_for_clearing(tmp_path, monkeypatch):
@@ -84,6 +105,14 @@ async def test_payouts_wait_for_capital_and_for_clearing(tmp_path, monkeypatch):
         assert "solvency" in alarms(d)
         await d.v.restart("clearing")
         monkeypatch.undo()
+        read = solvency.leaving_equity
+
+        async def read_after_a_deposit(*arguments):
+            await d.report(incoming("c", "1"))  # times out if the books are locked
+            return await read(*arguments)
+
+        monkeypatch.setattr(solvency, "leaving_equity", read_after_a_deposit)
+        monkeypatch.setattr(solvency, "FRESH_NS", 0)
         await d.review(key, "claim")
         await eventually(lambda: not alarms(d))
 
