@@ -23,7 +23,7 @@ _OVERDUE = (
 async def watch_fences(core: MarketCore, now_ns: Callable[[], int]) -> None:
     """Keep the alarm up to date until canceled.
 
-    An event must be seen twice: an action that is announced for today is overdue from the start.
+    An event must be seen twice: after a jump in time, clearing needs a moment to apply it.
     """
     seen: set[str] = set()
     try:
@@ -45,5 +45,7 @@ async def _due_by(core: MarketCore, moment_ns: int) -> set[str]:
         events.update(due_event(one, find, moment_ns) for one in instruments[start : start + PAGE])
         await asyncio.sleep(PAGE_GAP_S)
     events.discard("")
-    has_fences = events and await core.query(lambda engine: engine.rules_version >= RULES_12)
+    if not events:
+        return events
+    has_fences = await core.query(lambda engine: engine.rules_version >= RULES_12)
     return events if has_fences else set()

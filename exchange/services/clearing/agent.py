@@ -189,12 +189,14 @@ class Agent:
         return pause_s
 
     async def _send_all(self, effects: list[tuple[str, Effect]]) -> bool:
-        """Whether that was the whole queue. It ends early where the books must see a result."""
+        """Whether the whole queue was applied. It ends early where the books must see a result."""
+        is_whole = len(effects) < ROUND_MAX
         for key, effect in effects:
             error = await self._send(key, effect)
-            if effect.later_legs or error:
+            if effect.later_legs or (error and effect.sequence):
                 return False
-        return len(effects) < ROUND_MAX
+            is_whole = is_whole and not error
+        return is_whole
 
     async def _hold(self, shard: Shard, account: int, asset: str, amount: int) -> None:
         await shard.client.set_withdrawal_hold(

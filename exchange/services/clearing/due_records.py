@@ -13,6 +13,7 @@ from exchange.model.money.commissions import RATE_SCALE, CommissionTerms
 from exchange.model.money.risk import FIXED_FEE_DECIMALS
 from exchange.model.store.namespaces import CLEARING_DUE, COMMISSIONS
 from exchange.model.versions.rules_version import RULES_12
+from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.amounts import BP
 from exchange.services.clearing.assets import bonds, precedence
 from exchange.services.clearing.books.ledger import Books
@@ -25,17 +26,17 @@ RecordName = tuple[str, str]
 class DueRecords(NamedTuple):
     """What the engines should know once they have applied the queued commands.
 
+    None keeps a due time as it is, because the amounts that fell due then were refused.
+
     Attributes:
         shards: the numbers of those that have fences.
         common: the records of all of them.
         payments: by symbol, the due times that do not follow from the expiry and its delay.
-        is_behind: an amount owed was refused, so the due times that are stored must stay.
     """
 
     shards: set[int]
-    common: dict[RecordName, str]
-    payments: dict[str, int]
-    is_behind: bool = False
+    common: dict[RecordName, str | None]
+    payments: dict[str, str | None]
 
 
 def due_records(books: Books) -> DueRecords:
@@ -43,8 +44,16 @@ def due_records(books: Books) -> DueRecords:
     shards = {shard for shard, version in books.engine_rules.items() if version >= RULES_12}
     if not shards:
         return DueRecords(shards, {}, {})
-    common = {(CLEARING_DUE, EXPIRY_DELAY): str(precedence.delay_ns(books))}
-    if any(terms.debit_bp for terms in books.rules.interest.values()):
+    refused = {
+        x.arguments["name"]
+        for x in books.effects.values()
+        if x.error and x.action == "declare_owed"
+    }
+    common: dict[RecordName, str | None] = {}
+    common[CLEARING_DUE, EXPIRY_DELAY] = str(precedence.delay_ns(books))
+    if not refused.isdisjoint(map(charges.interest_name, books.rules.interest)):
+        common[CLEARING_DUE, INTEREST_DUE] = None
+    elif any(terms.debit_bp for terms in books.rules.interest.values()):
         common[CLEARING_DUE, INTEREST_DUE] = str(_start_ns(books, add_days(books.head.date, 1)))
     for name, stated in books.rules.commissions.items():
         member = books.market.member(name)
@@ -55,8 +64,7 @@ def due_records(books: Books) -> DueRecords:
             is_per_order=int(stated.per == "order"),
         )
         common[COMMISSIONS, str(member)] = terms.text()
-    is_behind = any(x.error and x.action == "declare_owed" for x in books.effects.values())
-    return DueRecords(shards, common, _payments(books), is_behind)
+    return DueRecords(shards, common, _payments(books, refused))
 
 
 def outdated(shard: Shard, records: DueRecords) -> dict[RecordName, str]:
@@ -64,22 +72,20 @@ def outdated(shard: Shard, records: DueRecords) -> dict[RecordName, str]:
     if shard.number not in records.shards:
         return {}
     wanted = {}
-    for symbol, due_ns in records.payments.items():
+    for symbol, due in records.payments.items():
         listed = shard.directory.instrument_by_symbol(symbol)
         if listed and listed.status == InstrumentStatus.ACTIVE:
-            wanted[CLEARING_DUE, str(listed.instrument_id)] = str(due_ns)
+            wanted[CLEARING_DUE, str(listed.instrument_id)] = due
     wanted |= records.common
     stored = {
         (namespace, key): record.value
         for namespace in (CLEARING_DUE, COMMISSIONS)
         for key, record in shard.directory.records.items(namespace)
     }
-    changed = {name: value for name, value in wanted.items() if value.encode() != stored.get(name)}
-    changed |= {name: "" for name in stored if name not in wanted}
-    for namespace, key in stored if records.is_behind else ():
-        if namespace == CLEARING_DUE and key != EXPIRY_DELAY:
-            changed.pop((namespace, key), None)
-    return changed
+    changed = {
+        name: new for name, new in wanted.items() if new and new.encode() != stored.get(name)
+    }
+    return changed | {name: "" for name in stored if name not in wanted}
 
 
 async def write(shard: Shard, records: DueRecords) -> None:
@@ -94,15 +100,17 @@ async def write(shard: Shard, records: DueRecords) -> None:
         await shard.sync()
 
 
-def _payments(books: Books) -> dict[str, int]:
+def _payments(books: Books, refused: set[str]) -> dict[str, str | None]:
     retiring = {x.arguments["instrument"] for x in books.effects.values() if x.action == "retire"}
-    found = {}
+    found: dict[str, str | None] = {}
     for key, instrument in books.market.instruments.items():
         is_dated = instrument.expiry_ts_ns and instrument.status == InstrumentStatus.ACTIVE
         if not is_dated or key in retiring or key in books.engine_views:
             continue
-        if (due_ns := _unusual_due_ns(books, instrument)) is not None:
-            found[instrument.symbol] = due_ns
+        if bonds.coupon_name(instrument) in refused:
+            found[instrument.symbol] = None
+        elif (due_ns := _unusual_due_ns(books, instrument)) is not None:
+            found[instrument.symbol] = str(due_ns)
     return found
 
 

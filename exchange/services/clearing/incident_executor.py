@@ -49,6 +49,7 @@ class Executor:
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx
         self._forgotten: set[int] = set()  # pending trades that their engine no longer has
+        self._waiting = ""  # the incident that lets the others go first
         self._retry: asyncio.TimerHandle | None = None
 
     async def send_batch(self) -> None:
@@ -77,6 +78,7 @@ class Executor:
                 refused.trades.add(trade_id=step.trade_id, refusal=shortened)
         if refused.trades:
             await keeper.submit(refused)
+        self._waiting = steps[0].incident_id if overtaken else ""
         if overtaken:  # a move can take long, and each attempt is logged
             if self._retry:
                 self._retry.cancel()
@@ -119,7 +121,9 @@ class Executor:
         return await sender.transfer_if_unchanged(step.instrument, step.shard, since_seq)
 
     def _next_steps(self, books: Books, up: Container[int]) -> list[_Step]:
-        incidents = sorted(books.incidents.values(), key=lambda one: one.number)
+        incidents = sorted(
+            books.incidents.values(), key=lambda one: (one.id == self._waiting, one.number)
+        )
         self._forgotten = {x for x in self._forgotten if any(x in one.pending for one in incidents)}
         for incident in incidents:
             if batch := _next_trades(books, incident, up):

@@ -136,7 +136,8 @@ class Payouts:
             raise block
         records = self._ctx.records
         require_no_stop(records, payment.member, payment.account)
-        self.solvency.require(payment)
+        if not self.solvency.is_on:
+            self.solvency.require(payment)
         if self.unconfirmed.holds(payment):
             raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
         if terms_of(records, payment.asset).withdrawals_paused:
@@ -144,6 +145,7 @@ class Payouts:
         if self.start_holds.holds(payment):
             raise refused(f"payouts of {payment.asset} wait for a check after the venue's restart")
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
+        self.solvency.require(payment)  # after that, since the deficit may be this account's debt
         await self.own_money.require_equity(payment)
         if not (mark := records.get(MARKS, HANDOVER)) or mark.value != SUPERSEDED:
             version = await self._ctx.put_record(MARKS, HANDOVER, SUPERSEDED)

@@ -64,8 +64,9 @@ def accrue_commission(state: State, out: Emitter, trade: TradeRecord, order: Ord
         return
     instrument = state.listings[trade.instrument_id].instrument
     value = min(instrument.traded_value(trade.price, trade.qty), NOTIONAL_MAX)
-    may_be_first_today = order.cum_qty == trade.qty or order.entry_ts_ns < state.day_start_ns
-    pays_minimum = not terms.is_per_order or may_be_first_today
+    has_accrued = (ACCRUED, trade.currency) in state.risk.obligations.get(order.account_id, ())
+    is_first_today = order.cum_qty == trade.qty or not has_accrued
+    pays_minimum = not terms.is_per_order or is_first_today
     if amount := commission_on(terms, instrument, value, int(pays_minimum)):
         change_accrued(state, out, Obligation(order.account_id, -amount, trade.currency))
 

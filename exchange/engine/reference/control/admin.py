@@ -18,6 +18,7 @@ from exchange.engine.reference.orders.idempotency import OPERATORS, RememberedRe
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.state import State
 from exchange.model.event import AdminAccepted, AdminRejected
+from exchange.model.money.transfer import Transfer
 from exchange.model.reject import RejectReason
 
 
@@ -79,7 +80,8 @@ def carry_out(
             rule.effect(state, out, command)
     if reason == RejectReason.TRADE_RETIRED:
         return  # the node recalls the trade and sends the same request again
-    if reason == RejectReason.AWAITS_CLEARING and getattr(command, "allow_overdraft", 0):
+    is_forced = isinstance(command, Transfer) and command.allow_overdraft
+    if is_forced and reason == RejectReason.AWAITS_CLEARING:
         return  # it books a fact, such as a fill elsewhere, so its sender repeats it
     state.remembered_requests.setdefault(
         key, RememberedRequest(origin.fingerprint, target_id, reason, state.now_ns, detail)

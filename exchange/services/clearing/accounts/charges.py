@@ -200,7 +200,7 @@ def accrue_interest(books: Books) -> None:
             books.accruals.add(("interest", account, unit), round(balance * rate))
     if add_days(books.head.date, 1).endswith("-01"):
         for currency, amounts in _take(books, "interest").items():
-            name, label = _interest_name(currency), ("interest", books.head.date[:7])
+            name, label = interest_name(currency), ("interest", books.head.date[:7])
             amounts_owed.pay(books, name, label, currency, amounts, payer=House.TREASURY)
     if books.engine_rules.get(0, 0) >= RULES_12:
         _declare_interest(books)
@@ -213,10 +213,11 @@ def _declare_interest(books: Books) -> None:
         if kind == "interest" and amount < 0:
             payable.setdefault(currency, {})[account] = amount
     for currency, amounts in sorted(payable.items()):
-        amounts_owed.declare_on(books, _interest_name(currency), 0, currency, amounts)
+        amounts_owed.declare_on(books, interest_name(currency), 0, currency, amounts)
 
 
-def _interest_name(currency: str) -> str:
+def interest_name(currency: str) -> str:
+    """The name under which interest on loans is owed."""
     return f"interest on {currency} loans"
 
 

@@ -50,17 +50,17 @@ def pay_coupon(books: Books, bond: Instrument, *, final: bool = False) -> None:
     if (due := books.coupons_due.get(key)) and (final or due[0] <= today):
         books.coupons_due.drop(key)
         amounts = {account: Fraction(*amount) for account, amount in due[1].items()}
-        amounts_owed.pay(books, _name(bond), label, bond.currency, amounts)
+        amounts_owed.pay(books, coupon_name(bond), label, bond.currency, amounts)
     dates = _schedule(bond.bond, bond.expiry_ts_ns)
     when = dates[-1] if final else date.fromisoformat(today)
     if when not in (dates[1:] if final else dates[1:-1]):
         return
     amounts = _coupon(books, bond, when)
     if not final and (day := pay_day(books, bond, today)) > today:
-        amounts_owed.declare(books, _name(bond), bond, amounts)
+        amounts_owed.declare(books, coupon_name(bond), bond, amounts)
         books.coupons_due.put(key, (day, {a: n.as_integer_ratio() for a, n in amounts.items()}))
     else:
-        amounts_owed.pay(books, _name(bond), label, bond.currency, amounts)
+        amounts_owed.pay(books, coupon_name(bond), label, bond.currency, amounts)
 
 
 def pay_day(books: Books, bond: Instrument, due: str) -> str:
@@ -89,7 +89,9 @@ def declare_coupon(books: Books, bond: Instrument) -> None:
     dates, today = _schedule(bond.bond, bond.expiry_ts_ns), books.head.date
     when = dates[min(max(bisect_right(dates, date.fromisoformat(today)), 1), len(dates) - 1)]
     is_ex = settlement_date(books.rules, bond, today) >= when.isoformat()
-    amounts_owed.declare(books, _name(bond), bond, _coupon(books, bond, when) if is_ex else {})
+    amounts_owed.declare(
+        books, coupon_name(bond), bond, _coupon(books, bond, when) if is_ex else {}
+    )
 
 
 def next_ex_date(books: Books, bond: Instrument) -> str:
@@ -107,7 +109,8 @@ def next_ex_date(books: Books, bond: Instrument) -> str:
     return day
 
 
-def _name(bond: Instrument) -> str:
+def coupon_name(bond: Instrument) -> str:
+    """The name under which its coupon is owed."""
     return f"coupon {bond.instrument_id}"
 
 

@@ -81,6 +81,7 @@ async def test_a_withdrawal_names_the_trades_that_clearing_has_not_seen(desk):
     await desk.venue.restart("clearing")
 
 
+@pytest.mark.usefixtures("without_fences")
 async def test_an_ex_date_hold_names_its_cause(desk):
     v = desk.venue
     await desk.announce("ABC", "split", 10, ratio="2:1")

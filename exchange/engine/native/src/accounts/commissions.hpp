@@ -71,8 +71,9 @@ struct CommissionTerms {
   if (!terms) return;
   const Listing& l = s.at(r.instrument_id);
   Int256 value = min(l.traded_value(r.price, r.qty), Int256(kNotionalMax));
-  bool may_be_first_today = o->cum_qty == r.qty || o->entry_ts_ns < s.window.day_start_ns;
-  bool pays_minimum = !terms->is_per_order || may_be_first_today;
+  bool has_accrued = s.account(o->account_id)->obligations.contains({std::string(kAccruedCommission), std::string(r.currency)});
+  bool is_first_today = o->cum_qty == r.qty || !has_accrued;
+  bool pays_minimum = !terms->is_per_order || is_first_today;
   if (Int256 amount = commission_on(*terms, l, value, pays_minimum)) change_accrued(s, out, {o->account_id, -amount, r.currency});
 }
 
