@@ -51,7 +51,8 @@ def due_records(books: Books) -> DueRecords:
     }
     common: dict[RecordName, str | None] = {}
     common[CLEARING_DUE, EXPIRY_DELAY] = str(precedence.delay_ns(books))
-    if not refused.isdisjoint(map(charges.interest_name, books.rules.interest)):
+    currencies = {owed.currency for owed in books.owed.values()}
+    if not refused.isdisjoint(map(charges.interest_name, currencies)):
         common[CLEARING_DUE, INTEREST_DUE] = None
     elif any(terms.debit_bp for terms in books.rules.interest.values()):
         common[CLEARING_DUE, INTEREST_DUE] = str(_start_ns(books, add_days(books.head.date, 1)))

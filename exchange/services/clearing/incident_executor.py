@@ -49,7 +49,7 @@ class Executor:
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx
         self._forgotten: set[int] = set()  # pending trades that their engine no longer has
-        self._waiting = ""  # the incident that lets the others go first
+        self._blocked_at: dict[str, float] = {}  # these incidents let the others go first
         self._retry: asyncio.TimerHandle | None = None
 
     async def send_batch(self) -> None:
@@ -78,8 +78,9 @@ class Executor:
                 refused.trades.add(trade_id=step.trade_id, refusal=shortened)
         if refused.trades:
             await keeper.submit(refused)
-        self._waiting = steps[0].incident_id if overtaken else ""
+        self._blocked_at.pop(steps[0].incident_id, None)
         if overtaken:  # a move can take long, and each attempt is logged
+            self._blocked_at[steps[0].incident_id] = asyncio.get_running_loop().time()
             if self._retry:
                 self._retry.cancel()
             self._retry = asyncio.get_running_loop().call_later(RETRY_S, keeper.changed.set)
@@ -122,7 +123,7 @@ class Executor:
 
     def _next_steps(self, books: Books, up: Container[int]) -> list[_Step]:
         incidents = sorted(
-            books.incidents.values(), key=lambda one: (one.id == self._waiting, one.number)
+            books.incidents.values(), key=lambda one: (self._blocked_at.get(one.id, 0), one.number)
         )
         self._forgotten = {x for x in self._forgotten if any(x in one.pending for one in incidents)}
         for incident in incidents:
