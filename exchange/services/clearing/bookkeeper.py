@@ -18,9 +18,15 @@ from exchange.client import SeqNotAvailableError
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, NotServing, OperatorFault, invalid
 from exchange.model.batches.batch import EventBatch
-from exchange.model.store.namespaces import CLEARING_ORDER, CLEARING_REQUESTS, CLEARING_RULES
+from exchange.model.market.fences import BY_SHARD
+from exchange.model.store.namespaces import (
+    CLEARING_DUE,
+    CLEARING_ORDER,
+    CLEARING_REQUESTS,
+    CLEARING_RULES,
+)
 from exchange.model.store.record_store import VALUE_BYTES_MAX
-from exchange.services.clearing import payout_stops, requests
+from exchange.services.clearing import payout_stops, requests, shard_migration
 from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books import engine_balances, late_payments
 from exchange.services.clearing.books.history import History
@@ -79,7 +85,8 @@ class Bookkeeper:
     ) -> Bookkeeper:
         """Load the books and follow the log."""
         shards = {shard.name: shard.number for shard in ctx.shards if shard.name}
-        self = cls(ctx, store, await store.write(lambda db: Books(db, channels, shards)))
+        books = await store.write(lambda db: Books(db, channels, shards))
+        self = cls(ctx, store, books)
         is_behind = ctx.is_sharded and BEHIND in store.marks  # by an unknown number of events
         while (is_behind or self._is_rebuilding()) and any(s.is_down for s in ctx.shards):  # noqa: ASYNC110 - timed state
             await asyncio.sleep(LINGER_MS / 1000)  # the order of all shards' events decides
@@ -88,11 +95,30 @@ class Bookkeeper:
                 self._required[shard.number] = await shard.hurry()
             if not store.positions[shard.number].seq:
                 await shard.if_up(self._open(shard))
+        if not books.head.knows_shard_cash:
+            await self._migrate_shards(books)
         if ctx.is_sharded and self._is_rebuilding():
             await store.write(partial(store.save_mark, key=_UNCHECKED, value=1))
         ctx.spawn(self._receive())
         ctx.spawn(self._follow())
         return self
+
+    async def _migrate_shards(self, books: Books) -> None:
+        """Work out each shard's balances, if events that the books have yet to apply need them."""
+        await self.ctx.home.sync()
+        if not self.ctx.records.get(CLEARING_DUE, BY_SHARD):
+            return
+        for shard in (one for one in self.ctx.shards if one.number):
+            found = await shard.if_up(self._snapshot(shard))
+            if found is None:
+                raise shard.outage()
+            engine, end = found
+            scratch = await self.store.write(
+                lambda db: Books(db, books.channels, books.shards), only_reads=True
+            )
+            await shard_migration.count_changes(scratch, shard, self.positions[shard.number], end)
+            shard_migration.take_balances(books, shard.number, engine, scratch)
+        books.head.knows_shard_cash = True
 
     async def rebuilt(self) -> None:
         """Wait until new books are as far as the former ones. Until then payments look unsent."""

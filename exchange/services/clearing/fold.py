@@ -137,7 +137,7 @@ def fold(books: Books, batches: Sequence[EventBatch], shard: int = 0) -> None:
         _clear(books, run, shard)
         books.cause = shard, batch.head.first_seq
         timetable.advance(books, batch.head.ts_ns)
-        fees = _fees([batch])
+        fees = fees_in([batch])
         for _, group in groupby(batch.of_kinds(_APPLIED), attrgetter("command_no")):
             records = list(group)
             _follow_accruals(books, shard, (record.event for record in records))
@@ -155,7 +155,8 @@ def _follow_accruals(books: Books, shard: int, events: Iterable[ev.Event]) -> No
             charges.follow_accrual(books, shard, event)
 
 
-def _fees(batches: Sequence[EventBatch]) -> dict[int, tuple[int, int]]:
+def fees_in(batches: Sequence[EventBatch]) -> dict[int, tuple[int, int]]:
+    """The buyer's and the seller's fee, by trade id."""
     if not kinds_in(batches) & _FEES.mask:
         return {}
     found = rows(batches, risk.TradeFees, "trade_id", "buy_fee", "sell_fee")
@@ -171,7 +172,7 @@ def _clear(books: Books, run: list[EventBatch], shard: int) -> None:
         if any(terms.per == "order" for terms in books.rules.commissions.values()):
             ids = rows(run, ev.Trade, "trade_id", "buy.order_id", "sell.order_id")
             orders = {trade_id: (buy, sell) for trade_id, buy, sell in ids}
-        fees = _fees(run)
+        fees = fees_in(run)
         trades.clear_columns(books, found, fees, orders)
         if shard:
             shard_cash.follow_trades(books, shard, zip(*found, strict=True), fees)
@@ -303,7 +304,7 @@ class _Command:
                     fenced.retry_fenced(books)
             case RecordChanged(record=record) if record.namespace == CLEARING_DUE:
                 if record.key == BY_SHARD and not self._shard:
-                    shard_cash.begin_settling(books)
+                    books.head.is_by_shard = True
                 fenced.retry_fenced(books)
             case ev.InstrumentChanged() if event.instrument.status == InstrumentStatus.RETIRED:
                 fenced.retry_fenced(books)

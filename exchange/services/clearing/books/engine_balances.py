@@ -15,7 +15,6 @@ from exchange.model.market.fences import BY_SHARD
 from exchange.model.money.margin import MarginTermsChanged
 from exchange.model.store.namespaces import CLEARING_DUE
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books import shard_cash
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.shard_events import book_id, listing, note_margin
@@ -99,7 +98,7 @@ def open_from(books: Books, engine: Engine, shard: int) -> None:
     books.head.date = books.head.date or date_at(engine.now_ns, books.rules.zone)
     books.note_rules(shard, engine.rules_version)
     if not shard and any(x.key == BY_SHARD for x in engine.records(CLEARING_DUE, BY_SHARD, 1)):
-        shard_cash.begin_settling(books)
+        books.head.is_by_shard = True
     for listed, phase, last_price, _ in engine.instruments():
         if (instrument := listing(books, shard, listed) if books.shards else listed) is None:
             continue

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from exchange.errors import OperatorFault
 from exchange.feeds.refdata.records import decode_record
 from exchange.model.enums import AssetClass
 from exchange.model.event import Event, Trade
@@ -102,27 +101,25 @@ def _follow_balance(books: Books, shard: int, event: Event, fees: Fees) -> None:
     match event:
         case risk.CashAdjusted() | risk.VariationSettled():
             books.shard_cash.add((shard, event.account_id, event.currency), event.amount)
-        case Trade():
-            paid = fees.get(event.trade_id, (0, 0))
-            _count_event(books, shard, event, (event.price, event.qty, *paid))
-        case risk.TradeBusted():
-            undone = event.price, -event.qty, -event.buy_fee, -event.sell_fee
-            _count_event(books, shard, event, undone)
-        case risk.TradeCorrected():
-            refunds = -event.former_buy_fee, -event.former_sell_fee
-            _count_event(books, shard, event, (event.former_price, -event.former_qty, *refunds))
-            corrected = event.price, event.qty, event.buy_fee, event.sell_fee
-            _count_event(books, shard, event, corrected)
+        case Trade() | risk.TradeBusted() | risk.TradeCorrected():
+            for own_id, *trade in trades_of(event, fees):
+                _count(books, shard, (book_id(books, shard, own_id), *trade))
 
 
-def _count_event(
-    books: Books,
-    shard: int,
-    event: Trade | risk.TradeBusted | risk.TradeCorrected,
-    terms: tuple[int, int, int, int],
-) -> None:
-    key = book_id(books, shard, event.instrument_id)
-    _count(books, shard, (key, event.buy.account_id, event.sell.account_id, *terms))
+def trades_of(
+    event: Trade | risk.TradeBusted | risk.TradeCorrected, fees: Fees
+) -> list[tuple[int, ...]]:
+    """Instrument, buyer, seller, price, quantity and both fees. A reversal is negative."""
+    parties = event.instrument_id, event.buy.account_id, event.sell.account_id
+    if isinstance(event, Trade):
+        return [(*parties, event.price, event.qty, *fees.get(event.trade_id, (0, 0)))]
+    if isinstance(event, risk.TradeBusted):
+        return [(*parties, event.price, -event.qty, -event.buy_fee, -event.sell_fee)]
+    refunds = -event.former_buy_fee, -event.former_sell_fee
+    return [
+        (*parties, event.former_price, -event.former_qty, *refunds),
+        (*parties, event.price, event.qty, event.buy_fee, event.sell_fee),
+    ]
 
 
 def follow_trades(books: Books, shard: int, trades: Iterable[Sequence[int]], fees: Fees) -> None:
@@ -140,14 +137,3 @@ def _count(books: Books, shard: int, trade: Sequence[int]) -> None:
     if instrument.base_asset:
         cash.add((shard, buyer, instrument.base_asset), qty * instrument.base_scale)
         cash.add((shard, seller, instrument.base_asset), -qty * instrument.base_scale)
-
-
-def begin_settling(books: Books) -> None:
-    """The log says that the books had read their shards' balances by now."""
-    if books.shards and not books.head.knows_shard_cash:
-        raise OperatorFault(
-            "this clearing database is from before release 0.5.0, and cannot catch up with a "
-            "sharded venue under rules version 12; restore a newer backup, or run "
-            "`exctl service rebuild clearing`"
-        )
-    books.head.is_by_shard = True

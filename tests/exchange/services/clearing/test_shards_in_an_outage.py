@@ -9,6 +9,8 @@ from functools import partial
 import pytest
 import sqlalchemy as sa
 
+from exchange.api.v1.risk_service_pb2 import FeeSchedule
+from exchange.api.v1.shard_service_pb2 import SymbolPlacement
 from exchange.client import ClientError, instrument
 from exchange.client.messages import AccountLimits, MarginTerms
 from exchange.config.node_config import ChaosConfig
@@ -17,6 +19,8 @@ from exchange.model.store.namespaces import CLEARING_DUE
 from exchange.rpc.catalogue import request_for
 from tests.exchange.services.clearing.rig import Desk, january, lines, set_clock
 from tests.exchange.services.clearing.test_fences import holds, order
+from tests.exchange.services.perpetuals.rig import list_perpetual
+from tests.perpetual_rig import PERP
 from tests.service_rig import refusal
 from tests.shard_rig import sharded
 from tests.waiting import eventually
@@ -40,14 +44,16 @@ class TwoShards(Desk):
 
 
 @asynccontextmanager
-async def two_shards(path):
+async def two_shards(path, **options):
     set_clock(path, january(9))
     node = {"chaos": ChaosConfig(clock_offset_file=str(path / "clock"))}
-    async with sharded(path, "clearing", node=node) as v:
+    async with sharded(path, "clearing", node=node, **options) as v:
         desk = TwoShards(path, v.admin, v.client)
         clients = (await v.admin.shard_clients()).values()
         desk.venue, desk.shards = v, [Desk(path, client, v.client) for client in clients]
-        for client in clients:  # the last record that clearing's first round writes
+        for client in (
+            () if options else clients
+        ):  # the last record that clearing's first round writes
             await eventually(partial(client.get_record, CLEARING_DUE, BY_SHARD))
         yield desk
         await desk.reconcile()
@@ -180,19 +186,71 @@ async def test_a_commission_that_its_shard_lacks_comes_from_home(tmp_path):
         assert lines(await desk.shards[1].admin.amounts_owed(), "amount") == ["-5"]
 
 
+def as_of_release_04(path):
+    store = sa.create_engine(f"sqlite:///{path}")
+    with store.begin() as db:
+        db.exec_driver_sql(
+            "DELETE FROM clearing_state WHERE kind IN ('shard_cash', 'shard_margin')"
+        )
+        db.exec_driver_sql(
+            "UPDATE clearing_state SET body = json_remove(body, '$.knows_shard_cash') "
+            "WHERE kind = 'head'"
+        )
+    return store
+
+
+async def test_a_backup_of_a_former_release_catches_up_under_rules_12(tmp_path, without_fences):
+    async with two_shards(tmp_path, edition="0.4") as desk:
+        venue, second = desk.venue, desk.shards[1]
+        desk.client = lambda member: venue.client(member, routed=True)
+        await desk.admin.place_symbols([SymbolPlacement(symbol=PERP, shard="s2")])
+        await desk.open_account("alice", "cash", 9000, 3000)
+        await desk.option("C", "20", underlying="XYZ")
+        await desk.trade("alice mm1 2 C 3")
+        await desk.reconcile()
+        await venue.stop("clearing")
+        path = next(tmp_path.glob("**/clearing/store.sqlite"))
+        backup = {file: file.read_bytes() for file in path.parent.glob("store.sqlite*")}
+        await venue.restart("clearing")
+
+        await list_perpetual(desk.admin)
+        await desk.admin.set_fee_schedule(FeeSchedule(taker_ppm=1000))
+        for member in ("alice", "bob"):
+            await second.cash(member, "200")
+            await desk.admin.move_margin(PERP, "200", member=member)
+        await desk.trade(f"alice bob 10 {PERP} 100")
+        for shard in desk.shards:
+            await shard.admin.upgrade_rules()
+        await eventually(partial(desk.shards[0].admin.get_record, CLEARING_DUE, BY_SHARD))
+        await desk.at(20)
+        await desk.idle()
+        await second.cash("alice", "5000")  # too late for the second contract
+        await desk.admin.move_margin(PERP, "1000", member="alice")
+        expected = await desk.balances("alice")
+        assert (expected["XYZ"], expected["USD"]) == ("100", "15099")
+
+        await venue.stop("clearing")
+        for file in path.parent.glob("store.sqlite*"):
+            file.unlink()
+        for file, content in backup.items():
+            file.write_bytes(content)
+        store = as_of_release_04(path)
+        await venue.restart("clearing")
+        await desk.reconcile()
+        assert await desk.balances("alice") == expected
+        with store.connect() as db:
+            rows = db.exec_driver_sql("SELECT body FROM clearing_state WHERE kind = 'shard_margin'")
+            assert sorted(Decimal(body) / 10**18 for (body,) in rows) == [200, 1199]
+        store.dispose()
+
+
 async def test_books_of_a_former_release_read_each_shards_cash(tmp_path, without_fences):
     async with sharded(tmp_path, "clearing", edition="0.4") as v:
         desk = Desk(tmp_path, v.admin, v.client)
         await desk.trade("alice bob 10 XYZ 25")
         await desk.reconcile()
         await v.stop("clearing")
-        store = sa.create_engine(f"sqlite:///{next(tmp_path.glob('**/clearing/store.sqlite'))}")
-        with store.begin() as db:
-            db.exec_driver_sql("DELETE FROM clearing_state WHERE kind = 'shard_cash'")
-            db.exec_driver_sql(
-                "UPDATE clearing_state SET body = json_remove(body, '$.knows_shard_cash') "
-                "WHERE kind = 'head'"
-            )
+        store = as_of_release_04(next(tmp_path.glob("**/clearing/store.sqlite")))
         await desk.trade("alice bob 2 XYZ 25")
         await v.restart("clearing")
         await desk.configure(expiry_delay_minutes=5)  # it waits for a round
