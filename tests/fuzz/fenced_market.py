@@ -15,7 +15,7 @@ from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.money.transfer import Obligation, SetObligations, Transfer, TransferLeg
 from exchange.model.store.namespaces import CLEARING_DUE, CLEARING_PROGRESS, COMMISSIONS
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
-from exchange.model.units import CASH_SCALE
+from exchange.model.units import CASH_SCALE, DAY_NS
 from exchange.model.units import NS_PER_S as SECOND
 from tests.fuzz.margin_market import FUTURES, OPTIONS, SHARE, MarginMarket
 
@@ -83,6 +83,7 @@ class FencedMarket(MarginMarket):
             return SetObligations((row,), ACCRUED, *self.by(), "why")
         rate, minimum = self.pick(0, 10**9, 3 * 10**11), self.pick(0, 10**6, 10**9)
         terms = f"{self.pick(0, 0, account)} {rate} {minimum} {self.pick(0, 1)}"
+        terms += self.pick("", f" {self.chance.randrange(2 * DAY_NS)}")
         return self.put(COMMISSIONS, account, self.pick(*[terms] * 9, "x  1", f"0 {10**19 - 1}"))
 
     def holding(self):

@@ -56,6 +56,7 @@ from exchange.model.store.record_store import (
     RECORDS_MAX,
     VALUE_BYTES_MAX,
 )
+from exchange.model.units import DAY_NS
 from exchange.model.venue.editions import (
     COLLECTING_EDITIONS,
     DIVIDING_EDITIONS,
@@ -156,6 +157,7 @@ _CONSTANTS = {
     "kImpactLevelsMax": perpetual.IMPACT_LEVELS_MAX,
     "kPerpetualsMax": perpetual.PERPETUALS_MAX,
     "kOpenOrdersMax": perpetual.OPEN_ORDERS_MAX,
+    "kSplitMaintenancePercent": perpetual.SPLIT_MAINTENANCE_PERCENT,
     "kSliceSteps": perpetual.SLICE_STEPS,
     "kSlicePayments": perpetual.SLICE_PAYMENTS,
     "kSliceWarnings": perpetual.SLICE_WARNINGS,
@@ -181,6 +183,7 @@ _EDITION_LISTS = {
 }
 _DURATIONS = {
     "kLateNamesNs": LATE_NAMES_NS,
+    "kDayNs": DAY_NS,
     "kLateRequestsNs": LATE_REQUESTS_NS,
     "kMarkValidMaxNs": margin.MARK_VALID_MAX_NS,
     "kSliceGapNs": perpetual.SLICE_GAP_NS,

@@ -19,6 +19,8 @@ IMPACT_LEVELS_MAX = 100
 PERPETUALS_MAX = 1_000
 OPEN_ORDERS_MAX = 200
 """Of one account in one perpetual."""
+SPLIT_MAINTENANCE_PERCENT = 90
+"""The least that a family's accounts keep of the maintenance margin that a single one would."""
 SLICE_GAP_NS = 4 * NS_PER_MS
 SLICE_STEPS = 8
 SLICE_PAYMENTS = 64

@@ -90,6 +90,9 @@ DEFAULTS: Final = {
     "shards_pay_alone": Default(
         _since("0.5"), "clearing fetches no cash from other shards for an event or a charge"
     ),
+    "loans_hold_unsettled": Default(
+        _since("0.5"), "`hold_unsettled` is turned on when a venue first charges interest on loans"
+    ),
     "await_mirror": Default(
         _since("0.5"), "a returning shard waits up to 5 s for the limits and halts that it missed"
     ),
@@ -98,7 +101,7 @@ DEFAULTS: Final = {
     ),
     "unsplit_tiers": Default(
         _since("0.5"),
-        "above the lowest maintenance rate, a family holds a perpetual in one of its accounts",
+        "a family cannot split a position in a perpetual to save over 10 % of maintenance margin",
     ),
     "list_stops_on_mark": Default(
         _FROM_04, "in a perpetual, the stop of a REST bracket or OCO watches the mark"

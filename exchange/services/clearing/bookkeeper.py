@@ -24,14 +24,16 @@ from exchange.model.store.namespaces import (
     CLEARING_ORDER,
     CLEARING_REQUESTS,
     CLEARING_RULES,
+    POLICIES,
 )
 from exchange.model.store.record_store import VALUE_BYTES_MAX
+from exchange.model.venue.venue_settings import EDITION
 from exchange.services.clearing import payout_stops, requests, shard_migration
 from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books import engine_balances, late_payments
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.fold import KINDS, fold
+from exchange.services.clearing.fold import KINDS, fold, follow_edition
 from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.folding.merge_order import MergeOrder
 from exchange.services.runtime.folding.merged_events import merged_events
@@ -273,9 +275,14 @@ class Bookkeeper:
             engine, position = await shard.snapshot()
             opened = {shard.number: position}
             await self.store.note_gap(shard.number, position.seq)
-            await self._write(
-                partial(engine_balances.open_from, engine=engine, shard=shard.number), opened
-            )
+
+            def begin(books: Books) -> None:
+                engine_balances.open_from(books, engine, shard.number)
+                for record in () if shard.number else engine.records(POLICIES, EDITION, 1):
+                    if record.key == EDITION:
+                        follow_edition(books, record)
+
+            await self._write(begin, opened)
             self.positions = self._received = self.positions | opened
 
     async def _receive(self) -> None:

@@ -13,6 +13,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.money.commissions import RATE_SCALE, CommissionTerms
 from exchange.model.money.risk import FIXED_FEE_DECIMALS
 from exchange.model.store.namespaces import CLEARING_DUE, COMMISSIONS
+from exchange.model.units import DAY_NS
 from exchange.model.versions.rules_version import RULES_12
 from exchange.services.clearing.accounts import interest
 from exchange.services.clearing.amounts import BP
@@ -67,6 +68,7 @@ def due_records(books: Books) -> DueRecords:
             rate=ceil(Fraction(stated.bp) * BP * RATE_SCALE),
             minimum=ceil(stated.minimum * 10**FIXED_FEE_DECIMALS),
             is_per_order=int(stated.per == "order"),
+            midnight_ns=_start_ns(books, add_days(books.head.date, 1)) % DAY_NS,
         )
         common[COMMISSIONS, str(member)] = terms.text()
     return DueRecords(shards, common, _payments(books, refused), _payoffs(books))

@@ -52,7 +52,7 @@ from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import RULES_11, RulesActivated
 from exchange.services.clearing import requests, timetable, trades
 from exchange.services.clearing.accounting import own_accounts, payments
-from exchange.services.clearing.accounts import charges, interest
+from exchange.services.clearing.accounts import charges, interest, loan_hold
 from exchange.services.clearing.accounts.currencies import before_listing
 from exchange.services.clearing.accounts.forced_trades import stored_flags
 from exchange.services.clearing.accounts.moves import Moves
@@ -447,7 +447,7 @@ class _Command:
             case RecordChanged(record=record) if record.namespace == OWN_ACCOUNTS:
                 own_accounts.follow_record(books, record.key, is_own=not event.deleted)
             case RecordChanged(record=one) if (one.namespace, one.key) == (POLICIES, EDITION):
-                adjustment_method.follow_edition(books, one)
+                follow_edition(books, one)
             case RecordChanged(deleted=0, record=record) if record.namespace == POSTINGS:
                 if record.version >= books.cause[1]:  # else a late retry of an older write
                     payments.follow_postings(books, record)
@@ -545,6 +545,12 @@ class _Command:
         if residue := -sum(leg.amount for leg in legs):
             books.record("cash in lieu", "rounding", Leg(House.ROUNDING, legs[0].unit, residue))
         books.transfer(f"rounding of cash in lieu of {books.market.name(self._split_unit)}", legs)
+
+
+def follow_edition(books: Books, record: StoredRecord) -> None:
+    """Take the defaults of the edition that a record names."""
+    adjustment_method.follow_edition(books, record)
+    loan_hold.follow_edition(books, record)
 
 
 def _activate(books: Books, shard: int, version: int) -> None:

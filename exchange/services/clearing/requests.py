@@ -21,7 +21,7 @@ from exchange.model.reject import RejectReason
 from exchange.model.store.namespaces import CLEARING_REQUESTS
 from exchange.services.clearing import fields, timetable
 from exchange.services.clearing.accounting import moves
-from exchange.services.clearing.accounts import currencies
+from exchange.services.clearing.accounts import currencies, loan_hold
 from exchange.services.clearing.assets import (
     adjustment_method,
     amounts_owed,
@@ -140,11 +140,12 @@ def _set_rules(books: Books, request: pb.SetClearingRulesRequest) -> Plan:
 
     def plan() -> str:
         is_taxed_anew = rules.withholding != books.rules.withholding
-        books.head.rules = rules
+        former, books.head.rules = books.rules, rules
+        note = loan_hold.follow_patch(books, former, request.rules_json)
         adjustment_method.follow_patch(books, request.rules_json)
         if is_taxed_anew:
             corporate_actions.declare_owed(books)
-        return "rules changed"
+        return "rules changed" + (note and f"; {note}")
 
     return plan
 

@@ -112,7 +112,7 @@ struct State {
   std::set<std::tuple<uint32_t, uint32_t, uint32_t>> restrictions;
   TradeLog trades{currencies};
   std::map<uint64_t, int64_t> busted_qty;  // by order: what was busted of its executions
-  std::set<uint64_t> paid_minimum;         // orders that accrued their minimum commission today
+  std::map<uint64_t, uint64_t> paid_minimum;  // by order: until when its minimum commission counts
   std::map<std::pair<uint32_t, std::string>, uint64_t> calls;  // -> deadline
   std::set<uint32_t> margin_accounts;
   std::set<uint32_t> reducing;  // derived: the accounts that can only reduce

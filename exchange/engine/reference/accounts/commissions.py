@@ -65,10 +65,10 @@ def accrue_commission(state: State, out: Emitter, trade: TradeRecord, order: Ord
     instrument = state.listings[trade.instrument_id].instrument
     value = min(instrument.traded_value(trade.price, trade.qty), NOTIONAL_MAX)
     has_accrued = (ACCRUED, trade.currency) in state.risk.obligations.get(order.account_id, ())
-    has_paid = has_accrued and order.order_id in state.risk.paid_minimum
+    has_paid = has_accrued and state.now_ns < state.risk.paid_minimum.get(order.order_id, 0)
     pays_minimum = not (terms.is_per_order and has_paid)
     if terms.is_per_order and order.leaves_qty:
-        state.risk.paid_minimum.add(order.order_id)
+        state.risk.paid_minimum[order.order_id] = terms.day_end_ns(state.now_ns)
     if amount := commission_on(terms, instrument, value, int(pays_minimum)):
         change_accrued(state, out, Obligation(order.account_id, -amount, trade.currency))
 

@@ -27,7 +27,7 @@ from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, TimeInForce
 from exchange.model.event import Restated
-from exchange.model.money.perpetual import OPEN_ORDERS_MAX, RATE_SCALE
+from exchange.model.money.perpetual import OPEN_ORDERS_MAX, RATE_SCALE, SPLIT_MAINTENANCE_PERCENT
 from exchange.model.money.risk import POSITION_MAX
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.orders.terms import OrderTerms
@@ -146,7 +146,7 @@ def above_tier(state: State, position: PerpetualPosition, value: int) -> str:
     """Why a value is too large for the position's leverage, or "". A family counts as one."""
     listing = state.listings[position.instrument_id]
     cap = listing.contract.terms.notional_cap(position.leverage)
-    others = _of_relatives(state, position)
+    others = sum(_of_relatives(state, position))
     if value + others <= cap or not value:
         return ""
     whose = " with those of the owner's other accounts" if others else ""
@@ -156,27 +156,28 @@ def above_tier(state: State, position: PerpetualPosition, value: int) -> str:
     )[:TEXT_MAX]
 
 
-def _of_relatives(state: State, position: PerpetualPosition) -> int:
-    """The value that the positions of the family's other accounts can reach."""
-    return sum(
+def _of_relatives(state: State, position: PerpetualPosition) -> list[int]:
+    """The value that the position of each other account of the family can reach."""
+    return [
         worst_of(orders_of(state, state.perpetuals.position(other, position.instrument_id)))
         for other in state.relatives(position.account_id)
-    )
+    ]
 
 
 def _splits_tiers(state: State, position: PerpetualPosition, value: int) -> str:
-    """Why a family's accounts would need less maintenance margin than a single one, or ""."""
-    others = _of_relatives(state, position) if value else 0
-    if not (others and trades_by_edition(state, UNSPLIT_TIERS_EDITIONS)):
+    """Why a family's accounts would need much less maintenance margin than a single one, or ""."""
+    others = _of_relatives(state, position) if value else []
+    if not (any(others) and trades_by_edition(state, UNSPLIT_TIERS_EDITIONS)):
         return ""
     listing = state.listings[position.instrument_id]
-    tiers = listing.contract.terms.tiers
-    lowest = [tier for tier in tiers if tier.maintenance_rate == tiers[0].maintenance_rate]
-    if len(lowest) == len(tiers) or value + others <= (cap := lowest[-1].notional_cap):
+    maintenance = listing.contract.terms.maintenance
+    apart = sum(map(maintenance, (value, *others)))
+    together = maintenance(value + sum(others))
+    if apart * 100 >= together * SPLIT_MAINTENANCE_PERCENT:
         return ""
     return (
-        f"the owner's accounts come to {cash_text(value + others)} {listing.instrument.currency}; "
-        f"above {cash_text(cap)}, keep position and orders in one account"
+        f"the owner's accounts would keep {cash_text(apart)} {listing.instrument.currency} of "
+        f"maintenance margin, not {cash_text(together)}; use one account"
     )[:TEXT_MAX]
 
 

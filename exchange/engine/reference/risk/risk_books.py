@@ -110,7 +110,7 @@ class RiskBooks:
         self.recalled: dict[int, TradeRecord] = {}
         self.final_before: dict[int, int] = {}  # by instrument: retired trades below it are final
         self.busted_qty: dict[int, int] = {}
-        self.paid_minimum: set[int] = set()  # orders that accrued their minimum commission today
+        self.paid_minimum: dict[int, int] = {}  # by order: until when its minimum commission counts
         self.member_buckets: dict[int, Bucket] = {}
         self.session_buckets: dict[int, Bucket] = {}
         self.account_buckets: dict[int, Bucket] = {}
@@ -216,7 +216,7 @@ class RiskBooks:
     def begin_trading_day(self, trading_day: int) -> None:
         """Forget the busts of the day before, and the day trades of more than five days ago."""
         self.busted_qty = {}
-        self.paid_minimum = set()
+        self.paid_minimum = {}
         for holdings in self.holdings.values():
             for held in holdings.values():
                 held.opened_qty = 0

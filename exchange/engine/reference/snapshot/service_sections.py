@@ -51,11 +51,11 @@ def _load_in_the_money(state: State, row: PairRow) -> None:
 
 
 def _paid_minimum_rows(state: State) -> list[PairRow]:
-    return [PairRow(order_id, 1) for order_id in sorted(state.risk.paid_minimum)]
+    return [PairRow(*pair) for pair in sorted(state.risk.paid_minimum.items())]
 
 
 def _load_paid_minimum(state: State, row: PairRow) -> None:
-    state.risk.paid_minimum.add(row.key)
+    state.risk.paid_minimum[row.key] = row.value
 
 
 SERVICE_SECTIONS: tuple[Section, ...] = (

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from fractions import Fraction
 from functools import partial
+from itertools import chain
+from math import ceil
 
 from exchange.model.money.commissions import ACCRUED
 from exchange.model.money.risk import AccountType
 from exchange.model.money.transfer import LEGS_MAX, ObligationChanged
 from exchange.services.clearing.accounts.restatement import replace_trade
+from exchange.services.clearing.accounts.valuation import valuations
 from exchange.services.clearing.amounts import BP, ONE, unit_of
 from exchange.services.clearing.books import shard_cash
 from exchange.services.clearing.books.ledger import Books
@@ -21,6 +24,9 @@ from exchange.services.clearing.rules import Commission
 VOLUME_DAYS = 30
 FILLS_DAYS = 7
 """How long the fills of an order are kept together, for a bust or correction of one."""
+
+Deficits = dict[tuple[int, str], Fraction]
+"""By account, and by the currency in which it is valued."""
 
 _BUY, _SELL = "buy_commission", "sell_commission"
 
@@ -139,9 +145,11 @@ def count_trade(books: Books, trade: TradeRow, sign: int) -> None:
 
 def collect_commissions(books: Books, only: Collection[int] | None = None) -> None:
     """Move accrued commissions, or those of `only` some accounts, to their brokers."""
-    for currency, accounts in _owing(books, only).items():
+    owing = _owing(books, only)
+    deficits = _deficits(books, chain.from_iterable(owing.values()))
+    for currency, accounts in owing.items():
         means = {account: _means(books, account, currency) for account in accounts}
-        owed = {account: _take(books, account, currency, means[account]) for account in accounts}
+        owed = {x: _take(books, x, currency, means[x], deficits) for x in accounts}
         earned: Counter[int] = Counter()
         for account, amount in owed.items():
             earned[_broker(books, account)] -= amount
@@ -161,10 +169,28 @@ def _owing(books: Books, only: Collection[int] | None) -> dict[str, list[int]]:
     return found
 
 
-def _take(books: Books, account: int, currency: str, means: dict[int, int]) -> int:
-    """What a cash account cannot pay stays accrued, so the venue advances nothing to its broker."""
+def _deficits(books: Books, accounts: Iterable[int]) -> Deficits:
+    """The negative equity of those that are margin accounts, after all that they owe."""
+    types = books.market.account_types
+    on_margin = {account for account in accounts if types.get(account) == AccountType.MARGIN}
+    equity: defaultdict[tuple[int, str], Fraction] = defaultdict(Fraction)
+    for row in valuations(books) if on_margin and books.has_rules_12() else ():
+        if row.account in on_margin:
+            root, rate = books.market.rate(row.currency, through_money=True)
+            equity[row.account, root] += row.value * rate
+    return {key: -value for key, value in equity.items() if value < 0}
+
+
+def _take(
+    books: Books, account: int, currency: str, means: dict[int, int], deficits: Deficits
+) -> int:
+    """What an account cannot pay stays accrued, so the venue advances nothing to its broker."""
     key = "commission", account, currency
     amount = max(books.accruals[key], -sum(means.values())) if means else books.accruals[key]
+    root, rate = books.market.rate(currency, through_money=True)
+    if amount < 0 and rate and (deficit := deficits.get((account, root))):
+        step = books.minor_unit(currency)
+        amount = min(amount + ceil(deficit / rate / step) * step, 0)
     books.accruals.add(key, -amount)
     return amount
 

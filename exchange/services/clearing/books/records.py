@@ -34,6 +34,7 @@ class Head(msgspec.Struct):
     `knows_shard_cash` is false in books of a release that did not follow each shard's cash, until
     that is read from the engines. `is_by_shard` is true once the log shows that it had been.
     Unless the rules' `option_adjustment` was stated, it follows the edition.
+    `holds_for_loans` is the edition's `loans_hold_unsettled`, unless `hold_unsettled` is stated.
     """
 
     date: str = ""
@@ -49,6 +50,8 @@ class Head(msgspec.Struct):
     is_by_shard: bool = False
     has_occ_edition: bool = False
     states_adjustment: bool = False
+    holds_for_loans: bool = False
+    states_hold: bool = False
 
 
 class StatedPrice(msgspec.Struct, frozen=True):

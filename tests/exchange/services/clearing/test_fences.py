@@ -9,7 +9,7 @@ import pytest
 
 from exchange.client import ClientError
 from exchange.client.away_fill import AwayFill
-from exchange.client.messages import Instrument, Mark
+from exchange.client.messages import AccountLimits, Instrument, Mark
 from exchange.client.rejections import explain_shortfall
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import EX_DATES
@@ -395,6 +395,51 @@ async def test_a_broker_waits_for_the_commission_that_its_client_cannot_pay(desk
     await desk.admin.adjust_cash("alice", "client", "USD", "25", reason="wire")
     await desk.go(11)
     assert (await holds(desk, "alice"), await owed(desk)) == ({"USD": 30}, [])
+
+
+async def test_a_margin_account_pays_its_broker_no_more_than_its_equity(desk):
+    await client_account(desk, "200", minimum=80)
+    limits = AccountLimits(account_type="ACCOUNT_TYPE_MARGIN")
+    await desk.admin.set_account_limits("alice", "client", limits)
+    for _ in range(3):
+        await order(desk, "mm1", "sell 1 ABC 100")
+    await order(desk, "alice", "buy 3 ABC 100", account="client")
+    await desk.go(10)
+    assert (await holds(desk, "alice"), await owed(desk)) == ({"USD": 200}, ["alice -40"])
+
+
+async def test_orders_accrue_their_minimum_again_at_a_midnight_within_the_trading_day(desk):
+    await desk.configure(zone="America/New_York")
+    await client_account(desk, "2000", minimum=7, per="order")
+    await desk.venue.stop("clearing")
+    await order(desk, "alice", "buy 10 ABC 100", account="client", tif="GTC")
+    for day, hour, expected in (9, 16, "-7"), (10, 4, "-7"), (10, 5, "-14"), (10, 6, "-14"):
+        set_clock(desk.path, january(day, hour).replace(minute=1))
+        await order(desk, "mm1", "sell 1 ABC 100")
+        assert await owed(desk) == [f"alice {expected}"]
+    await restart(desk)
+    await desk.go(11)
+    assert await holds(desk, "alice", "client") == {"USD": 1586, "ABC": 4}
+
+
+async def test_proceeds_stay_until_the_loan_that_they_repay_has_borne_its_last_interest(desk):
+    rules = '{"interest": {"USD": {"debit_bp": 3600}}, "default_cycle": "T+1"}'
+    assert "hold_unsettled is now on" in await desk.do("SetClearingRules", rules_json=rules)
+    await account(desk, "bob", "margin", "10000")
+    await desk.shares("mm1", "ABC", 200)
+    await desk.cash("mm1", "20000")
+    await desk.trade("bob mm1 200 ABC 100")
+    await desk.go(11)
+    await desk.trade("mm1 bob 200 ABC 100")
+    assert await refusal(desk.cash("bob", "-9980")) in {"INSUFFICIENT_BALANCE", "AWAITS_CLEARING"}
+    await desk.go(13)
+    assert await owed(desk) == ["bob -20"]  # the nights after the 10th and the 11th
+
+
+async def test_a_stated_hold_wins_over_the_edition(desk):
+    await desk.configure(hold_unsettled=False)
+    rules = '{"interest": {"USD": {"debit_bp": 3600}}}'
+    assert await desk.do("SetClearingRules", rules_json=rules) == "rules changed"
 
 
 async def test_a_futures_last_payment_earns_interest_from_its_due_day(desk):

@@ -51,10 +51,9 @@ async def two_shards(path, **options):
         desk = TwoShards(path, v.admin, v.client)
         clients = (await v.admin.shard_clients()).values()
         desk.venue, desk.shards = v, [Desk(path, client, v.client) for client in clients]
-        for client in (
-            () if options else clients
-        ):  # the last record that clearing's first round writes
-            await eventually(partial(client.get_record, CLEARING_DUE, BY_SHARD))
+        if not options:
+            for client in clients:  # the last record that clearing's first round writes
+                await eventually(partial(client.get_record, CLEARING_DUE, BY_SHARD))
         yield desk
         await desk.reconcile()
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "control/instrument_fields.hpp"
+#include "control/timers.hpp"
 #include "emitter.hpp"
 #include "risk/requirements.hpp"
 
@@ -9,7 +10,13 @@ namespace lockstep {
 
 // A record of `clearing.commission`; exchange/model/money/commissions.py has the units.
 struct CommissionTerms {
-  uint64_t broker_account_id, rate, minimum, is_per_order;
+  uint64_t broker_account_id, rate, minimum, is_per_order, midnight_ns;
+
+  // The next midnight, after which an order pays its minimum again.
+  uint64_t day_end_ns(uint64_t now_ns) const {
+    uint64_t since_midnight = (now_ns % kDayNs + kDayNs - midnight_ns % kDayNs) % kDayNs;
+    return later(now_ns, kDayNs - since_midnight);
+  }
 };
 
 // What an account pays its member, if anything.
@@ -24,7 +31,7 @@ struct CommissionTerms {
     rest.remove_prefix(std::min(word.size() + 1, rest.size()));
     return number_in(word);
   };
-  CommissionTerms terms{next_number(), next_number(), next_number(), next_number()};
+  CommissionTerms terms{next_number(), next_number(), next_number(), next_number(), next_number()};
   return terms.broker_account_id == account_id ? std::nullopt : std::optional(terms);
 }
 
@@ -72,9 +79,10 @@ struct CommissionTerms {
   const Listing& l = s.at(r.instrument_id);
   Int256 value = min(l.traded_value(r.price, r.qty), Int256(kNotionalMax));
   bool has_accrued = s.account(o->account_id)->obligations.contains({std::string(kAccruedCommission), std::string(r.currency)});
-  bool has_paid = has_accrued && s.paid_minimum.contains(o->order_id);
+  auto paid = s.paid_minimum.find(o->order_id);
+  bool has_paid = has_accrued && paid != s.paid_minimum.end() && s.now_ns() < paid->second;
   bool pays_minimum = !(terms->is_per_order && has_paid);
-  if (terms->is_per_order && o->leaves_qty) s.paid_minimum.insert(o->order_id);
+  if (terms->is_per_order && o->leaves_qty) s.paid_minimum[o->order_id] = terms->day_end_ns(s.now_ns());
   if (Int256 amount = commission_on(*terms, l, value, pays_minimum)) change_accrued(s, out, {o->account_id, -amount, r.currency});
 }
 

@@ -31,26 +31,31 @@ inline int64_t price_through(const Listing& l, int sign, const Int256& reach) {
   return as_price(signed_by(sign, reach) + l.perpetual->mark);
 }
 
-// The value that the positions of the family's other accounts can reach.
-inline Int256 of_relatives(State& s, uint32_t account_id, const Listing& l) {
-  Int256 others;
+// Visits the value that the position of each other account of the family can reach.
+inline void each_relative_value(State& s, uint32_t account_id, const Listing& l, auto&& visit) {
   s.each_relative(account_id, [&](uint32_t other) {
     auto& positions = s.perpetuals.of(other).positions;
-    if (auto found = positions.find(l.id()); found != positions.end()) others += orders_of(s, found->second).worst();
+    if (auto found = positions.find(l.id()); found != positions.end()) visit(orders_of(s, found->second).worst());
   });
+}
+
+// The sum of those values.
+inline Int256 of_relatives(State& s, uint32_t account_id, const Listing& l) {
+  Int256 others;
+  each_relative_value(s, account_id, l, [&](const Int256& value) { others += value; });
   return others;
 }
 
-// Why a family's accounts would need less maintenance margin than a single one, or "".
-[[gnu::noinline]] inline std::string splits_tiers(const State& s, const Listing& l, const Int256& value, const Int256& others) {
-  const auto& tiers = l.perpetual->terms.tiers;
-  if (!value || tiers[tiers.size() - 1].maintenance_rate == tiers[0].maintenance_rate) return "";
-  Int256 cap;
-  for (const MarginTier& tier : tiers)
-    if (tier.maintenance_rate == tiers[0].maintenance_rate) cap = tier.notional_cap;
-  if (value + others <= cap || !trades_by_edition(s, kUnsplitTiersEditions)) return "";
-  return ("the owner's accounts come to " + cash_text(value + others) + " " + l.currency + "; above " + cash_text(cap) +
-          ", keep position and orders in one account").substr(0, kTextMax);
+// Why a family's accounts would need much less maintenance margin than a single one, or "".
+[[gnu::noinline]] inline std::string splits_tiers(State& s, uint32_t account_id, const Listing& l, const Int256& value,
+                                                  const Int256& others) {
+  if (!value || !trades_by_edition(s, kUnsplitTiersEditions)) return "";
+  const PerpetualTerms& terms = l.perpetual->terms;
+  Int256 apart = maintenance_of(terms, value), together = maintenance_of(terms, value + others);
+  each_relative_value(s, account_id, l, [&](const Int256& other) { apart += maintenance_of(terms, other); });
+  if (times(apart, 100) >= times(together, kSplitMaintenancePercent)) return "";
+  return ("the owner's accounts would keep " + cash_text(apart) + " " + l.currency + " of maintenance margin, not " +
+          cash_text(together) + "; use one account").substr(0, kTextMax);
 }
 
 // Why a value is too large for a leverage, or "". A family counts as one.
@@ -128,7 +133,7 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
     return {R::ACCOUNT_IN_MARGIN_CALL_, needs_text("maintenance margin", w.maintenance, w.equity, l.currency)};
   Int256 others = of_relatives(s, p.account_id, l);
   std::string detail = above_tier(l, p.leverage, side.worst(), others);
-  if (others && detail.empty()) detail = splits_tiers(s, l, side.worst(), others);
+  if (others && detail.empty()) detail = splits_tiers(s, p.account_id, l, side.worst(), others);
   if (!detail.empty() || side.qty > kPositionMax) return {R::POSITION_LIMIT_EXCEEDED_, detail};
   Int256 needed = initial_for(p, after) - initial_for(p, before) + fee_for(s, p, price, t.qty);
   Int256 spare = available(s, p.wallet(), t.replaces);

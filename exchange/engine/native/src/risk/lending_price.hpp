@@ -7,11 +7,9 @@
 
 namespace lockstep {
 
-inline constexpr uint64_t kLendingDayNs = 86'400'000'000'000;
-
 // The clock of the shard that a symbol came from can be ahead.
 inline uint64_t lending_days_passed(const State& s, const Listing& l) {
-  return (std::max(s.now_ns(), l.discovery.lending_ns) - l.discovery.lending_ns) / kLendingDayNs;
+  return (std::max(s.now_ns(), l.discovery.lending_ns) - l.discovery.lending_ns) / kDayNs;
 }
 
 inline int64_t lending_price(const State& s, const Listing& l) {
@@ -28,7 +26,7 @@ inline void store_lending_price(const State& s, Listing& l) {
   if (price == l.guard.valuation.price)
     seen.lending_ns = s.now_ns();
   else
-    seen.lending_ns += lending_days_passed(s, l) * kLendingDayNs;
+    seen.lending_ns += lending_days_passed(s, l) * kDayNs;
   seen.lending_price = price;
 }
 

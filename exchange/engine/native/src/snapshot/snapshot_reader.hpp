@@ -389,7 +389,7 @@ class SnapshotReader {
       if (r.value) s.enclose(instrument_id, static_cast<uint32_t>(r.value));
     });
     section<PairRow>([&](const PairRow& r) { s.fences.in_the_money.insert(listing(static_cast<uint32_t>(r.key)).id()); });
-    section<PairRow>([&](const PairRow& r) { s.paid_minimum.insert(r.key); });
+    section<PairRow>([&](const PairRow& r) { s.paid_minimum[r.key] = r.value; });
   }
 
   void load_instrument_risk() {

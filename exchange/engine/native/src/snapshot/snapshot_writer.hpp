@@ -455,7 +455,7 @@ class SnapshotWriter {
     for (uint32_t instrument_id : s_.fences.in_the_money) row(PairRow{instrument_id, 1});
     end();
     begin();
-    for (uint64_t order_id : s_.paid_minimum) row(PairRow{order_id, 1});
+    for (auto [order_id, until_ns] : s_.paid_minimum) row(PairRow{order_id, until_ns});
     end();
   }
 

@@ -50,11 +50,18 @@ def test_only_one_account_can_go_beyond_the_first_tier():
     assert refusal(shard, buy(1, "fits", 40, 1_000, account_id=SUB)) == ""
     for account_id in (MAIN, SUB):
         assert refusal(shard, buy(1, f"more{account_id}", 10, 1_000, account_id=account_id)) == (
-            "the owner's accounts come to 0.00011 USD; above 0.0001, keep position and orders in "
-            "one account"
+            "the owner's accounts would keep 0.0000011 USD of maintenance margin, not 0.0000015; "
+            "use one account"
         )
     shard.send(cancel(1, "fits", "c"))
     assert refusal(shard, buy(1, "alone", 200, 1_000)) == ""
+
+
+def test_a_small_position_in_a_sub_account_stops_no_large_one():
+    shard = market()
+    shard.send(sell(2, "s", 10, 1_000), buy(1, "small", 10, 1_000, account_id=SUB))
+    assert shard.told(buy(1, "large", 200, 1_000)) == ["accepted large 200 @ 1000"]  # 6.1 of 6.5
+    assert "use one" in refusal(shard, buy(1, "over", 10, 1_000, account_id=SUB))  # 6.2 of 7
 
 
 @pytest.mark.parametrize("options", [{"edition": "0.4"}, {"second_rate": 1}])
@@ -70,5 +77,5 @@ def test_a_family_that_is_already_split_can_close():
     shard.send(sell(2, "s", 200, 1_000), buy(1, "a", 100, 1_000))
     shard.send(buy(1, "b", 100, 1_000, account_id=SUB))
     shard.send(PutRecord(-1, POLICIES, "edition", b'"0.5"', "e2", "op"))
-    assert "in one account" in refusal(shard, buy(1, "more", 10, 1_000))
+    assert "use one account" in refusal(shard, buy(1, "more", 10, 1_000))
     assert shard.told(sell(1, "close", 100, 1_000)) == ["accepted close 100 @ 1000"]
