@@ -15,6 +15,9 @@ EXTRA_CHANCE = 0.18
 REQUEST_GAP = timedelta(minutes=37, seconds=7)
 """No deadline that a request sets falls on the time of a later one."""
 
+MARGIN_CHECK = timedelta(seconds=2)
+"""Timers fire only at a step, and margin is checked a second after a fence is lifted."""
+
 REQUESTS_BY_DAY = {-1: 3, 0: 9, 1: 4}
 """By the distance from the day after the eventful night. On other days the market stays closed."""
 
@@ -94,5 +97,8 @@ def _outage(week: Week, service: str, busy_at: datetime, failures: Sequence[str]
     for verb in verbs[1:]:
         at = min(at, moment("Fri", "23:09"))
         week.add(at, verb, service, rng.randint(1, most))
+        week.add(at + MARGIN_CHECK, "wait")
         at += timedelta(hours=rng.choice((2, 5)))
-    week.add(min(at, moment("Sat", "09:00")), "start", service)
+    at = min(at, moment("Sat", "09:00"))
+    week.add(at, "start", service)
+    week.add(at + MARGIN_CHECK, "wait")
