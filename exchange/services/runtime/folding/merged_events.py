@@ -74,7 +74,11 @@ class _Reader:
                 self._has_room.clear()
                 await self._has_room.wait()
 
-    async def newest_seq(self) -> int:
+    async def newest_seq(self) -> int | None:
+        """None if the shard is down."""
+        return await self.shard.if_up(self._ask_newest_seq())
+
+    async def _ask_newest_seq(self) -> int:
         while True:
             try:
                 return (await self.shard.client.status()).last_seq
@@ -134,7 +138,7 @@ async def merged_events(
             horizon = max((r.time_of(r.batches[-1]) for r in readers if r.batches), default=0)
             ends: Sequence[int | None] = [0] * len(readers)
             if horizon:
-                ends = await asyncio.gather(*(r.shard.if_up(r.newest_seq()) for r in readers))
+                ends = await asyncio.gather(*(reader.newest_seq() for reader in readers))
             while True:
                 if order and horizon:
                     await _record_order(readers, required, order)
