@@ -2,11 +2,13 @@
 
 First go the positions that can be closed alone, the largest margin first, and assets that repay a
 debt. Hedged positions go last, all their legs in proportion. No step raises the worst-case loss.
+Further shares that cover short options (R14.5) are legs of those options' group.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
+from functools import partial
 from math import gcd
 
 from exchange.engine.reference.emitter import Emitter
@@ -64,6 +66,11 @@ def _in_lots(listing: Listing, qty: int) -> int:
     return -(-qty // listing.instrument.lot_size) * listing.instrument.lot_size
 
 
+def _step(listing: Listing, held: int, parts: int) -> int:
+    lot = listing.instrument.lot_size
+    return abs(held) // lot // parts * lot * (1 if held > 0 else -1)
+
+
 class _Liquidation:
     def __init__(self, state: State, out: Emitter, call: Call) -> None:
         self._state, self._out, self._call = state, out, call
@@ -90,8 +97,12 @@ class _Liquidation:
         for listing in listings:
             groups[group_of(listing)].append(listing)
         for group in groups.values():
-            if self._is_deficient():
-                self._close_together([x for x in group if self._held(x)])
+            further = {one.instrument.instrument_id: one for x in group for one, _ in x.extras}
+            cover = [(x, self._cover(x, group)) for _, x in sorted(further.items())]
+            if cover and self._is_deficient():
+                self._close_together([(x, self._held(x)) for x in group] + cover)
+            if self._is_deficient():  # also if the further shares have no market
+                self._close_together([(x, self._held(x)) for x in group])
 
     def _figures(self) -> tuple[int, int, int]:
         """Equity, maintenance margin, and the equity to aim for."""
@@ -115,8 +126,22 @@ class _Liquidation:
             return gap - self._gap()
 
     def _held(self, listing: Listing) -> int:
+        """The position, less what covers options as a further share."""
         held = held_qty(self._state, self._account_id, listing)
+        held -= self._cover(listing, listing.extra_of)
         return max(min(held, POSITION_MAX), -POSITION_MAX)
+
+    def _cover(self, further: Listing, options: list[Listing]) -> int:
+        """The signed part of a position that these options need as a further share."""
+        position = partial(self._state.position, self._account_id)
+        held = position(further.instrument.instrument_id)
+        needed = sum(
+            min(max(-position(x.instrument.instrument_id), 0), POSITION_MAX) * qty
+            for x in options
+            for one, qty in x.extras
+            if one is further and x.is_active and x.is_call == (held > 0)
+        )
+        return min(needed, abs(held), POSITION_MAX) * (1 if held > 0 else -1)
 
     def _is_open(self, listing: Listing) -> bool:
         is_exhausted = listing.instrument.instrument_id in self._exhausted
@@ -182,14 +207,13 @@ class _Liquidation:
         qty = _in_lots(pair, _part(qty, self._gap(), value * bp // BASIS_POINTS))
         self._close(pair, qty if position > 0 else -qty)
 
-    def _close_together(self, legs: list[Listing]) -> None:
+    def _close_together(self, positions: list[tuple[Listing, int]]) -> None:
         """Close the same part of every leg, as far as the books allow; the risks go first."""
-        lots = [abs(self._held(x)) // x.instrument.lot_size for x in legs]
-        legs = [x for x, n in zip(legs, lots, strict=True) if n]
-        if len(legs) <= 1 or not all(map(self._is_open, legs)):
+        legs = [(x, qty) for x, qty in positions if abs(qty) >= x.instrument.lot_size]
+        if len(legs) <= 1 or not all(self._is_open(x) for x, _ in legs):
             return
-        whole = gcd(*lots)
-        steps = [(x, self._step(x, whole)) for x in legs]
+        whole = gcd(*(abs(qty) // x.instrument.lot_size for x, qty in legs))
+        steps = [(x, _step(x, qty, whole)) for x, qty in legs]
         saving = self._saving([(x, step * whole) for x, step in steps])
         if saving <= 0:
             return
@@ -204,10 +228,6 @@ class _Liquidation:
         )
         for listing, step in steps:
             count = self._close(listing, step * count, is_strategy=True) // abs(step)
-
-    def _step(self, listing: Listing, parts: int) -> int:
-        held, lot = self._held(listing), listing.instrument.lot_size
-        return abs(held) // lot // parts * lot * (1 if held > 0 else -1)
 
     def _close(self, listing: Listing, position: int, *, is_strategy: bool = False) -> int:
         """Close a signed quantity; returns how much of it traded."""

@@ -2,6 +2,7 @@
 //
 // First go the positions that can be closed alone, the largest margin first, and assets that repay a
 // debt. Hedged positions go last, all their legs in proportion. No step raises the worst-case loss.
+// Further shares that cover short options (R14.5) are legs of those options' group.
 #pragma once
 
 #include <numeric>
@@ -49,8 +50,17 @@ class Liquidation {
       uint32_t group = risk_group_of(*first);
       if (!seen.insert(group).second || !is_deficient()) continue;
       std::vector<Listing*> legs = listings;
-      std::erase_if(legs, [&](Listing* l) { return risk_group_of(*l) != group || !lots_of(*l); });
-      close_together(legs);
+      std::erase_if(legs, [&](Listing* l) { return risk_group_of(*l) != group; });
+      std::map<uint32_t, Listing*> further;
+      for (Listing* l : legs)
+        for (const Extra& one : l->extras) further[one.share->id()] = one.share;
+      if (!further.empty()) {
+        Steps with_cover = positions_in(legs);
+        for (auto [id, l] : further) with_cover.push_back({l, cover_in(*l, legs)});
+        close_together(with_cover);
+        if (!is_deficient()) continue;
+      }
+      close_together(positions_in(legs));  // also if the further shares have no market
     }
   }
 
@@ -85,8 +95,23 @@ class Liquidation {
     return before - gap();
   }
 
-  int64_t held(const Listing& l) { return within_position_max(held_qty(s, account_id_, l)); }
-  int64_t lots_of(const Listing& l) { return std::abs(held(l)) / l.instrument.lot_size; }
+  // The position, less what covers options as a further share.
+  int64_t held(const Listing& l) { return within_position_max(held_qty(s, account_id_, l) - cover_in(l, l.extra_of)); }
+  // The signed part of a position that these options need as a further share.
+  int64_t cover_in(const Listing& further, const std::vector<Listing*>& options) const {
+    int64_t position = within_position_max(s.position(account_id_, further.id()));
+    i128 needed = 0;
+    for (const Listing* l : options)
+      for (const Extra& one : l->extras)
+        if (one.share == &further && !l->is_retired() && l->is_put_option() != (position > 0))
+          needed += within_position_max(i128{within_position_max(-s.position(account_id_, l->id()), 0)} * one.qty);
+    return static_cast<int64_t>(std::min<i128>(needed, std::abs(position))) * (position > 0 ? 1 : -1);
+  }
+  Steps positions_in(const std::vector<Listing*>& listings) {
+    Steps found;
+    for (Listing* l : listings) found.push_back({l, held(*l)});
+    return found;
+  }
   bool is_open(const Listing& l) const { return l.phase == Phase::CONTINUOUS_ && !l.hours.extended_from && !exhausted_.contains(l.id()); }
 
   // The positions by falling margin, and the spot pairs on which it holds options.
@@ -151,12 +176,12 @@ class Liquidation {
   }
 
   // Closes the same part of every leg, as far as the books allow; the risks go first.
-  void close_together(const std::vector<Listing*>& legs) {
-    if (legs.size() < 2 || !std::ranges::all_of(legs, [&](Listing* l) { return is_open(*l); })) return;
+  void close_together(Steps steps) {
+    std::erase_if(steps, [](auto& one) { return std::abs(one.second) < one.first->instrument.lot_size; });
+    if (steps.size() < 2 || !std::ranges::all_of(steps, [&](auto& one) { return is_open(*one.first); })) return;
     int64_t whole = 0;
-    for (Listing* l : legs) whole = std::gcd(whole, lots_of(*l));
-    Steps steps;
-    for (Listing* l : legs) steps.push_back({l, lots_of(*l) / whole * l->instrument.lot_size * (held(*l) > 0 ? 1 : -1)});
+    for (auto [l, qty] : steps) whole = std::gcd(whole, qty / l->instrument.lot_size);
+    for (auto& [l, qty] : steps) qty = qty / l->instrument.lot_size / whole * l->instrument.lot_size;
     Int256 saved = saving(steps, whole);
     if (saved <= Int256()) return;
     int64_t count = parts_needed(whole, gap(), saved);

@@ -15,9 +15,9 @@ from exchange.model.money.transfer import Transfer, TransferLeg
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import DELIVERABLES, EX_DATES
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
-from exchange.model.units import DAY_NS
+from exchange.model.units import DAY_NS, NS_PER_S
 from tests.exchange.engine.reference.shards.shard_engines import Shard
-from tests.recorder import ABC, START_NS, sell
+from tests.recorder import ABC, START_NS, buy, sell
 
 SHARE, SUB, C, STANDARD, ON_SUB = 1, 2, 3, 4, 5
 
@@ -81,6 +81,29 @@ def test_a_cash_account_neither_sells_its_cover_nor_uses_it_twice():
     assert venue.told(sell(1, "y", 10, 10, instrument_id=ON_SUB))[0].startswith("accepted")
     (rejected,) = venue.send(sell(1, "z", 10, 10, instrument_id=ON_SUB))
     assert rejected.detail == "covering calls needs 30 SUB, 20 available"
+
+
+@pytest.mark.parametrize(
+    ("further", "equity", "has_bids", "left"),
+    [
+        (100, 2_400, True, {C: -10, SHARE: 10, SUB: 10}),  # a quarter of the strike is 2,250
+        (10, 1_800, True, {C: -5, SHARE: 5, SUB: 5}),
+        (10, 1_800, False, {C: -5, SHARE: 5, SUB: 10}),
+    ],
+)
+def test_a_liquidation_sells_further_shares_that_cover_only_with_their_call(
+    further, equity, has_bids, left
+):
+    venue = market(AccountType.MARGIN, {C: -10, SHARE: 10, SUB: further})
+    venue.send(buy(2, "a", 100, 750), sell(2, "c", 10, 100, instrument_id=C))
+    if has_bids:
+        venue.send(buy(2, "b", 100, 250, instrument_id=SUB))
+    loan = (figures(venue)[0] - equity) * ABC.cash_scale
+    legs = TransferLeg(1, 0, -loan, 0, "USD"), TransferLeg(0, 0, loan, 0, "USD")
+    venue.send(Transfer(1, legs, venue.request_id(), "op", "why"))
+    for seconds in (2, 3_600):
+        venue.wait(seconds * NS_PER_S)
+    assert {one.instrument_id: one.qty for one in venue.engine.positions(1) if one.qty} == left
 
 
 @pytest.mark.parametrize("value", [b"", b"2", b"2 0", b"1 1", b"4 1", b"9 1", b"2 1 2 1"])
