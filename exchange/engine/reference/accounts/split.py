@@ -6,6 +6,7 @@ One admin command. It takes effect between two trading sessions (CLOSED), or in 
   type: their prices and quantities were meant for the old units. Members enter them again.
 - A position becomes position * num / den, towards zero. The fraction that is left is paid out (a
   short position pays) at the closing price of before (R6.6), towards zero; without one at cost.
+  From rules version 12 that price is held near the guard price, and a supplied mark replaces it.
   Money and securities of fractions come from outside, as the issuer's agent pays them: each is an
   event of its own (PositionAdjusted, CashAdjusted).
 - The cost of a position stays what it was, less the part of the fraction; what that part brought is
@@ -130,7 +131,7 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     listing = state.listings[instrument_id]
     owners = [owner for owner in sorted(state.positions) if instrument_id in state.positions[owner]]
     former, former_last = listing.instrument.reference_price, listing.last_price
-    price, aside = final_price(listing), set_aside(state, listing)
+    price, aside = _price_in_lieu(state, listing), set_aside(state, listing)
     reference = _price_after(listing, command, former)
     if former_last:
         listing.last_price = max(_kept(listing, command, former_last), listing.instrument.tick_size)
@@ -159,6 +160,12 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     take_back(listing, aside, ratio)
     schedule_sweep(state)
     _hold_options(state, out, listing, command)
+
+
+def _price_in_lieu(state: State, listing: Listing) -> int:
+    if state.rules_version < RULES_12:
+        return final_price(listing)
+    return listing.supplied.mark.mark_price or listing.guard.valuation.held(final_price(listing))
 
 
 def _hold_options(state: State, out: Emitter, listing: Listing, command: SplitInstrument) -> None:

@@ -342,7 +342,8 @@ async def test_a_writer_who_pays_in_shares_keeps_the_cash_for_its_commission(des
 
 
 @slow
-async def test_a_false_close_does_not_set_cash_in_lieu(desk):
+@pytest.mark.parametrize("is_by_hand", [False, True])
+async def test_a_false_close_does_not_set_cash_in_lieu(desk, is_by_hand):
     await desk.shares("alice", "ABC", 1)
     await desk.admin.set_phase("ABC", "closing_auction")
     for member, side in (("mm1", "buy"), ("mm2", "sell")):
@@ -350,5 +351,8 @@ async def test_a_false_close_does_not_set_cash_in_lieu(desk):
     await desk.admin.set_phase("ABC", "closed")
     (valuation,) = await desk.admin.valuations(["ABC"])
     assert Decimal(valuation.price) < 109
-    await desk.announce("ABC", "split", 9, ratio="1:2")
+    if is_by_hand:
+        await desk.admin.split_instrument("ABC", 1, 2, "by hand")
+    else:
+        await desk.announce("ABC", "split", 9, ratio="1:2")
     assert await holds(desk, "alice") == {"USD": Decimal(valuation.price)}

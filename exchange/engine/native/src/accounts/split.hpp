@@ -168,6 +168,11 @@ void convert_session(State& s, Listing& l, Convert convert) {
     if (!option->is_retired()) store_record(s, out, {kAnyVersion, kExDates, std::to_string(id), now, c.request_id, c.operator_});
 }
 
+inline int64_t price_in_lieu(const State& s, const Listing& l) {
+  if (s.rules_version < kRules12) return final_price(l);
+  return l.supplied.mark.mark_price ? l.supplied.mark.mark_price : held_by(l.guard.valuation, final_price(l));
+}
+
 // Converts prices, volume and positions to the new units. Orders are left to the caller.
 [[gnu::hot, gnu::noinline]]
 inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
@@ -177,7 +182,7 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
     Line* line = a->find(l.id());
     if (line && line->qty) owners.push_back(a->row.account_id);
   }
-  int64_t former = l.instrument.reference_price, former_last = l.last_price, price = final_price(l);
+  int64_t former = l.instrument.reference_price, former_last = l.last_price, price = price_in_lieu(s, l);
   SetAside aside = set_aside(s, l);
   int64_t reference = static_cast<int64_t>(price_after(l, c, former));
   if (former_last) l.last_price = std::max(kept_price(l, c, former_last), l.instrument.tick_size);
