@@ -13,6 +13,9 @@ from exchange.client.clearing_calls import Clearing
 from exchange.venue.changes import Change, Changes, Stage
 from exchange.venue.fields import Values
 
+_BY_EDITION = ("option_adjustment",)
+"""Beside a new edition, even today's value is sent, so that it outlasts the change."""
+
 
 async def plan_clearing(changes: Changes, wanted: Values) -> None:
     """Merge the table into the rules, if the service runs. It checks them when they are sent."""
@@ -26,7 +29,10 @@ async def plan_clearing(changes: Changes, wanted: Values) -> None:
     old = _flat(json.loads((await clearing.call("GetClearingRules")).rules_json))
     patch = json.dumps(wanted, default=str)
     new = _flat(json.loads(patch))
-    if after := {k: value for k, value in new.items() if _plain(value) != _plain(old.get(k))}:
+    after = {k: value for k, value in new.items() if _plain(value) != _plain(old.get(k))}
+    if any(change.stage == Stage.EDITION for change in changes.items):
+        after |= {key: new[key] for key in _BY_EDITION if key in new}
+    if after:
         before = {key: old.get(key, "") for key in after}
         send = partial(clearing.call, "SetClearingRules", rules_json=patch)
         changes.items.append(Change(Stage.SETTINGS, "clearing", "rules", before, after, send))

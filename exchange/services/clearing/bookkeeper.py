@@ -34,6 +34,7 @@ from exchange.services.clearing.books import engine_balances, late_payments
 from exchange.services.clearing.books.history import History
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.fold import KINDS, fold, follow_edition
+from exchange.services.clearing.stated_method import was_stated
 from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.folding.merge_order import MergeOrder
 from exchange.services.runtime.folding.merged_events import merged_events
@@ -99,6 +100,8 @@ class Bookkeeper:
                 await shard.if_up(self._open(shard))
         if not books.head.knows_shard_cash:
             await self._migrate_shards(books)
+        if self._head.states_adjustment is None:
+            await self._learn_method()
         if ctx.is_sharded and self._is_rebuilding():
             await store.write(partial(store.save_mark, key=_UNCHECKED, value=1))
         ctx.spawn(self._receive())
@@ -284,6 +287,11 @@ class Bookkeeper:
 
             await self._write(begin, opened)
             self.positions = self._received = self.positions | opened
+
+    async def _learn_method(self) -> None:
+        changes = await self.look(lambda x: x.history.accepted_requests(requests.RULES_CHANGED))
+        self._head.states_adjustment = await was_stated(self.ctx, changes, self.positions[0].seq)
+        await self._write(lambda _: None, self.positions)
 
     async def _receive(self) -> None:
         linger_ms = min(LINGER_MS, MERGED_LINGER_MS) if self.ctx.is_sharded else LINGER_MS

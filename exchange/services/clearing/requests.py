@@ -42,6 +42,7 @@ from exchange.services.clearing.risk import default, margin
 from exchange.services.clearing.rules import patched
 from exchange.services.clearing.settlement import advices, fails
 
+RULES_CHANGED = "rules changed"
 _MODULES = (pb, accounting_service_pb2, incident_service_pb2)
 _NEEDED = frozenset(
     {
@@ -145,7 +146,7 @@ def _set_rules(books: Books, request: pb.SetClearingRulesRequest) -> Plan:
         adjustment_method.follow_patch(books, request.rules_json)
         if is_taxed_anew:
             corporate_actions.declare_owed(books)
-        return "rules changed" + (note and f"; {note}")
+        return RULES_CHANGED + (note and f"; {note}")
 
     return plan
 

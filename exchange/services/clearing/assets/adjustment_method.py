@@ -35,17 +35,21 @@ def follow_edition(books: Books, record: StoredRecord) -> None:
         return
     has_occ = bool(default_of(str(edition), "occ_adjustments"))
     if has_occ != head.has_occ_edition:
-        head.states_adjustment |= books.rules.option_adjustment != _default(books)
         head.has_occ_edition = has_occ
         _take_default(books)
 
 
 def follow_patch(books: Books, patch: str) -> None:
-    """The rules were changed. Stores of released versions do not say what was stated."""
-    changes, head = msgspec.json.decode(patch), books.head
-    if _RULE in changes and (head.has_occ_edition or books.has_rules_12()):
-        head.states_adjustment = changes[_RULE] is not None
-        _take_default(books)
+    """The rules were changed."""
+    head = books.head
+    head.states_adjustment = is_stated_after(patch, was_stated=bool(head.states_adjustment))
+    _take_default(books)
+
+
+def is_stated_after(patch: str, *, was_stated: bool) -> bool:
+    """Whether the rules have their own method after an accepted change."""
+    changes = msgspec.json.Decoder(dict, float_hook=str).decode(patch)
+    return changes[_RULE] is not None if _RULE in changes else was_stated
 
 
 def _default(books: Books) -> Adjustment:

@@ -275,6 +275,11 @@ class History:
         """The outcome of a request that has been applied."""
         return self._execute(REQUESTS.select().where(REQUESTS.c.id == request_id)).first()
 
+    def accepted_requests(self, summary: str) -> set[str]:
+        """The ids of those with this outcome."""
+        rows = sa.select(REQUESTS.c.id).where(REQUESTS.c.message == summary)
+        return set(self._execute(rows).scalars())
+
     def _execute(self, statement: sa.Executable) -> sa.CursorResult[Any]:
         self.flush()
         return self.db.execute(statement)

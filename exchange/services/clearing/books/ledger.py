@@ -137,7 +137,7 @@ class Books:
         self.history, self.market, self.channels = History(db), Market(db), channels
         self.now_ns, self.shards = 0, shards or {}
         self._heads = Stored(db, "head", int, Head)
-        self.head = self._heads.get(0, Head(knows_shard_cash=True))
+        self.head = self._heads.get(0, Head(knows_shard_cash=True, states_adjustment=False))
         self.head.knows_shard_cash |= not self.shards
         self.general = GeneralLedger(db, self.market, self.head)
         self._index = BalanceIndex()

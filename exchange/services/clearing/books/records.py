@@ -33,7 +33,8 @@ class Head(msgspec.Struct):
     In a sandbox, the time of the books is `ahead_ns` later than that of the log.
     `knows_shard_cash` is false in books of a release that did not follow each shard's cash, until
     that is read from the engines. `is_by_shard` is true once the log shows that it had been.
-    Unless the rules' `option_adjustment` was stated, it follows the edition.
+    Unless the rules' `option_adjustment` was stated, it follows the edition. In books of a
+    release that did not note this, `states_adjustment` is None until it is read from the log.
     `holds_for_loans` is the edition's `loans_hold_unsettled`, unless `hold_unsettled` is stated.
     """
 
@@ -49,7 +50,7 @@ class Head(msgspec.Struct):
     knows_shard_cash: bool = False
     is_by_shard: bool = False
     has_occ_edition: bool = False
-    states_adjustment: bool = False
+    states_adjustment: bool | None = None
     holds_for_loans: bool = False
     states_hold: bool = False
 

@@ -7,15 +7,22 @@ disclosure document. The other values are worked by hand.
 
 from __future__ import annotations
 
+import json
+import sqlite3
+from contextlib import closing
 from datetime import timedelta
 from decimal import Decimal
+from unittest import mock
 
 import pytest
 
-from exchange.client import ClientError
+from exchange.client import ClientError, SeqNotAvailableError
+from exchange.client.errors import Fault
 from exchange.client.messages import AccountLimits, Instrument
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import DELIVERABLES
+from exchange.services.clearing.books.tables import STATE
+from exchange.services.runtime import Shard
 from tests.exchange.services.clearing.rig import Desk, january, open_desk
 from tests.exchange.services.clearing.test_fences import at, holds, order, waits_for
 from tests.exchange.services.clearing.test_operator_guards import run
@@ -281,6 +288,66 @@ async def test_the_edition_chooses_the_method_unless_one_is_stated(tmp_path):
         assert await split(12) == "400 ABC at 12"
         await desk.configure(option_adjustment=None)
         assert await split(13) == "400 ABC at 6"
+
+
+def forget_what_was_stated(desk):
+    """Make the books' head what release 0.4.0 stored."""
+    with closing(sqlite3.connect(desk.path / "services/clearing/store.sqlite")) as db, db:
+        db.execute(
+            f"UPDATE {STATE.name} SET body = json_remove(body, '$.states_adjustment') "
+            "WHERE kind = 'head'"
+        )
+
+
+@slow
+@pytest.mark.usefixtures("without_fences")
+@pytest.mark.parametrize(
+    ("stated", "store", "method"),
+    [
+        (["ratio"], "new", "ratio"),
+        (["ratio"], "released", "ratio"),
+        (["ratio", None], "released", "deliverable"),
+        ([], "released", "deliverable"),
+        ([], "pruned", "ratio"),
+    ],
+)
+async def test_a_method_stated_under_rules_11_outlasts_the_edition(desk, stated, store, method):
+    events = Shard.events
+
+    def pruned(shard, after, **options):
+        if after == 0 and store == "pruned":
+            raise SeqNotAvailableError(Fault("OUT_OF_RANGE", "SEQ_NOT_AVAILABLE", "pruned"))
+        return events(shard, after, **options)
+
+    async def in_force():
+        return json.loads((await desk.call("GetClearingRules")).rules_json)["option_adjustment"]
+
+    for one in stated:
+        await desk.configure(option_adjustment=one)
+    await desk.configure(call_minutes=30)
+    await desk.venue.stop("clearing")
+    if store != "new":
+        forget_what_was_stated(desk)
+    await desk.admin.upgrade_rules()
+    await desk.admin.set_edition("0.5")
+    with mock.patch.object(Shard, "events", pruned):
+        await restart(desk)
+    assert await in_force() == method
+    if store != "pruned":
+        await lose_database(desk)
+        assert await in_force() == method
+
+
+@slow
+async def test_a_venue_file_keeps_its_method_when_it_changes_the_edition(tmp_path):
+    async with open_desk(tmp_path, edition="0.4") as desk:
+        (file := tmp_path / "v.toml").write_text(
+            'edition = "0.5"\n[clearing]\noption_adjustment = "ratio"\n'
+        )
+        await run(desk.venue, f"apply -f {file} --yes")
+        await desk.option("C", "96")
+        await desk.announce("ABC", "split", 9, ratio="2:1")
+        assert await terms(desk) == "200 ABC at 48"
 
 
 @slow
