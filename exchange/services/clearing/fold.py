@@ -61,6 +61,7 @@ from exchange.services.clearing.assets import (
     adjustment_method,
     bonds,
     corporate_actions,
+    covered_writers,
     ex_date_holds,
     exercises,
     fixing,
@@ -199,6 +200,7 @@ class _Command:
         self._effect: Effect | None = None
         self._roundings: list[Leg] = []
         self._overtaken: overtaken.Targets = {}
+        self._calls: covered_writers.Parties | None = None
         self._moved: list[Leg] = []
         self._is_booked_split = self._changes_actions = self._revises_interest = False
         self._exercised: list[OptionExercised] = []
@@ -242,6 +244,8 @@ class _Command:
             self._book_roundings()
         if self._overtaken and (split := self._books.market.security(self._split_unit)):
             overtaken.make_up(self._books, split, self._overtaken)
+        if self._calls:
+            covered_writers.pay_in_kind(self._books, self._calls)
         if self._exercised:
             exercises.book(self._books, self._exercised, self._effect, moved=self._moved)
         if self._effect and self._effect.later_legs:
@@ -429,6 +433,7 @@ class _Command:
             case InstrumentSplit(instrument_id=key):
                 self._split_unit, ratio = f"#{key}", Fraction(event.num, event.den)
                 is_held = any(record.namespace == EX_DATES for record in self._records)
+                self._calls = covered_writers.note(books, market.instruments[key])
                 corporate_actions.on_split(books, market.instruments[key], ratio, is_held=is_held)
                 self._overtaken = overtaken.note_split(books, market.instruments[key], ratio)
                 if key in market.marks:

@@ -62,7 +62,7 @@ def valuations(books: Books, only: int = 0) -> list[Valuation]:
         add(account, currency, amount)
     for action in books.actions.values():
         instrument = market.instruments[action.instrument]
-        for account, owed in net_amounts(books, action).items():
+        for account, owed in (*net_amounts(books, action).items(), *action.deferred.items()):
             add(account, instrument.currency, owed)
     for coupon in unpaid_coupons(books):
         add(*coupon)

@@ -9,7 +9,7 @@ from fractions import Fraction
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.transfer import LEGS_MAX
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, House, Owed
+from exchange.services.clearing.books.records import Effect, House, Leg, Owed
 
 Amounts = Mapping[int, Fraction | int]
 
@@ -27,6 +27,21 @@ def declare_on(books: Books, name: str, shard: int, currency: str, exact: Amount
     owed = books.owed.get(name) or Owed(shard, currency)
     rounded = {key: books.rounded(owed.currency, amount) for key, amount in exact.items()}
     _change(books, name, owed, {key: amount for key, amount in rounded.items() if amount})
+
+
+def declare_exact(books: Books, name: str, instrument: Instrument, amounts: dict[int, int]) -> None:
+    """The same without rounding, for amounts that accounts owe each other."""
+    new = Owed(books.shard_of(instrument.instrument_id), instrument.currency)
+    _change(books, name, books.owed.get(name, new), dict(amounts))
+
+
+def pay_declared(books: Books, name: str, kind: str) -> None:
+    """Pay those as they stand, and end them in the same command."""
+    owed = books.owed[name]
+    legs = [Leg(key, owed.currency, amount) for key, amount in sorted(owed.amounts.items())]
+    where = books.paid_on(owed.shard)
+    books.transfer(f"{kind} {name}", books.book(kind, name, legs), settles=name, **where)
+    books.owed.drop(name)
 
 
 @contextmanager

@@ -21,6 +21,7 @@ from exchange.services.clearing.amounts import ONE, unit_of, value_at
 from exchange.services.clearing.assets import (
     amounts_owed,
     baskets,
+    covered_writers,
     distributions,
     ex_date_holds,
     expiry,
@@ -60,6 +61,7 @@ def advance(books: Books) -> None:
                 amounts_owed.pay(
                     books, _name(action), label, instrument.currency, amounts, withheld=taxes
                 )
+                covered_writers.pay_deferred(books, action)
             action.status, action.entitled, action.claims = "completed", {}, {}
             books.actions.put(action.id, action)
     ex_date_holds.follow(books)
@@ -76,6 +78,7 @@ def declare_owed(books: Books) -> None:
             instrument = books.market.instruments[action.instrument]
             with fenced.in_sequence(books, action.instrument):
                 amounts_owed.declare(books, _name(action), instrument, net_amounts(books, action))
+                covered_writers.declare_deferred(books, action)
 
 
 def withheld(books: Books, action: Action) -> dict[int, int]:
@@ -187,6 +190,11 @@ def on_retired(books: Books, target: Instrument) -> None:
     deal = cash + ratio * share_value
     price = max(round(deal / target.cash_scale), 1)
     old, new = units = unit_of(target), unit_of(acquirer)
+    shown = Fraction(10**target.qty_decimals, ONE)
+    change = Exchange(deal * shown, Fraction(*action.ratio), cash * shown)
+    is_cover_first = bool(ratio) and books.has_fences(target)  # or a writer could sell it
+    if is_cover_first:
+        _follow_merger(books, target, acquirer, change)
     legs, in_lieu = [], {}
     for account, qty in holders.items():
         shares = int(qty * ratio)
@@ -207,18 +215,23 @@ def on_retired(books: Books, target: Instrument) -> None:
     if books.has_rules_11(target):  # the engine reports the end of both only after this
         market.supplied.drop(target.instrument_id)
     market.set_mark(target.instrument_id, price, books.head)
-    shown = Fraction(10**target.qty_decimals, ONE)
-    change = Exchange(deal * shown, Fraction(*action.ratio), cash * shown)
+    if not is_cover_first:
+        _follow_merger(books, target, acquirer, change)
+    if cash:
+        action.status, action.entitled = "ex", holders
+
+
+def _follow_merger(
+    books: Books, target: Instrument, acquirer: Instrument, change: Exchange
+) -> None:
     for option in options.written_on(books, target):
         if baskets.is_basket(books, option):
             baskets.convert(books, option, (target, acquirer), change)
-        elif ratio:
+        elif change.shares:
             adjust(books, option, acquirer, change)
         else:
             fixing.confirm(books, option)
-            expiry.expire(books, option, None if deal else Fraction(0))
-    if cash:
-        action.status, action.entitled = "ex", holders
+            expiry.expire(books, option, None if change.price else Fraction(0))
 
 
 def _amounts(action: Action, instrument: Instrument, held: dict[int, int]) -> dict[int, Fraction]:
@@ -280,7 +293,11 @@ def _begin(books: Books, action: Action, share: Instrument) -> None:
     fenced.run_ahead(books, share, written)
     related = (key for option in written for key in books.market.delivered(option))
     with fenced.in_sequence(books, action.instrument, action.acquirer, *related):
+        parties = covered_writers.note(books, share)
         _go_ex(books, action, share)
+        if parties.writers:
+            covered_writers.defer(books, parties, action, net_amounts(books, action))
+            covered_writers.pay_in_kind(books, parties, action)
     fenced.catch_up(books)  # a canceled action has no commands
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction
 from itertools import product
 from math import ceil, gcd, lcm
+from typing import NamedTuple
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.model.enums import AssetClass, InstrumentStatus, OptionType
@@ -26,6 +27,15 @@ from exchange.services.clearing.settlement.fails import purchase
 from exchange.services.clearing.settlement.netting import defer
 
 _LEGS_PER_SALE = 4
+
+
+class Offer(NamedTuple):
+    """Base units with which a writer can pay, and their price."""
+
+    writer: int
+    share: Instrument
+    price: int
+    qty: int
 
 
 def queue(
@@ -164,7 +174,7 @@ def finish_payment(books: Books, payment: Effect) -> None:
     option = books.market.instruments[payment.arguments["option"]]
     asset = books.market.instruments[option.option.underlying_id]
     writer, shares = payment.legs[0].account, payment.later_legs[0]
-    cash, held = _free_cash(books, writer, option), _free_shares(books, writer, option, asset)
+    cash, held = free_cash(books, writer, option), free_shares(books, writer, option, asset)
     split = Fraction(*payment.split_since)
     price = max(round(shares.price / split), 1)
     qty = min(-held, shares.amount * split // unit_size(asset), cash // value_at(asset, price))
@@ -253,7 +263,7 @@ def can_pay(books: Books, option: Instrument, amount: Fraction) -> bool:
     """Whether each of them has a displayed amount per contract to spare."""
     per_unit = amount * ONE / 10**option.qty_decimals
     return amount <= 0 or all(
-        qty * per_unit <= _free_cash(books, account, option)
+        qty * per_unit <= free_cash(books, account, option)
         for account, qty in cash_writers(books, option).items()
     )
 
@@ -275,14 +285,14 @@ def unfunded(
         if asset.asset_class == AssetClass.FUTURE:
             funded = 0
         elif option.option.option_type == OptionType.CALL:
-            funded = _free_cash(books, account, option) // max(size * value_at(asset, strike), 1)
+            funded = free_cash(books, account, option) // max(size * value_at(asset, strike), 1)
         else:
-            funded = min(_free_shares(books, account, option, x) // n for x, n in shares)
+            funded = min(free_shares(books, account, option, x) // n for x, n in shares)
         found[account] = qty - min(max(funded, 0), qty)
     left = found.total()
     writers = {account: -qty for account, qty in sorted(contracts.items()) if left and qty < 0}
     able = {
-        account: max(_free_cash(books, account, option), 0) // max(gain, 1)
+        account: max(free_cash(books, account, option), 0) // max(gain, 1)
         for account in writers
         if _is_cash(books, account)
     }
@@ -312,39 +322,51 @@ def payment_in_shares(
         return []
     gain, spots = value_at(option, prices[1]), _share_prices(books, option, prices[0])
     shares = [(*one, spot) for one, spot in zip(sizes(books, option), spots, strict=True)]
-    cash = {key: max(_free_cash(books, key, option), 0) for key, qty in in_cash.items() if qty}
+    cash = {key: max(free_cash(books, key, option), 0) for key, qty in in_cash.items() if qty}
     for leg in legs:
         if leg.unit == option.currency and leg.account in cash:
             cash[leg.account] += leg.amount
-    sales, holders = [], [key for key in sorted(cash) if in_cash[key] > 0]
-    due = {key: in_cash[key] * gain for key in holders}
+    due = {key: in_cash[key] * gain for key in sorted(cash) if in_cash[key] > 0}
     writers = [key for key in sorted(cash) if in_cash[key] < 0 and _is_cash(books, key)]
+    offers = []
     for writer, (share, size, spot) in product(writers, shares):
-        assigned, value = -in_cash[writer], value_at(share, spot)
-        free = _free_shares(books, writer, option, share, assigned)
-        cover = min(ceil(assigned * size), max(free, 0))
-        for holder in holders:
+        free = free_shares(books, writer, option, share, assigned := -in_cash[writer])
+        offers.append(Offer(writer, share, spot, min(ceil(assigned * size), free)))
+    return sales_to_holders(books, offers, cash, due)
+
+
+def sales_to_holders(
+    books: Books, offers: Sequence[Offer], cash: dict[int, int], due: dict[int, int]
+) -> list[Leg]:
+    """Legs that end the writers' lack of `cash`, as far as the holders have been paid their `due`.
+
+    It updates both.
+    """
+    legs = []
+    for writer, share, spot, qty_offered in offers:
+        cover, value = max(qty_offered, 0), value_at(share, spot)
+        for holder, left in due.items():
             funds = cash[holder] if _is_cash(books, holder) else cover * value
-            lacking = min(-cash[writer], due[holder], funds, cover * value)
+            lacking = min(-cash[writer], left, funds, cover * value)
             if lacking <= 0:
                 continue
             qty = min(-(-lacking // value), funds // value)
             paid = max(qty * value, lacking)
             for account, sign in ((holder, 1), (writer, -1)):
-                sales += [
+                legs += [
                     Leg(account, unit_of(share), sign * qty * unit_size(share), spot),
-                    Leg(account, option.currency, -sign * paid),
+                    Leg(account, share.currency, -sign * paid),
                 ]
                 cash[account] -= sign * paid
-            cover, due[holder] = cover - qty, due[holder] - lacking
-    return sales
+            cover, due[holder] = cover - qty, left - lacking
+    return legs
 
 
 def _is_cash(books: Books, account: int) -> bool:
     return books.market.account_types.get(account) == AccountType.CASH
 
 
-def _free_cash(books: Books, account: int, option: Instrument) -> int:
+def free_cash(books: Books, account: int, option: Instrument) -> int:
     """The cash that neither amounts owed, accrued commissions nor written puts need."""
     currency = option.currency
     cash = _total(books, account, option, currency) + sum(
@@ -364,7 +386,7 @@ def _free_cash(books: Books, account: int, option: Instrument) -> int:
     return cash - sum(qty * value_at(put, put.option.strike_price) for put, qty in puts)
 
 
-def _free_shares(
+def free_shares(
     books: Books, account: int, option: Instrument, share: Instrument, assigned: int = 0
 ) -> int:
     """The shares that no written call needs. `assigned` contracts of the option need none."""

@@ -105,7 +105,8 @@ def change_terms(books: Books, option: Instrument, terms: Terms, lost: Fraction)
     before, size = option.contract_multiplier, terms.size * terms.contracts
     is_known = fixing.known_value(books, option) is not None
     fixing.follow_adjustment(books, option, terms.underlying, (size, terms.strike), lost)
-    if is_known and books.has_fences(option):
+    is_strike_gone = terms.strike <= option.tick_size and must_stay_covered(books, option)
+    if is_known and books.has_fences(option) and not is_strike_gone:  # a strike can pay for it
         fixing.pay_at_settlement(books, option, lost)
         lost = Fraction(0)
     _equalise(books, option, per_unit := lost * ONE / 10**option.qty_decimals)
@@ -173,12 +174,12 @@ def _changed_deliverable(
 
     The cash in that deliverable, also for a fraction of a share, comes off the sum.
     None if the ratio method applies, or nothing is left to deliver or pay. That method buys more
-    shares with the cash, so it is not for a call that must stay covered.
+    shares with the cash and has writers pay for a fraction, so it is not for a covered call.
     """
     former = books.market.instruments[option.option.underlying_id]
-    is_covered = bool(change.cash) and must_stay_covered(books, option)
-    is_ratio = method_of(books, former) == "ratio" and not is_covered
     size, fraction = divmod(option.contract_multiplier * change.shares, 1)
+    is_covered = bool(change.cash or fraction) and must_stay_covered(books, option)
+    is_ratio = method_of(books, former) == "ratio" and not is_covered
     if is_ratio or not 1 <= size <= MULTIPLIER_MAX or (fraction and not change.price):
         return None
     net = displayed(option, option.option.strike_price) - change.cash
@@ -190,11 +191,17 @@ def rounded_strike(books: Books, option: Instrument, strike: Fraction, size: int
     """To the nearest minor unit, or down if a cash account could not pay for rounding it up."""
     if strike <= 0:
         return option.tick_size
-    decimals = books.decimals_of(option.currency)
-    rounded = round(strike, decimals)
-    if books.has_fences(option) and not exercises.can_pay(books, option, (rounded - strike) * size):
-        rounded = Fraction(floor(strike * 10**decimals), 10**decimals)
-    chosen = rounded if abs(rounded - strike) <= strike * _ROUNDING_MAX else strike
+
+    def to(decimals: int) -> Fraction:
+        nearest = round(strike, decimals)
+        cost = (nearest - strike) * size
+        if not books.has_fences(option) or exercises.can_pay(books, option, cost):
+            return nearest
+        return Fraction(floor(strike * 10**decimals), 10**decimals)
+
+    chosen = to(books.decimals_of(option.currency))
+    if abs(chosen - strike) > strike * _ROUNDING_MAX:
+        chosen = to(option.price_decimals)
     return max(round(chosen * Fraction(10**option.price_decimals)), 1)
 
 

@@ -33,13 +33,14 @@ def deliver(
     *,
     is_priced_in: bool = False,
     cash_due: Mapping[int, Fraction] | None = None,
+    at_cost: bool = False,
 ) -> None:
     """Book and queue legs, some of which deliver `new`. `label` is their kind and detail.
 
     `is_priced_in` says that the price of the former shares still includes the new ones.
     `cash_due` is the cash part of a merger, whose receivables are declared only afterwards.
     """
-    booked, reason = books.book(*label, legs, at_cost=False), " ".join(label)
+    booked, reason = books.book(*label, legs, at_cost=at_cost), " ".join(label)
     is_in_event = books.sequence and books.settles_by_shard
     if not is_in_event or books.shard_of(new.instrument_id) == books.event_shard:
         books.transfer(reason, booked)

@@ -224,6 +224,7 @@ class Action(msgspec.Struct):
         distributed: the holdings on which a spin-off or rights have been delivered.
         split_since: by what splits since the ex-date have multiplied the shares.
         ex_ns: the log time at which it went ex; 0 before rules version 12.
+        deferred: what the holders of calls get from covered writers (negative) on the pay date.
     """
 
     id: int
@@ -247,6 +248,7 @@ class Action(msgspec.Struct):
     distributed: dict[int, int] = {}
     split_since: tuple[int, int] = (1, 1)
     ex_ns: int = 0
+    deferred: dict[int, int] = {}
 
 
 class OrderFills(msgspec.Struct):

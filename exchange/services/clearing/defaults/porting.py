@@ -84,10 +84,11 @@ def port(books: Books, member: int) -> None:
             books.reporting_currencies.put(new, books.reporting_currencies[old])
     books.head.rules = replace(books.rules, withholding=taxes)
     for action in books.actions.ordered():
-        if not moves.keys().isdisjoint(action.entitled):
+        if not moves.keys().isdisjoint({*action.entitled, *action.deferred}):
             books.actions.put(action.id, action)
             action.entitled = {moves.get(key, key): qty for key, qty in action.entitled.items()}
             action.claims = {moves.get(key, key): qty for key, qty in action.claims.items()}
+            action.deferred = {moves.get(key, key): n for key, n in action.deferred.items()}
     corporate_actions.declare_owed(books)
     if case.is_fenced:
         interest.hand_over(books, moves)

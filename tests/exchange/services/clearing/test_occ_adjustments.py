@@ -21,7 +21,6 @@ from exchange.client.errors import Fault
 from exchange.client.messages import AccountLimits, Instrument
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import DELIVERABLES
-from exchange.services.clearing.books.tables import STATE
 from exchange.services.runtime import Shard
 from tests.exchange.services.clearing.rig import Desk, january, open_desk
 from tests.exchange.services.clearing.test_fences import at, holds, order, waits_for
@@ -294,7 +293,7 @@ def forget_what_was_stated(desk):
     """Make the books' head what release 0.4.0 stored."""
     with closing(sqlite3.connect(desk.path / "services/clearing/store.sqlite")) as db, db:
         db.execute(
-            f"UPDATE {STATE.name} SET body = json_remove(body, '$.states_adjustment') "
+            "UPDATE clearing_state SET body = json_remove(body, '$.states_adjustment') "
             "WHERE kind = 'head'"
         )
 
