@@ -6,7 +6,7 @@ from collections import defaultdict
 from fractions import Fraction
 
 from exchange.model.enums import OptionType
-from exchange.model.market.instrument import MULTIPLIER_MAX, Instrument
+from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import POSITION_MAX
 from exchange.services.clearing.assets import deliverables, fixing, option_adjustments, options
 from exchange.services.clearing.assets.adjustment_method import is_occ
@@ -87,7 +87,7 @@ def convert(
         worth = max(displayed(option, mark), intrinsic(option, value / before))
         option_adjustments.close_out(books, option, worth if known is None else known / before)
         return
-    size, extras = min(int(held[main]), MULTIPLIER_MAX), {}
+    size, extras = min(int(held[main]), option_adjustments.largest_size(books, option)), {}
     cash += (held.pop(main) - size) * prices[main]
     for key, count in sorted(held.items()):
         step = deliverables.per_contract(option, market.instruments[key], 1)

@@ -12,6 +12,7 @@ from exchange.model.enums import InstrumentStatus, OptionType
 from exchange.model.market.instrument import MULTIPLIER_MAX, Instrument
 from exchange.model.money.risk import POSITION_MAX
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.units import CASH_SCALE
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import exercises, fixing, options, splits
 from exchange.services.clearing.assets.adjustment_method import is_occ, method_of
@@ -63,12 +64,15 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
     gain = intrinsic(option, change.price) * before if change.price else Fraction(0)
     known = fixing.known_value(books, option)
     worth = max(displayed(option, mark) * before, gain) if known is None else known
-    if terms := _changed_deliverable(books, option, change):
+    is_split = underlying.instrument_id == option.option.underlying_id and not change.cash
+    most = largest_size(books, option)
+    most *= _contracts(books, option, change.shares, 0) if is_split else 1
+    if terms := _changed_deliverable(books, option, change, most):
         (size, strike), lost = terms, Fraction(0)
         ratio = Fraction(size, before)
     else:
         ratio = change.ratio
-        size = min(int(before * ratio), MULTIPLIER_MAX)
+        size = min(int(before * ratio), most)
         strike = displayed(option, option.option.strike_price) / ratio
         lost = worth * (1 - size / (before * ratio))
     if not size or not books.market.share_shard(option, underlying):
@@ -82,10 +86,15 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
     elif change.price:
         adjusted = replace(option, option=replace(option.option, strike_price=units))
         lost = max(lost, gain - intrinsic(adjusted, change.price_after) * size)
-    is_split = underlying.instrument_id == option.option.underlying_id and not change.cash
     is_exact = is_split and size == before * change.shares
     count = _contracts(books, option, change.shares, units) if is_exact else 1
     change_terms(books, option, Terms(underlying, size // count, units, mark / ratio, count), lost)
+
+
+def largest_size(books: Books, option: Instrument) -> int:
+    """The highest multiplier that the engine accepts with the option's decimals."""
+    fitting = CASH_SCALE * option.contract_multiplier // option.cash_scale
+    return min(fitting, MULTIPLIER_MAX) if books.has_fences(option) else MULTIPLIER_MAX
 
 
 def _contracts(books: Books, option: Instrument, ratio: Fraction, strike: int) -> int:
@@ -168,7 +177,7 @@ def lower_strike(books: Books, option: Instrument, dividend: int) -> bool:
 
 
 def _changed_deliverable(
-    books: Books, option: Instrument, change: Exchange
+    books: Books, option: Instrument, change: Exchange, most: int
 ) -> tuple[int, Fraction] | None:
     """Multiplier and strike if the contract delivers what its shares became, for the same sum.
 
@@ -180,7 +189,7 @@ def _changed_deliverable(
     size, fraction = divmod(option.contract_multiplier * change.shares, 1)
     is_covered = bool(change.cash or fraction) and must_stay_covered(books, option)
     is_ratio = method_of(books, former) == "ratio" and not is_covered
-    if is_ratio or not 1 <= size <= MULTIPLIER_MAX or (fraction and not change.price):
+    if is_ratio or not 1 <= size <= most or (fraction and not change.price):
         return None
     net = displayed(option, option.option.strike_price) - change.cash
     to_pay = net * option.contract_multiplier - fraction * change.price_after

@@ -129,6 +129,16 @@ async def test_a_strike_is_not_rounded_beyond_the_cash_that_secures_it(desk):
     assert await holds(desk, "bob") == {"ABC": 300}
 
 
+@slow
+@pytest.mark.parametrize(("ratio", "contracts", "paid"), [("2:1", 2, 0), ("5:4", 1, 200)])
+async def test_a_multiplier_stays_within_what_prices_in_cents_allow(desk, ratio, contracts, paid):
+    await desk.option("C", "90", price_decimals=2)
+    await desk.trade("alice bob 1 C 10")
+    await desk.announce("ABC", "split", 9, ratio=ratio)
+    assert (await desk.admin.get_instrument("C")).contract_multiplier == 100
+    assert await holds(desk, "alice") == {"C": contracts, "USD": paid - 1000}
+
+
 async def test_a_spin_off_joins_the_deliverable(desk):
     await covered_call(desk)
     await spin_off(desk)
