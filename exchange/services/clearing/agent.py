@@ -122,8 +122,9 @@ class Agent:
         while True:
             self._keeper.changed.clear()
             try:
-                with self._keeper.round():
-                    pause_s = await self._round()
+                async with self._keeper.acting:
+                    with self._keeper.round():
+                        pause_s = await self._round()
                 pause_s = await self._watch_debts(pause_s)
                 self._ctx.alarm("engine", "")
             except (
@@ -200,6 +201,7 @@ class Agent:
 
     async def _report_progress(self, shard: Shard, work: _Work, down: list[str]) -> None:
         await hold_securities(shard, work.unsettled)
+        await due_records.raise_payoffs(shard, work.records.payoffs)  # an adjustment converts them
         await self._progress.write(shard, work.progress, down)
 
     async def _send_all(self, effects: list[tuple[str, Effect]]) -> bool:

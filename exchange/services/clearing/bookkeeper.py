@@ -66,6 +66,7 @@ class Bookkeeper:
         self.positions = self._received = dict(store.positions)
         self.changed = asyncio.Event()
         self.fencing = asyncio.Lock()  # held to declare a default, or to change its fence
+        self.acting = asyncio.Lock()  # held for a round, which removes records without a cause
         self._next_round: asyncio.Future[None] = asyncio.Future()
         self._books: Books | None = books
         self._progress = asyncio.Condition()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from fractions import Fraction
 from math import ceil
 from typing import NamedTuple
@@ -10,6 +11,7 @@ from exchange.model.enums import InstrumentStatus
 from exchange.model.market.default_fence import DEFAULT_DUE
 from exchange.model.market.fences import BY_SHARD, EXPIRY_DELAY, INTEREST_DUE, NEVER, PAYOFF_PREFIX
 from exchange.model.market.instrument import Instrument
+from exchange.model.money.clearing_holds import number_in
 from exchange.model.money.commissions import RATE_SCALE, CommissionTerms
 from exchange.model.money.risk import FIXED_FEE_DECIMALS
 from exchange.model.store.namespaces import CLEARING_DUE, COMMISSIONS
@@ -71,7 +73,7 @@ def due_records(books: Books) -> DueRecords:
             midnight_ns=_start_ns(books, add_days(books.head.date, 1)) % DAY_NS,
         )
         common[COMMISSIONS, str(member)] = terms.text()
-    return DueRecords(shards, common, _payments(books, refused), _payoffs(books))
+    return DueRecords(shards, common, _payments(books, refused), payoffs(books, books.final_prices))
 
 
 def outdated(shard: Shard, records: DueRecords) -> dict[RecordName, str]:
@@ -108,6 +110,18 @@ async def write(shard: Shard, records: DueRecords) -> None:
         await shard.sync()
 
 
+async def raise_payoffs(shard: Shard, wanted: Mapping[str, str]) -> None:
+    """Write the higher ones ahead of their cause. One that is too high only cancels orders."""
+    for symbol, payoff in wanted.items():
+        listed = shard.directory.instrument_by_symbol(symbol)
+        if listed and listed.status == InstrumentStatus.ACTIVE:
+            name = CLEARING_DUE, f"{PAYOFF_PREFIX}{listed.instrument_id}"
+            record = shard.directory.records.get(*name)
+            if int(payoff) > (number_in(record.value) if record else 0):
+                await shard.client.put_record(*name, payoff.encode())
+                await shard.sync()
+
+
 def _payments(books: Books, refused: set[str]) -> dict[str, str | None]:
     retiring = {x.arguments["instrument"] for x in books.effects.values() if x.action == "retire"}
     found: dict[str, str | None] = {}
@@ -122,15 +136,16 @@ def _payments(books: Books, refused: set[str]) -> dict[str, str | None]:
     return found
 
 
-def _payoffs(books: Books) -> dict[str, str]:
+def payoffs(books: Books, final_prices: Mapping[int, int]) -> dict[str, str]:
+    """`DueRecords.payoffs` at these prices."""
     found = {}
-    for key in books.expiries if books.final_prices else ():
+    for key in books.expiries if final_prices else ():
         option = books.market.instruments[key]
         underlying = option.option.underlying_id
-        price = books.final_prices.get(key)
+        price = final_prices.get(key)
         if books.expiries.get(underlying, 0) <= books.expiries[key] + precedence.delay_ns(books):
-            price = price or books.final_prices.get(underlying)
-        if underlying and price:
+            price = price or final_prices.get(underlying)
+        if underlying and price and books.has_fences(option):
             spot = options.displayed(books.market.instruments[underlying], price)
             payoff = ceil(options.intrinsic(option, spot) * 10**option.price_decimals)
             found[option.symbol] = str(payoff)

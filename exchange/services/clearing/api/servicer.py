@@ -17,7 +17,7 @@ from exchange.errors import ClientFault, OperatorFault, invalid
 from exchange.feeds.refdata.brand import brand_of
 from exchange.model.notation.spelling import one_of
 from exchange.rpc.call import Call
-from exchange.services.clearing import fields
+from exchange.services.clearing import due_records, fields
 from exchange.services.clearing.accounts import pdf, statements
 from exchange.services.clearing.accounts.client_document import (
     Letterhead,
@@ -29,6 +29,7 @@ from exchange.services.clearing.accounts.report import Report
 from exchange.services.clearing.api import listings, price_preview
 from exchange.services.clearing.api.listings import Scope
 from exchange.services.clearing.api.merger_check import merger_warning
+from exchange.services.clearing.assets import expiry
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import views
 from exchange.services.clearing.books.engine_balances import BREAKS_MAX
@@ -49,7 +50,7 @@ FAULTS_SHOWN = 10
 
 _LACKS_FUNDS = frozenset({"INSUFFICIENT_CASH", "INSUFFICIENT_MARGIN"})
 _CHANGE_WHAT_IS_DUE = frozenset(
-    {"AdvanceBusinessDate", "AnnounceCorporateAction", "SetClearingRules", "SetFinalPrice"}
+    {"AdvanceBusinessDate", "AnnounceCorporateAction", "SetClearingRules"}
 )
 
 
@@ -88,9 +89,26 @@ class Servicer:
     ListExposures = partialmethod(_read, listings.exposures)
     ListCorporateActions = partialmethod(_read, listings.actions)
     ListEntitlements = partialmethod(_read, listings.entitlements)
-    SetClearingRules = RunSettlement = RetryClearingCommands = SetFinalPrice = _submit
+    SetClearingRules = RunSettlement = RetryClearingCommands = _submit
     BuyIn = CompensateFail = _submit
     CancelCorporateAction = _submit
+
+    async def SetFinalPrice(self, request: pb.SetFinalPriceRequest, call: Call) -> Any:
+        """The fence learns what options pay first, in case this service ends right after."""
+        key, keeper = scoped_id(request, call), self._keeper
+
+        def payoffs(books: Books) -> dict[str, str]:
+            stated = {} if books.history.request(key) else expiry.stated_prices(books, request)
+            return due_records.payoffs(books, books.final_prices | stated)
+
+        async with keeper.acting:
+            await keeper.sync()
+            wanted = await keeper.look(payoffs)
+            for shard in self._ctx.shards:
+                await due_records.raise_payoffs(shard, wanted)
+            response = await self._submit(request, call)
+        await keeper.acted()
+        return response
 
     async def AnnounceCorporateAction(
         self, request: pb.AnnounceCorporateActionRequest, call: Call

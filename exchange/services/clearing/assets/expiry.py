@@ -121,10 +121,10 @@ def _refuse_before_adjustment(books: Books, option: Instrument) -> None:
             )
 
 
-def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
-    """Check a final settlement price. It also settles the contracts that wait for it."""
+def stated_prices(books: Books, request: pb.SetFinalPriceRequest) -> dict[int, int]:
+    """The `final_prices` that a request sets. Raises ClientFault."""
     contract = books.market.instrument(request.symbol)
-    is_own, waiting, withheld = settled_by(books, contract)
+    is_own, waiting, _ = settled_by(books, contract)
     if not (is_own or waiting):
         raise fields.refused(f"{contract.symbol} is not a future or option that awaits expiry")
     _refuse_before_adjustment(books, contract)
@@ -132,18 +132,25 @@ def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
     price = fields.price(request.price, priced)
     if is_own and priced is contract and price % contract.tick_size:
         raise invalid("price", f"{request.price} is not a multiple of the tick size")
+    return {one.instrument_id: price for one in ([contract, *waiting] if is_own else waiting)}
+
+
+def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
+    """Check a final settlement price. It also settles the contracts that wait for it."""
+    stated, contract = stated_prices(books, request), books.market.instrument(request.symbol)
+    is_own, waiting, withheld = settled_by(books, contract)
+    priced = books.market.instruments.get(contract.option.underlying_id, contract)
 
     def apply() -> str:
-        if is_own:
-            books.final_prices.put(contract.instrument_id, price)
+        for number, price in stated.items():
+            books.final_prices.put(number, price)
         for option in waiting:
-            books.final_prices.put(option.instrument_id, price)
             books.price_waits.drop(("expiry", option.instrument_id))
             if 0 < due_times(books).get(option.instrument_id, 0) <= books.now_ns:
                 expire(books, option)
         for key, effect in withheld.items():
             effect.attempt, effect.error = effect.attempt + 1, ""
-            effect.arguments["price"] = price
+            effect.arguments["price"] = stated[contract.instrument_id]
             books.effects.put(key, effect)
         what = contract.symbol if is_own else some_of([option.symbol for option in waiting])
         name = "its deliverable" if contract.instrument_id in books.market.extras else priced.symbol

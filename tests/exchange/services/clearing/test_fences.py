@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
 from decimal import Decimal
 from unittest import mock
 
@@ -13,6 +14,7 @@ from exchange.client.messages import AccountLimits, Instrument, Mark
 from exchange.client.rejections import explain_shortfall
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import EX_DATES
+from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.sender import Sender
 from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_outage import restart
@@ -338,13 +340,24 @@ async def test_the_reserve_for_accrued_interest_liquidates_nobody(desk):
     assert (await holds(desk, "bob"))["BND"] == 10
 
 
-async def test_a_resting_buy_gives_way_to_a_stated_final_price(desk):
+@pytest.mark.parametrize("is_killed", [False, True])
+async def test_a_resting_buy_gives_way_to_a_stated_final_price(desk, is_killed):
     await desk.option("C", "105")
     await account(desk, "bob", "cash", "10800")
     await desk.trade("bob mm1 1 C 3")
     assert not await order(desk, "bob", "buy 100 XYZ 24", tif="GTC")
-    await desk.call("SetFinalPrice", symbol="C", price="107")
-    await desk.venue.stop("clearing")
+    submit = Bookkeeper.submit
+
+    async def logged_last(keeper, request):
+        """Nothing that the service does after this reaches the engine."""
+        stack.enter_context(mock.patch("exchange.services.clearing.due_records.write"))
+        return await submit(keeper, request)
+
+    with ExitStack() as stack:
+        if is_killed:
+            stack.enter_context(mock.patch.object(Bookkeeper, "submit", logged_last))
+        await desk.call("SetFinalPrice", symbol="C", price="107")
+        await desk.venue.stop("clearing")
     await at(desk, 19, 21, 32)
     await order(desk, "mm2", "sell 100 XYZ 24", tif="IOC")
     await restart(desk)
