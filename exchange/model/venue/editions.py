@@ -130,6 +130,9 @@ DEFAULTS: Final = {
     "guard_mergers": Default(
         _FROM_04, "a merger cannot go ex at once if options or indices cannot follow to its shard"
     ),
+    "indices_await_acquirer": Default(
+        _since("0.5"), "an index keeps a merger's target while the acquirer is on another shard"
+    ),
     "option_adjustment": Default(
         _since("0.5", before="ratio", after="deliverable"),
         "an adjusted option delivers what its shares became, for the same sum",

@@ -246,7 +246,10 @@ class Sender:
         await shard.client.put_record(*record, expected_version=0, request_id=self._id)
 
     async def merge_indices(self, instrument: int, acquirer: int, ratio: tuple[int, int]) -> None:
-        """Replace a merger's target with its acquirer in every index, at an unchanged value."""
+        """Replace a merger's target with its acquirer in every index, at an unchanged value.
+
+        Raises ValueError if an index must wait for an acquirer on another shard.
+        """
         await self._ctx.sync()
         shard = self._ctx.shard_of(self._symbol(instrument))
         if not list(shard.directory.records.items(INDICES)):
@@ -257,6 +260,14 @@ class Sender:
             if gone and acquirer and self._ctx.shard_of(self._symbol(acquirer)) is shard:
                 symbol = self._symbol(acquirer)
                 shares[symbol] = round(shares.get(symbol, 0) + gone * ratio[0] / ratio[1], 6)
+            elif (
+                gone and acquirer and default_of(shard.directory.edition, "indices_await_acquirer")
+            ):
+                raise ValueError(
+                    f"{self._symbol(acquirer)} cannot replace {self._symbol(instrument)} in "
+                    f"{index.name}, as it is not on shard {shard.name}; move it with `exctl shard "
+                    "move`, or change the index with `exctl index define`, and then retry"
+                )
             if gone and shares:
                 members = list(shares) if index.weighting == "price" else shares
                 await shard.client.define_index(

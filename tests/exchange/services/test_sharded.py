@@ -23,7 +23,7 @@ from exchange.errors import OperatorFault
 from exchange.services.clearing.agent import Agent
 from exchange.services.runtime.link import cluster_link
 from tests.exchange.services.algos.rig import Algos
-from tests.exchange.services.clearing.rig import Desk, january, lines, set_clock
+from tests.exchange.services.clearing.rig import Desk, january, lines, open_desk, set_clock
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.surveillance.agents import alerts, play, stage
 from tests.service_rig import refusal
@@ -471,18 +471,45 @@ async def test_a_merger_to_another_shard_says_beforehand_what_cannot_follow(tmp_
         desk = Desk(tmp_path, v.admin, v.client)
         merge = partial(desk.announce, "ABC", "merger", 1, new_symbol="XYZ", ratio="4")
         await v.admin.define_index("IDX", ["ABC", "BTC-USD"])
-        with pytest.raises(RefusedError, match="ABC leaves IDX without a successor"):
+        with pytest.raises(RefusedError, match="ABC stays in IDX without a successor"):
             await merge(ex_date="today")
         await desk.option("C", "90")
         await desk.configure(option_adjustment="ratio")
         with pytest.raises(RefusedError, match="options on ABC are closed out"):
             await merge(ex_date="today")
-        assert "ABC leaves IDX without a successor" in await merge(ex_date="2199-01-01")
+        assert "ABC stays in IDX without a successor" in await merge(ex_date="2199-01-01")
         await v.admin.move_symbol("XYZ", "s1")
         assert "unless XYZ stays on" in await merge(ex_date="2199-01-02")
         assert "shard" not in await merge(ex_date="today")
         (index,) = await v.admin.indices()
         assert {one.symbol for one in index.constituents} == {"BTC-USD", "XYZ"}
+
+
+@pytest.mark.parametrize("is_moved", [True, pytest.param(False, marks=pytest.mark.slow)])
+async def test_an_index_waits_for_an_acquirer_on_another_shard(tmp_path, is_moved):
+    async def members():
+        (index,) = await desk.admin.indices()
+        return {one.symbol for one in index.constituents}
+
+    async def refused():
+        return (await desk.call("GetClearingStatus")).refused_commands
+
+    async with open_desk(tmp_path, start=both, each=["marketdata"]) as desk:
+        await desk.admin.define_index("IDX", ["ABC", "BTC-USD"])
+        await desk.shares("alice", "ABC", 10)
+        await desk.announce("ABC", "merger", 10, new_symbol="XYZ", ratio="4")
+        set_clock(tmp_path, january(10))
+        await desk.admin.put_record("test", "clock", b"")
+        await eventually(refused)
+        assert "XYZ cannot replace ABC in IDX" in (await refused())[0]
+        assert await members() == {"ABC", "BTC-USD"}
+        assert await desk.balances("alice") == {"XYZ": "40"}
+        if is_moved:
+            await desk.admin.move_symbol("XYZ", "s1")
+        else:
+            await desk.admin.define_index("IDX", ["BTC-USD"])
+        await desk.do("RetryClearingCommands")
+        assert await members() == ({"XYZ", "BTC-USD"} if is_moved else {"BTC-USD"})
 
 
 async def test_options_and_indices_do_not_follow_a_merger_to_another_shard(tmp_path):

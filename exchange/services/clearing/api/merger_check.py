@@ -33,7 +33,10 @@ async def merger_warning(keeper: Bookkeeper, request: pb.AnnounceCorporateAction
         x: records.decoded_or(INDICES, x, IndexMembers, None) for x, _ in records.items(INDICES)
     }
     if listed and (indices := indices_with(known, listed.instrument_id)):
-        losses.append(f"{target} leaves {some_of(indices)} without a successor")
+        waits = default_of(shard.directory.edition, "indices_await_acquirer")
+        losses.append(
+            f"{target} {'stays in' if waits else 'leaves'} {some_of(indices)} without a successor"
+        )
     if not (loss := " and ".join(losses)):
         return ""
     if ctx.shard_of(acquirer) is shard:
