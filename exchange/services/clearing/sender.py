@@ -208,7 +208,11 @@ class Sender:
         await self._update(instrument, reference_price=price)
 
     async def reprice_unless_stale(self, instrument: int, price: int) -> bool:
-        """Return True if nothing is sent: the engine has lowered a doubtful price by itself."""
+        """Return True if nothing is sent: the engine has lowered a doubtful price by itself.
+
+        A reference price would make it trusted (R19.4). No fence changes that, so rules version 12
+        needs this too.
+        """
         (valuation,) = await self._client.valuations([self._symbol(instrument)])
         is_doubtful = valuation.is_stale or bool(valuation.lending_price)
         if not is_doubtful:

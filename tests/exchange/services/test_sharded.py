@@ -496,6 +496,7 @@ async def test_an_index_waits_for_an_acquirer_on_another_shard(tmp_path, is_move
 
     async with open_desk(tmp_path, start=both, each=["marketdata"]) as desk:
         await desk.admin.define_index("IDX", ["ABC", "BTC-USD"])
+        (before,) = await desk.admin.indices()
         await desk.shares("alice", "ABC", 10)
         await desk.announce("ABC", "merger", 10, new_symbol="XYZ", ratio="4")
         set_clock(tmp_path, january(10))
@@ -503,6 +504,7 @@ async def test_an_index_waits_for_an_acquirer_on_another_shard(tmp_path, is_move
         await eventually(refused)
         assert "XYZ cannot replace ABC in IDX" in (await refused())[0]
         assert await members() == {"ABC", "BTC-USD"}
+        assert (await desk.admin.indices())[0].value == before.value
         assert await desk.balances("alice") == {"XYZ": "40"}
         if is_moved:
             await desk.admin.move_symbol("XYZ", "s1")

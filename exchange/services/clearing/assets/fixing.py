@@ -1,4 +1,9 @@
-"""The price that decides an expired option, until the option is settled."""
+"""The price that decides an expired option, until the option is settled.
+
+It is provisional if a corporate action with an earlier ex-date is still to be booked. Before rules
+version 12, any outage causes that. Since then an action is booked at its due time, so this remains
+for one that waits: for its hold, for a share on another shard, or for a split that may be refused.
+"""
 
 from __future__ import annotations
 

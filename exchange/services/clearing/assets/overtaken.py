@@ -2,6 +2,10 @@
 
 Such a transfer may be on its way already, so it keeps its old quantity. A further transfer brings
 its accounts to what they would have had if it had come first.
+
+Before rules version 12, any delivery can be overtaken. Since then a fence refuses to split its own
+share, so this remains for a split by hand of a share that has no fence, such as the acquirer of a
+merger or a spun-off share.
 """
 
 from __future__ import annotations

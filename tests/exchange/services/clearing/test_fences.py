@@ -164,6 +164,19 @@ async def test_an_action_and_an_expiry_use_the_prices_of_their_due_times(desk, k
     assert await holds(desk, "alice") == {"USD": gain}
 
 
+async def test_an_expiry_takes_its_price_after_an_action_that_has_waited(desk):
+    await desk.option("C", "90")
+    await desk.configure(instruments={"C": {"cash_settled": True}})
+    await desk.trade("alice bob 1 C 3")
+    dividend = {"symbol": "ABC", "kind": "cash_dividend", "amount": "4", "ex_date": "2040-01-18"}
+    with mock.patch.object(Sender, "hold_ex_date", side_effect=ValueError("out of range")):
+        await desk.call("AnnounceCorporateAction", action=dividend)
+        await refuse_until(desk, "hold_ex_date", 20)
+    await desk.do("RetryClearingCommands")
+    await desk.go(21)
+    assert await holds(desk, "alice") == {"USD": -300 + 600}
+
+
 async def test_options_wait_for_their_terms_after_a_split_by_hand(desk):
     await desk.option("C", "90")
     await desk.trade("alice bob 1 C 3")

@@ -66,6 +66,18 @@ async def test_the_conversion_waits_for_a_refused_delivery(desk):
     assert await desk.balances("alice") == {"ABC": "33", "USD": "-9096"}
 
 
+async def test_no_fence_stops_a_split_by_hand_of_an_acquirer(desk):
+    await desk.shares("alice", "XYZ", 100)
+    await desk.announce("XYZ", "merger", 10, ratio="1:4", new_symbol="ABC")
+    await desk.venue.stop("clearing")
+    set_clock(desk.path, january(10))
+    await desk.admin.close_session("ABC")
+    await desk.admin.split_instrument("ABC", 3, 2, "by hand")
+    await desk.venue.restart("clearing")
+    await desk.reconcile()
+    assert await desk.balances("alice") == {"ABC": "37", "USD": "33.33"}  # 37.5 at 66.67
+
+
 async def test_an_acquirer_splits_on_the_day_of_the_merger(desk):
     await desk.shares("alice", "XYZ", 100)
     await desk.announce("XYZ", "merger", 10, ratio="1:4", new_symbol="ABC")
