@@ -7,8 +7,10 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from playwright.async_api import expect
 
+from exchange.model.store.namespaces import DELIVERABLES
 from tests.conformance.browser import check_accessible, console, rows
 from tests.conformance.forms import click, complete, fill
+from tests.exchange.services.fix.dialogues import list_options
 from tests.session_rig import extended_hours
 from tests.web_rig import web_venue
 
@@ -129,3 +131,16 @@ async def test_adding_a_step_keeps_the_sessions(tmp_path):
             await expect(rows(page, "Schedule")).to_contain_text(
                 ["Extended session", "Opening auction", "Regular session, no cancels"]
             )
+
+
+async def test_the_form_of_an_option_names_its_further_shares(tmp_path):
+    async with web_venue(tmp_path, secure=True) as rig:
+        call = await rig.admin.get_instrument(await list_options(rig.admin, "ABC"))
+        share = await rig.admin.get_instrument("XYZ")
+        value = b"%d 25" % share.instrument_id
+        await rig.admin.put_record(DELIVERABLES, str(call.instrument_id), value)
+        async with console(rig.url, (await rig.http(operator="olga")).token) as page:
+            await page.get_by_role("button", name="Sign out").wait_for()
+            await page.goto(f"{rig.url}/#/instruments")
+            await click(rows(page, "Listed instruments").filter(has_text=call.symbol), "Edit")
+            await expect(page.get_by_role("dialog")).to_contain_text("also delivers 25 XYZ.")

@@ -75,7 +75,7 @@ def describe_terms(row: Instrument, directory: Directory) -> dict[str, Any]:
             strike_price=option.strike_price,
             option_type=api_enum(option.option_type),
             style=api_enum(option.style),
-            also_delivers=_extras(row, directory),
+            also_delivers=further_shares(row, directory),
         ),
         "bond": None
         if bond == NO_BOND
@@ -90,7 +90,8 @@ def describe_terms(row: Instrument, directory: Directory) -> dict[str, Any]:
     }
 
 
-def _extras(option: Instrument, directory: Directory) -> Iterator[common_pb2.DeliveredShare]:
+def further_shares(option: Instrument, directory: Directory) -> Iterator[common_pb2.DeliveredShare]:
+    """What a contract delivers besides its underlying (R14.5), by its shard's directory."""
     record = directory.records.get(DELIVERABLES, str(option.instrument_id))
     for number, qty in extras_in(record.value if record else b"").items():
         if share := directory.instrument(number):

@@ -8,6 +8,7 @@ from exchange.fix.codec import Field, Message
 from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.rpc.translate.instrument_terms import further_shares
 from exchange.services.fix.application.listings import KINDS
 from exchange.services.fix.application.peer import Desk
 from exchange.services.fix.application.perpetuals import terms_text
@@ -140,6 +141,14 @@ class ReferenceData(Desk):
             )
             await peer.pace()
 
+    def _also_delivered(self, instrument: Instrument) -> str:
+        directory = self.peer.ctx.shard_of(instrument.symbol).directory
+        listed = directory.instrument_by_symbol(instrument.symbol)
+        shares = (
+            [f"{x.qty} {x.symbol}" for x in further_shares(listed, directory)] if listed else []
+        )
+        return f"also delivers {', '.join(shares)}" if shares else ""
+
     async def _security(
         self, instrument: Instrument, asked_at: float, *, is_definition: bool = False
     ) -> list[Field]:
@@ -148,7 +157,7 @@ class ReferenceData(Desk):
         least, most = decimal(instrument.min_order_qty, qty), decimal(instrument.max_order_qty, qty)
         series = self.peer.listings.series(instrument)
         right = [] if self.peer.is_fix44 else [series.pop(3)]  # FIX 5.0 has it further down
-        terms = ""
+        terms = self._also_delivered(instrument)
         if perpetual := await self.peer.listings.perpetuals.of(instrument, asked_at):
             terms = terms_text(perpetual)
             series.insert(1, (762, "PERP"))

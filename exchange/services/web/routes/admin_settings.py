@@ -130,6 +130,7 @@ class InstrumentSettings(View):
     steps: list[dict[str, str]]
     day_ends: list[str]
     sessions: list[dict[str, Any]] = msgspec.field(default_factory=list)
+    also_delivers: dict[str, str] = msgspec.field(default_factory=dict)
 
 
 class VenueFile(View):
@@ -182,7 +183,8 @@ async def get_instrument_settings(call: Call, params: ListedSymbol) -> Instrumen
     venue = await asyncio.to_thread(venue_of, client, state)
     steps = [msgspec.to_builtins(step) for one in venue.schedules for step in one.steps]
     sessions = [msgspec.to_builtins(entry) for one in venue.schedules for entry in one.sessions]
-    return InstrumentSettings(venue.instruments[0], steps, venue.day_ends or [], sessions)
+    shares = {one.symbol: one.qty for one in state.instruments[symbol].option.also_delivers}
+    return InstrumentSettings(venue.instruments[0], steps, venue.day_ends or [], sessions, shares)
 
 
 @route("GET", "/admin/venue", Permission.VENUE_READ)

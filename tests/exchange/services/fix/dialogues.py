@@ -10,6 +10,7 @@ from exchange.client import instrument
 from exchange.client.messages import Mark, MatchingRules
 from exchange.fix.codec import FIX42, FIX44, FIXT11
 from exchange.model.notation.identifiers import is_isin
+from exchange.model.store.namespaces import DELIVERABLES
 from tests.waiting import eventually
 
 BUY = "55=@|54=1|40=2"
@@ -321,6 +322,10 @@ async def instrument_block(fix, trade, admin):
     await fix.ask(f"35=F|11=@g|41=@d|{call}|54=1", f"150=4|{call}")
     await fix.ask(f"35=c|320=a|321=0|{call}|{day}", f"35=d|323=1|55=@-C1|202=95|231=100|{day}")
     await fix.ask("35=c|320=b|321=0|55=NOPE", "35=d|323=6")
+    put, share = [await admin.get_instrument(fix.symbol + end) for end in ("-P1", ".PR")]
+    await admin.put_record(DELIVERABLES, str(put.instrument_id), b"%d 2500" % share.instrument_id)
+    text = (await fix.ask("35=x|320=s|559=0|55=@-P1", "35=y|55=@-P1"))[58]
+    assert text.endswith(f"also delivers 25 {share.symbol}")
     fix.send("35=c|320=c|321=3|55=@|167=OPT")
     for name in ("C1", "C2", "P1"):
         await fix.expect(f"35=d|320=c|55=@-{name}")

@@ -38,6 +38,7 @@ function edit(spec, allKeys, entry) {
  * `spec` has the `section`, its `title`, the `columns` (keys or table columns) and `empty` text.
  * To be editable it has `permission`, the `add` label, the `identity` keys and optionally `required`
  * keys, `isMain(key, values)`, `help`, `load(entry)` and `whenNew: {initial, fields, after}`.
+ * `load` returns `{entry, help}`.
  */
 export function Section({ me, spec, actions, rowActions }) {
   const { search, token: offset = 0, turns } = usePlace();
@@ -47,8 +48,8 @@ export function Section({ me, spec, actions, rowActions }) {
   const canEdit = data && me.permissions.includes(spec.permission);
   const canAdd = canEdit && me.permissions.includes(spec.whenNew?.permission ?? spec.permission);
   const open = (entry) =>
-    Promise.resolve(spec.load?.(entry) ?? entry).then(
-      (whole) => edit(spec, data.keys, whole),
+    Promise.resolve(spec.load?.(entry) ?? { entry }).then(
+      (whole) => edit({ ...spec, help: whole.help ?? spec.help }, data.keys, whole.entry),
       (failure) => toast(failure.message, "warn"),
     );
   const column = (key) => ({

@@ -20,8 +20,12 @@ const INSTRUMENTS = {
   columns: [...TERMS, "base_asset", "status"],
   empty: "Nothing is listed yet.",
   isMain: (key, values) => TERMS.includes(key) || CLASS_TERMS[values.asset_class]?.test(key),
-  load: async ({ symbol }) =>
-    (await api("GET", `/admin/instruments/${encodeURIComponent(symbol)}`)).entry,
+  async load({ symbol }) {
+    const found = await api("GET", `/admin/instruments/${encodeURIComponent(symbol)}`);
+    const shares = Object.entries(found.alsoDelivers).map(([share, qty]) => `${qty} ${share}`);
+    const help = shares.length ? `A contract also delivers ${shares.join(", ")}.` : undefined;
+    return { entry: found.entry, help };
+  },
   whenNew: {
     initial: { asset_class: "equity", currency: "USD" },
     fields: [{ name: "open", label: "Open for trading at once", type: "checkbox" }],
