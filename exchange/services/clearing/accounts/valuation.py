@@ -62,8 +62,10 @@ def valuations(books: Books, only: int = 0) -> list[Valuation]:
         add(account, currency, amount)
     for action in books.actions.values():
         instrument = market.instruments[action.instrument]
-        for account, owed in (*net_amounts(books, action).items(), *action.deferred.items()):
+        for account, owed in net_amounts(books, action).items():
             add(account, instrument.currency, owed)
+        for account, amount in action.deferred.items():
+            add(account, instrument.currency, amount)
     for coupon in unpaid_coupons(books):
         add(*coupon)
     return [
