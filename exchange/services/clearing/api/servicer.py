@@ -93,7 +93,7 @@ class Servicer:
     BuyIn = CompensateFail = _submit
     CancelCorporateAction = _submit
 
-    async def SetFinalPrice(self, request: pb.SetFinalPriceRequest, call: Call) -> Any:
+    async def SetFinalPrice(self, request: Any, call: Call, rpc: str = "") -> Any:
         """The fence learns what options pay first, in case this service ends right after."""
         key, keeper = scoped_id(request, call), self._keeper
 
@@ -106,7 +106,7 @@ class Servicer:
             wanted = await keeper.look(payoffs)
             for shard in self._ctx.shards:
                 await due_records.raise_payoffs(shard, wanted)
-            response = await self._submit(request, call)
+            response = await self._submit(request, call, rpc)
         await keeper.acted()
         return response
 
