@@ -30,6 +30,7 @@ class Parties(NamedTuple):
     calls: list[int]
     holders: dict[int, int]
     writers: dict[int, int]
+    last_effect: int
 
 
 def note(books: Books, share: Instrument) -> Parties:
@@ -39,10 +40,16 @@ def note(books: Books, share: Instrument) -> Parties:
     writers = {key for call in calls for key in exercises.cash_writers(books, call)}
     held = (books.holders(call).items() for call in calls if writers)
     holders = {key for positions in held for key, qty in positions if qty > 0}
-    cash = (
+    held_cash, written_cash = (
         {key: books.total(key, share.currency) for key in sorted(x)} for x in (holders, writers)
     )
-    return Parties(share, [call.instrument_id for call in calls], *cash)
+    return Parties(
+        share,
+        [call.instrument_id for call in calls],
+        held_cash,
+        written_cash,
+        books.head.last_effect,
+    )
 
 
 def defer(books: Books, before: Parties, action: Action, coming: Mapping[int, Fraction]) -> None:
@@ -94,7 +101,12 @@ def pay_in_kind(books: Books, before: Parties, action: Action | None = None) -> 
             for x in lacking
         ]
         legs = exercises.sales_to_holders(books, offers, cash, due)
-        with fenced.in_sequence(books, share.instrument_id, key, *before.calls):
+        # New securities are not halted, so a writer could sell them if their delivery came first.
+        last_kept = before.last_effect if key == new else books.head.last_effect
+        with (
+            fenced.in_sequence(books, share.instrument_id, key, *before.calls),
+            fenced.ahead_of(books, last_kept),
+        ):
             label = "payment in shares", f"calls on {share.symbol}"
             other_shard.deliver(books, label, legs, security, at_cost=True)
 

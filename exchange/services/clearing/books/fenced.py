@@ -43,6 +43,19 @@ def in_sequence(books: Books, *keys: int) -> Iterator[None]:
         books.sequence, books.event_shard = former
 
 
+@contextmanager
+def ahead_of(books: Books, last_kept: int) -> Iterator[None]:
+    """The commands queued inside go before those with a higher number than `last_kept`."""
+    last_former = books.head.last_effect
+    yield
+    if books.head.last_effect == last_former:
+        return
+    moved = [(key, one) for key, one in books.effects.items() if one.number > last_kept]
+    moved.sort(key=lambda item: (item[1].number <= last_former, item[1].number))
+    for number, (key, effect) in enumerate(moved, last_kept + 1):
+        books.effects.put(key, effect).number = number
+
+
 def sendable(books: Books) -> list[tuple[str, Effect]]:
     """The queue in order, without the refused commands and those in sequence behind them."""
     found, blocked = [], set[int]()

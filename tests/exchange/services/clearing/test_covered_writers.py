@@ -111,6 +111,17 @@ async def test_rights_above_the_strike_are_passed_on(desk):
 
 
 @slow
+async def test_a_writer_cannot_sell_the_rights_with_which_it_has_to_pay(desk):
+    await covered_call(desk, "20", "400")
+    await desk.option("R", "20", contract_multiplier=1)
+    await desk.announce("ABC", "rights", 10, ratio="1", new_symbol="R")
+    await refuse_until(desk, "adjust_option", 10)
+    assert (await holds(desk, "bob"))["R"] == 49
+    await desk.do("RetryClearingCommands")
+    assert await holds(desk, "bob") == {"ABC": 100, "C": -1, "R": 49, "USD": 39}
+
+
+@slow
 @pytest.mark.parametrize("method", ["ratio", "deliverable"])
 async def test_a_fraction_comes_off_the_strike(desk, method):
     await desk.configure(option_adjustment=method)
