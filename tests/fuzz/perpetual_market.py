@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from exchange.model import command as c
 from exchange.model.enums import AssetClass, OrderFlag, OrdType
+from exchange.model.market.default_fence import DEFAULT_DUE
 from exchange.model.money import risk_command as rc
 from exchange.model.money.margin import SetMarks, SuppliedMark
 from exchange.model.money.perpetual import (
@@ -17,6 +18,8 @@ from exchange.model.money.perpetual import (
 )
 from exchange.model.money.transfer import Transfer, TransferLeg
 from exchange.model.orders.terms import OrderTerms
+from exchange.model.store.namespaces import CLEARING_DUE
+from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from exchange.model.units import CASH_SCALE, PRICE_MAX
 from tests.fuzz.asset_market import MEMBERS, SECOND
 from tests.fuzz.margin_market import SHARE, MarginMarket
@@ -52,7 +55,7 @@ class PerpetualMarket(MarginMarket):
         for _ in range(self.pick(1, 2)):
             draw = self.pick(
                 *(self.index, self.top_up, self.leverage, self.move_margin, self.cross) * 3,
-                *(self.contract, self.release, self.stops, self.stops, self.hand_over),
+                *(self.contract, self.release, self.stops, self.stops, self.hand_over, self.pause),
             )()
             found += draw if isinstance(draw, list) else [draw]
         return found
@@ -148,6 +151,13 @@ class PerpetualMarket(MarginMarket):
         for account, amount in ((taker, margin), (giver, -margin))[: self.pick(0, 1, 1, 2)]:
             legs.insert(self.pick(0, 3), TransferLeg(account, number, amount, 0, currency))
         return Transfer(self.pick(*[1] * 20, 0), tuple(legs), *self.by(), "why")
+
+    def pause(self):
+        """The fence of a default that hands perpetuals over. Mostly it is lifted."""
+        record = ANY_VERSION, CLEARING_DUE, DEFAULT_DUE
+        if self.pick(0, 1, 1):
+            return DeleteRecord(*record, *self.by())
+        return PutRecord(*record, b"p%d p%d" % (self.account(), self.pick(1, 99)), *self.by())
 
     def leverage(self):
         settings = self.pick(0, 1, 4, 10, 10, 10, 20, 21), self.pick(0, 1, 1, 2, 2, 3)

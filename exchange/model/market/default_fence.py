@@ -14,17 +14,19 @@ DEFAULT_EVENT = "the close-out of a defaulter"
 
 
 class DefaultFence(NamedTuple):
-    """Stored as words such as `t1700000000000000000 m3 a12 a15`.
+    """Stored as words such as `t1700000000000000000 m3 a12 a15 p12`.
 
     Attributes:
         since_ns: when it went up.
         members: the defaulters, with all their accounts.
         accounts: those of successors and of members that are assessed.
+        paused: the accounts between which perpetuals are to move (R20.9).
     """
 
     since_ns: int = 0
     members: frozenset[int] = frozenset()
     accounts: frozenset[int] = frozenset()
+    paused: frozenset[int] = frozenset()
 
     @classmethod
     def of(cls, value: bytes) -> DefaultFence:
@@ -34,9 +36,10 @@ class DefaultFence(NamedTuple):
             words = (word for word in value.split(b" ") if word.startswith(letter))
             return frozenset(number_in(word[1:]) for word in words) - {0}
 
-        return cls(min(numbers(b"t"), default=0), numbers(b"m"), numbers(b"a"))
+        return cls(min(numbers(b"t"), default=0), numbers(b"m"), numbers(b"a"), numbers(b"p"))
 
     def value(self) -> bytes:
         """The record's value."""
-        words = [b"t%d" % self.since_ns, *(b"m%d" % key for key in sorted(self.members))]
-        return b" ".join(words + [b"a%d" % key for key in sorted(self.accounts)])
+        named = (b"m", self.members), (b"a", self.accounts), (b"p", self.paused)
+        words = (b"%s%d" % (letter, key) for letter, keys in named for key in sorted(keys))
+        return b" ".join([b"t%d" % self.since_ns, *words])

@@ -10,14 +10,20 @@ from msgspec.structs import replace
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.ledger.ledger import Ledger
 from exchange.model.batches.batch import EventBatch
-from exchange.model.command import EpochStarted
-from exchange.model.enums import AssetClass, OrderFlag, OrdType, Side
+from exchange.model.command import EpochStarted, UpdateInstrument
+from exchange.model.enums import AssetClass, InstrumentStatus, OrderFlag, OrdType, Side
 from exchange.model.event import AdminRejected, Rejected, Trade
+from exchange.model.market.default_fence import DEFAULT_DUE
+from exchange.model.market.instrument import mask_of
 from exchange.model.money import perpetual as p
 from exchange.model.money.margin import SetMarks, SuppliedMark
 from exchange.model.money.risk import AccountFlag, AccountLimits
-from exchange.model.money.risk_command import AdjustCash, SetAccountLimits
+from exchange.model.money.risk_command import AdjustCash, BustTrade, SetAccountLimits
 from exchange.model.money.risk_event import VariationSettled
+from exchange.model.money.transfer import Transfer, TransferLeg
+from exchange.model.reject import RejectReason
+from exchange.model.store.namespaces import CLEARING_DUE
+from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from tests.recorder import ABC, Recorder, order, with_terms
 
 HOUR, FUND, MAKER, TRADER = 3_600 * 10**9, 1, 2, 3
@@ -151,6 +157,42 @@ def test_a_crash_is_liquidated_in_slices(venue):
     venue.index(5_000)
     slices = [[x.price for x in venue.next_slice(Trade)] for _ in range(4)]
     assert slices == [[8_000 * 10**9] * count for count in (8, 8, 4, 0)]
+
+
+def pause(venue, account):
+    venue.must(PutRecord(ANY_VERSION, CLEARING_DUE, DEFAULT_DUE, b"p%d" % account, *venue.by()))
+    venue.engine.restore(venue.engine.snapshot())
+
+
+@pytest.mark.parametrize("paused", [TRADER, MAKER])
+def test_liquidation_and_deleveraging_wait_for_a_defaults_hand_over(venue, paused):
+    venue.open(FLAT, wallet="2000")
+    venue.index(10_000)
+    venue.trade(TRADER, MAKER, 1, 10_000)
+    pause(venue, paused)
+    venue.index(5_000)
+    assert not venue.next_slice(Trade) + venue.next_slice(Trade)
+    venue.must(DeleteRecord(ANY_VERSION, CLEARING_DUE, DEFAULT_DUE, *venue.by()))
+    assert [x.price for x in venue.next_slice(Trade)] == [8_000 * 10**9]
+
+
+def test_only_clearing_changes_a_paused_pool(venue):
+    venue.open(FLAT)
+    venue.index(10_000)
+    venue.trade(TRADER, MAKER, 1, 10_000)
+    pause(venue, TRADER)
+    legs = (TransferLeg(TRADER, 1, -1, 0, "USD"),)
+    retired = replace(venue.engine.instrument(1).instrument, status=InstrumentStatus.RETIRED)
+    for command in (
+        venue.order(TRADER, Side.SELL, 1, 10_000),
+        p.MoveMargin(TRADER, 1, 0, -1, *venue.by()),
+        p.SetLeverage(TRADER, 1, 5, 0, *venue.by()),
+        BustTrade(1, *venue.by(), "why"),
+        Transfer(1, legs, *venue.by(), "why"),
+        UpdateInstrument(retired, *venue.by(), mask_of(["status"])),
+    ):
+        assert [x.reason for x in venue.send(command)] == [RejectReason.AWAITS_CLEARING]
+    venue.must(Transfer(1, legs, "clr-1", "op", "why"), venue.order(MAKER, Side.BUY, 1, 9_000))
 
 
 def test_a_cross_deficit_falls_on_the_perpetual_that_caused_it(venue):

@@ -6,6 +6,7 @@ from typing import Any
 
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.fences.orders import event_of
+from exchange.engine.reference.fences.paused_pools import has_paused_position, is_paused
 from exchange.engine.reference.risk.settlement_price import settlement_of
 from exchange.engine.reference.state import State
 from exchange.model.command import CreateInstrument, Resume, UpdateInstrument
@@ -14,7 +15,7 @@ from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption, 
 from exchange.model.market.default_fence import DEFAULT_FENCE
 from exchange.model.market.fences import CLEARING_PREFIX, due_interest, fence_detail
 from exchange.model.money.margin import SetMarks
-from exchange.model.money.perpetual import MoveMargin
+from exchange.model.money.perpetual import MoveMargin, SetLeverage
 from exchange.model.money.risk import CashDirection
 from exchange.model.money.risk_command import AdjustCash, AdjustPosition, BustTrade, CorrectTrade
 from exchange.model.money.transfer import Transfer
@@ -50,7 +51,25 @@ def _by_command(state: State, command: Any) -> str:
         return ""
     if isinstance(command, _SENT_BY_CLEARING) and command.request_id.startswith(CLEARING_PREFIX):
         return ""
-    return _by_movement(state, command) or _by_change(state, command)
+    event = _by_movement(state, command) or _by_change(state, command)
+    return event or (event_of(state, DEFAULT_FENCE) if _changes_paused_pool(state, command) else "")
+
+
+def _changes_paused_pool(state: State, command: Any) -> bool:
+    perpetuals = state.perpetuals.contracts
+    match command:
+        case MoveMargin() | SetLeverage():
+            return is_paused(state, command.account_id)
+        case Transfer():
+            legs = (leg for leg in command.legs if leg.instrument_id in perpetuals)
+            return any(is_paused(state, leg.account_id) for leg in legs)
+        case BustTrade() | CorrectTrade() if trade := state.risk.trade(command.trade_id):
+            sides = trade.buy_account_id, trade.sell_account_id
+            return trade.instrument_id in perpetuals and any(is_paused(state, x) for x in sides)
+        case UpdateInstrument():
+            number = command.instrument.instrument_id
+            return number in perpetuals and has_paused_position(state, number)
+    return False
 
 
 def _by_movement(state: State, command: Any) -> str:

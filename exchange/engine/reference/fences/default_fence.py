@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from exchange.engine.reference.perpetuals.review import start_round
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.model.market.default_fence import DEFAULT_DUE, DEFAULT_FENCE, DefaultFence
@@ -17,9 +18,11 @@ def follow_default_record(state: State) -> None:
     if DEFAULT_FENCE in fences.accounts:
         fences.lift(DEFAULT_FENCE)
         schedule_sweep(state)
+        start_round(state)
     if record := state.find_record(CLEARING_DUE, DEFAULT_DUE):
         named = DefaultFence.of(record.value)
+        single = named.accounts | named.paused
         fences.put_up(DEFAULT_FENCE)
         for account in state.accounts.values():
-            if account.member_id in named.members or account.account_id in named.accounts:
+            if account.member_id in named.members or account.account_id in single:
                 fences.enclose(DEFAULT_FENCE, account.account_id)

@@ -10,6 +10,7 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.paused_pools import has_paused_position, is_paused
 from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.validation import is_killed
@@ -103,6 +104,8 @@ def _visit_next(state: State, out: Emitter) -> None:
 
 
 def _step(state: State, out: Emitter, pool: PoolId) -> bool:
+    if is_paused(state, pool.account_id):
+        return False
     positions = open_positions(state, pool)
     for position in positions:
         book_funding(state, out, position)
@@ -228,8 +231,14 @@ def _close_in_book(
     return order.cum_qty > 0
 
 
+def _awaits_hand_over(state: State, wallet_id: int) -> bool:
+    """Deleveraging, and the loss sharing that may follow it, depend on who has the positions."""
+    contracts = state.perpetuals.contracts.items()
+    return any(x.wallet_id == wallet_id and has_paused_position(state, n) for n, x in contracts)
+
+
 def _deleverage(state: State, out: Emitter, position: PerpetualPosition, worth: PoolWorth) -> bool:
-    if worth.equity >= 0:
+    if worth.equity >= 0 or _awaits_hand_over(state, position.wallet_id):
         return False
     listing, held = state.listings[position.instrument_id], qty_of(state, position)
     sign, tick = 1 if held < 0 else -1, listing.instrument.tick_size

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from exchange.engine.reference.book.availability import price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.fences.paused_pools import is_paused
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.perpetuals.books import PerpetualPosition
@@ -27,6 +28,8 @@ from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, TimeInForce
 from exchange.model.event import Restated
+from exchange.model.market.default_fence import DEFAULT_EVENT
+from exchange.model.market.fences import fence_detail
 from exchange.model.money.perpetual import OPEN_ORDERS_MAX, RATE_SCALE, SPLIT_MAINTENANCE_PERCENT
 from exchange.model.money.risk import POSITION_MAX
 from exchange.model.notation.decimals import decimal_text
@@ -86,6 +89,9 @@ def refuse_perpetual_order(state: State, order: NewOrder, terms: OrderTerms) -> 
 
 def refuse_ticket(state: State, order: NewOrder | Order, ticket: Ticket, stop_price: int) -> int:
     """The reason why a new or replaced order is refused, or 0. A stop's price is checked later."""
+    if is_paused(state, order.account_id):
+        state.perpetuals.refusal = fence_detail(DEFAULT_EVENT)
+        return R.AWAITS_CLEARING
     listing = state.listings[order.instrument_id]
     if stop_price:
         ticket = ticket._replace(price=ticket.price or stop_price)

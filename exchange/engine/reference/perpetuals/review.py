@@ -44,7 +44,7 @@ def review_holders(state: State, instrument_ids: list[int]) -> None:
     for number in instrument_ids:
         for position in holders(state, number) if state.listings[number].perpetual else ():
             classify(state, position.pool)
-    _start_round(state)
+    start_round(state)
 
 
 def note_outdated_orders(state: State, listing: Listing) -> None:
@@ -66,7 +66,7 @@ def review_pools(state: State, out: Emitter) -> None:
         if (worth := worth_of(state, pool)).surplus >= 2 * worth.cushion:
             del state.perpetuals.warned[pool]
     if sum(classify(state, pool) for pool in touched):
-        _start_round(state)
+        start_round(state)
     elif state.perpetuals.unwarned:
         request_slice(state)
     for pool in touched:
@@ -76,10 +76,11 @@ def review_pools(state: State, out: Emitter) -> None:
 
 def backstop_is_due(state: State, _out: Emitter, _instrument_id: int) -> None:
     """Timer BACKSTOP: visit the pools that the fund has carried."""
-    _start_round(state)
+    start_round(state)
 
 
-def _start_round(state: State) -> None:
+def start_round(state: State) -> None:
+    """Have each pool visited that is below its maintenance margin."""
     books = state.perpetuals
     books.round.visits = len(books.endangered)
     for backstop in books.backstops.values():

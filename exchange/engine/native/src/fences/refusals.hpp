@@ -3,6 +3,7 @@
 
 #include "declarations.hpp"
 #include "fences/due_times.hpp"
+#include "fences/paused_pools.hpp"
 #include "risk/offsets.hpp"
 
 namespace lockstep::fence {
@@ -119,12 +120,28 @@ inline std::string awaited_by(State& s, const Resume& c) {
 }
 
 template <class Command>
+bool changes_paused_pool(State& s, const Command& c) {
+  auto is_perpetual = [&](uint32_t id) { return s.perpetuals.contracts.contains(id); };
+  if constexpr (is_one_of<Command, MoveMargin, SetLeverage>) return is_paused(s, c.account_id);
+  if constexpr (is_one_of<Command, Transfer>)
+    for (const TransferLeg& leg : c.legs)
+      if (is_perpetual(leg.instrument_id) && is_paused(s, leg.account_id)) return true;
+  if constexpr (is_one_of<Command, BustTrade, CorrectTrade>)
+    if (auto trade = s.trades.find(c.trade_id))
+      return is_perpetual(trade->instrument_id) && (is_paused(s, trade->buy_account_id) || is_paused(s, trade->sell_account_id));
+  if constexpr (is_one_of<Command, UpdateInstrument>)
+    return is_perpetual(c.instrument.instrument_id) && has_paused_position(s, c.instrument.instrument_id);
+  return false;
+}
+
+template <class Command>
 std::string awaited_by_command(State& s, const Command& c) {
   if (s.rules_version < kRules12) return "";
   // Only staff and services choose the request ids of these.
   if constexpr (is_one_of<Command, ApplyExDate, MoveFunds, Transfer, UpdateInstrument>)
     if (c.request_id.starts_with(kClearingPrefix)) return "";
-  return awaited_by(s, c);
+  std::string event = awaited_by(s, c);
+  return event.empty() && changes_paused_pool(s, c) ? event_of(s, kDefaultFence) : event;
 }
 
 }  // namespace lockstep::fence

@@ -99,8 +99,15 @@ inline bool close_in_book(State& s, Emitter& out, const PositionEntry& p, const 
   return o->cum_qty > 0;
 }
 
+// Deleveraging, and the loss sharing that may follow it, depend on who has the positions.
+inline bool awaits_hand_over(State& s, uint32_t wallet_id) {
+  for (auto& [id, c] : s.perpetuals.contracts)
+    if (c.wallet_id == wallet_id && fence::has_paused_position(s, id)) return true;
+  return false;
+}
+
 inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const PoolWorth& w) {
-  if (!w.equity.negative()) return false;
+  if (!w.equity.negative() || awaits_hand_over(s, p.wallet_id)) return false;
   Listing& l = *p.listing;
   int sign = p.qty() < 0 ? 1 : -1;
   Int256 tick = l.instrument.tick_size;
@@ -125,6 +132,7 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
 
 // Returns whether it traded.
 inline bool liquidation_step(State& s, Emitter& out, const PoolId& pool) {
+  if (fence::is_paused(s, pool.account_id)) return false;
   auto& positions = s.perpetuals.of(pool.account_id).positions;
   std::vector<std::pair<Int256, uint32_t>> live;
   for (auto& [id, p] : positions) {

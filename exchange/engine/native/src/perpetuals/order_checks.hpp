@@ -1,6 +1,7 @@
 // R18.6: whether an account can afford an order in a perpetual, and up to which price.
 #pragma once
 
+#include "fences/refusals.hpp"
 #include "perpetuals/pools.hpp"
 #include "risk/edition.hpp"
 #include "risk/shortfall.hpp"
@@ -144,6 +145,10 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
 
 // For a new or replaced order. A stop's price is checked when it is released.
 [[gnu::noinline]] inline Reason refuse_ticket(State& s, Listing& l, Ticket t, int64_t stop_price) {
+  if (fence::is_paused(s, t.account_id)) {
+    s.perpetuals.refusal = fence::detail(std::string(kDefaultEvent));
+    return R::AWAITS_CLEARING_;
+  }
   if (stop_price)
     t.price = t.price ? t.price : stop_price;
   else if (t.price || l.phase == Phase::CONTINUOUS_)
