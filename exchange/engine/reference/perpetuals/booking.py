@@ -11,6 +11,7 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.perpetuals.books import PerpetualPosition
 from exchange.engine.reference.perpetuals.funding import book_funding
 from exchange.engine.reference.perpetuals.insurance import close_pool
+from exchange.engine.reference.perpetuals.margin_warnings import renew_warning
 from exchange.engine.reference.perpetuals.pools import available, initial_of, qty_of, worth_of
 from exchange.engine.reference.risk.shortfall import needs_text
 from exchange.engine.reference.state import State
@@ -41,6 +42,10 @@ def note_quantity(state: State, position: PerpetualPosition, before: int) -> Non
     contract = state.listings[position.instrument_id].contract
     contract.open_interest += max(qty_of(state, position), 0) - max(before, 0)
     state.perpetuals.touched.add(position.pool)
+    if position.is_isolated:
+        renew_warning(state, position.wallet)
+        if not min(before, 0) <= qty_of(state, position) <= max(before, 0):
+            renew_warning(state, position.pool)
 
 
 def book_fill(state: State, out: Emitter, position: PerpetualPosition, fill: Fill) -> None:
@@ -113,6 +118,7 @@ def revising(state: State, out: Emitter, record: TradeRecord) -> Iterator[None]:
         note_quantity(state, position, qty)
     for position in sides:
         if position.is_isolated:
+            renew_warning(state, position.pool)
             worth = worth_of(state, position.pool)
             _draw(state, position, worth.initial - worth.equity)
             if not worth.gross:

@@ -10,6 +10,7 @@ from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.perpetuals.books import PerpetualPosition, PoolId
 from exchange.engine.reference.perpetuals.insurance import removable
+from exchange.engine.reference.perpetuals.margin_warnings import renew_warning
 from exchange.engine.reference.perpetuals.order_checks import STALE_DETAIL, above_tier
 from exchange.engine.reference.perpetuals.pools import (
     available,
@@ -110,6 +111,8 @@ def _shortfall(state: State, position: PerpetualPosition, spare: int, *, moves: 
 def _set_leverage(state: State, out: Emitter, command: SetLeverage) -> None:
     _, new, amount = _planned(state, command)
     _switch(state, new, amount)
+    renew_warning(state, new.wallet)
+    renew_warning(state, PoolId(new.account_id, new.wallet_id, new.instrument_id))
     out.emit(LeverageChanged(new.account_id, new.instrument_id, new.leverage, new.mode))
 
 

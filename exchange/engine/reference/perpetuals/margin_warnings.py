@@ -8,6 +8,7 @@ from exchange.engine.reference.perpetuals.books import PoolId
 from exchange.engine.reference.perpetuals.pools import open_positions, value_of, worth_of
 from exchange.engine.reference.state import State
 from exchange.model.money.perpetual import SLICE_WARNINGS, WARNING_REPEAT_NS, MarginWarning
+from exchange.model.versions.rules_version import RULES_12
 
 
 def warn_some(state: State, out: Emitter) -> bool:
@@ -31,6 +32,12 @@ def warn(state: State, out: Emitter, pool: PoolId) -> None:
     whose = (pool.account_id, largest.instrument_id, int(largest.is_isolated))
     worth, currency = worth_of(state, pool), state.listings[pool.wallet_id].instrument.currency
     out.emit(MarginWarning(*whose, worth.equity, worth.maintenance, currency))
+
+
+def renew_warning(state: State, pool: PoolId) -> None:
+    """A pool's equity no longer follows from its last warning and the events since."""
+    if state.rules_version >= RULES_12 and state.perpetuals.warned.pop(pool, None) is not None:
+        state.perpetuals.touched.add(pool)
 
 
 def warning_is_due(state: State, _out: Emitter, account_id: int) -> None:

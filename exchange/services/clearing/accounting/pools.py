@@ -1,7 +1,8 @@
 """Divide the margin of perpetuals among pools, as far as a deficit depends on that.
 
 Margin moves between a wallet and its isolated positions without an event. But a pool whose
-liquidation waits is warned each hour (R18.11), and a warning states its equity.
+liquidation waits is warned each hour and after such a move (R18.11), and a warning states its
+equity.
 """
 
 from __future__ import annotations
@@ -22,14 +23,14 @@ def follow(books: Books, event: LeverageChanged | MarginMoved | MarginWarning) -
     """Apply an event that has the books' ids."""
     account, key = event.account_id, event.instrument_id
     instrument = books.market.instruments[key]
+    if isinstance(event, LeverageChanged):
+        books.general.isolated.drop((account, key))
+        books.general.isolated.add((account, key), int(event.mode == MarginMode.ISOLATED))
     if not books.has_fences(instrument):
         return
     warned = dict(books.general.warned.get((account, instrument.currency), {}))
     match event:
         case LeverageChanged():
-            is_isolated = event.mode == MarginMode.ISOLATED
-            books.general.isolated.drop((account, key))
-            books.general.isolated.add((account, key), int(is_isolated))
             warned.pop(key, None)
             warned.pop(0, None)
         case MarginMoved():

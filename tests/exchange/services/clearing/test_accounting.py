@@ -21,7 +21,7 @@ from exchange.services.runtime.hosting import runner
 from exchange.services.runtime.state.store_errors import StoreWentBack
 from tests import perpetual_rig as perp
 from tests.exchange.services.clearing.ledger_checks import check_ledger, sheet_of
-from tests.exchange.services.clearing.rig import lines, open_desk
+from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.exchange.services.funding.rig import call
 from tests.exchange.services.funding.test_store_rewinds import answer
 from tests.service_rig import refusal, venue
@@ -325,6 +325,31 @@ async def test_a_past_day_does_not_cover_a_wallets_deficit_with_isolated_margin(
     assert await bad_debt_on(desk, 9) == "-50"
     for symbol in (perp.PERP, "CROSS"):
         await perp.set_index(desk.admin, "100", symbol)
+
+
+async def test_a_past_day_shows_a_deficit_after_a_change_of_leverage(desk):
+    await open_positions(desk)
+    await desk.admin.close_session(perp.PERP)
+    await desk.go(january(9, 23).replace(minute=30))  # the hourly warning comes after midnight
+    await perp.set_index(desk.admin, "80")  # a loss of 200 on 100
+    await desk.client("alice").set_leverage(perp.PERP, 20)
+    await desk.go(10)
+    assert await bad_debt_on(desk, 9) == "-100"
+    await perp.set_index(desk.admin, "100")
+
+
+@pytest.mark.slow
+async def test_a_past_day_shows_a_wallets_deficit_after_an_isolated_trade(desk):
+    await open_positions(desk)
+    await perp.list_perpetual(desk.admin, "CROSS", fund="mm2")
+    await perp.trade(desk.client("alice"), desk.client("bob"), 10, "100", "CROSS")
+    await desk.admin.close_session("CROSS")
+    await desk.go(january(9, 23).replace(minute=30))
+    await perp.set_index(desk.admin, "50", "CROSS")  # a loss of 500 on 400
+    await perp.trade(desk.client("bob"), desk.client("alice"), 2, "100")  # it frees 20
+    await desk.go(10)
+    assert await bad_debt_on(desk, 9) == "-80"
+    await perp.set_index(desk.admin, "100", "CROSS")
 
 
 async def test_an_unrealised_gain_changes_owner_without_income(desk):

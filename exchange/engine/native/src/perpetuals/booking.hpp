@@ -3,6 +3,7 @@
 
 #include "control/admin.hpp"
 #include "perpetuals/funding.hpp"
+#include "perpetuals/margin_warnings.hpp"
 #include "risk/shortfall.hpp"
 
 namespace lockstep::perp {
@@ -17,6 +18,9 @@ namespace lockstep::perp {
 inline void note_quantity(State& s, const PositionEntry& p, i128 before) {
   contract_of(p).open_interest += std::max<i128>(p.qty(), 0) - std::max<i128>(before, 0);
   s.perpetuals.touched.insert(p.pool());
+  if (!p.is_isolated()) return;
+  renew_warning(s, p.wallet());
+  if (p.qty() < std::min<i128>(before, 0) || p.qty() > std::max<i128>(before, 0)) renew_warning(s, p.pool());
 }
 
 // Funds an isolated position, as far as the wallet can without being liquidated.
@@ -88,6 +92,7 @@ void revising(State& s, Emitter& out, const TradeRecord& r, Booking&& booking) {
   for (auto& [id, was] : before) {
     const PositionEntry& p = kept_position(s, id, l);
     if (!p.is_isolated()) continue;
+    renew_warning(s, p.pool());
     PoolWorth w = worth_of(s, p.pool());
     draw(s, p, w.initial - w.equity);
     if (!w.gross) close_pool(s, out, l, p.pool());

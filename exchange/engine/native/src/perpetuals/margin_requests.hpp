@@ -81,6 +81,8 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
 [[gnu::cold]] inline void effect(State& s, Emitter& out, const SetLeverage& c) {
   PositionEntry& p = perp::kept_position(s, c.account_id, s.at(c.instrument_id));
   perp::switch_to(s, p, perp::planned(s, p, c));
+  perp::renew_warning(s, p.wallet());
+  perp::renew_warning(s, {p.account_id, p.wallet_id, p.instrument_id});
   out.emit(LeverageChanged{p.account_id, p.instrument_id, p.leverage, p.mode});
 }
 

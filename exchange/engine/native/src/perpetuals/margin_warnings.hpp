@@ -43,4 +43,9 @@ inline bool warn_some(State& s, Emitter& out) {
   }
 }
 
+// A pool's equity no longer follows from its last warning and the events since.
+inline void renew_warning(State& s, const PoolId& pool) {
+  if (s.rules_version >= kRules12 && s.perpetuals.warned.erase(pool)) s.perpetuals.touched.insert(pool);
+}
+
 }  // namespace lockstep::perp
