@@ -278,7 +278,7 @@ class DepositoryAdvice(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., obligation_id: _Optional[int] = ..., reference: _Optional[str] = ..., status: _Optional[str] = ..., security: _Optional[str] = ..., qty: _Optional[str] = ..., is_face_amount: _Optional[bool] = ..., amount: _Optional[str] = ..., currency: _Optional[str] = ..., safekeeping_account: _Optional[str] = ..., message_id: _Optional[str] = ..., may_be_duplicate: _Optional[bool] = ..., transaction_id: _Optional[str] = ..., previously_settled_qty: _Optional[str] = ...) -> None: ...
 
 class ClearingCommandOutcome(_message.Message):
-    __slots__ = ("request_id", "command_id", "error", "reason", "shortfall", "cash", "investor_accounts")
+    __slots__ = ("request_id", "command_id", "error", "reason", "shortfall", "cash", "investor_accounts", "margins")
     class CashEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -286,6 +286,13 @@ class ClearingCommandOutcome(_message.Message):
         key: str
         value: str
         def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    class MarginsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: str
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[str] = ...) -> None: ...
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     COMMAND_ID_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
@@ -293,6 +300,7 @@ class ClearingCommandOutcome(_message.Message):
     SHORTFALL_FIELD_NUMBER: _ClassVar[int]
     CASH_FIELD_NUMBER: _ClassVar[int]
     INVESTOR_ACCOUNTS_FIELD_NUMBER: _ClassVar[int]
+    MARGINS_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     command_id: str
     error: str
@@ -300,7 +308,8 @@ class ClearingCommandOutcome(_message.Message):
     shortfall: str
     cash: _containers.ScalarMap[str, str]
     investor_accounts: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, request_id: _Optional[str] = ..., command_id: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., shortfall: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ..., investor_accounts: _Optional[_Iterable[int]] = ...) -> None: ...
+    margins: _containers.ScalarMap[int, str]
+    def __init__(self, request_id: _Optional[str] = ..., command_id: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., shortfall: _Optional[str] = ..., cash: _Optional[_Mapping[str, str]] = ..., investor_accounts: _Optional[_Iterable[int]] = ..., margins: _Optional[_Mapping[int, str]] = ...) -> None: ...
 
 class GetClearingStatusRequest(_message.Message):
     __slots__ = ()
@@ -779,24 +788,19 @@ class ClearingDefault(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., successor: _Optional[str] = ..., prices: _Optional[_Iterable[str]] = ..., rates: _Optional[_Iterable[str]] = ..., check: _Optional[_Union[ClearingDefaultCheck, _Mapping]] = ...) -> None: ...
 
 class ClearingDefaultCheck(_message.Message):
-    __slots__ = ("investor_accounts", "futures")
+    __slots__ = ("investor_accounts", "margins")
+    class MarginsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: str
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[str] = ...) -> None: ...
     INVESTOR_ACCOUNTS_FIELD_NUMBER: _ClassVar[int]
-    FUTURES_FIELD_NUMBER: _ClassVar[int]
+    MARGINS_FIELD_NUMBER: _ClassVar[int]
     investor_accounts: _containers.RepeatedScalarFieldContainer[int]
-    futures: _containers.RepeatedCompositeFieldContainer[ClearingFutureCost]
-    def __init__(self, investor_accounts: _Optional[_Iterable[int]] = ..., futures: _Optional[_Iterable[_Union[ClearingFutureCost, _Mapping]]] = ...) -> None: ...
-
-class ClearingFutureCost(_message.Message):
-    __slots__ = ("account_id", "instrument_id", "qty", "cost")
-    ACCOUNT_ID_FIELD_NUMBER: _ClassVar[int]
-    INSTRUMENT_ID_FIELD_NUMBER: _ClassVar[int]
-    QTY_FIELD_NUMBER: _ClassVar[int]
-    COST_FIELD_NUMBER: _ClassVar[int]
-    account_id: int
-    instrument_id: int
-    qty: int
-    cost: str
-    def __init__(self, account_id: _Optional[int] = ..., instrument_id: _Optional[int] = ..., qty: _Optional[int] = ..., cost: _Optional[str] = ...) -> None: ...
+    margins: _containers.ScalarMap[int, str]
+    def __init__(self, investor_accounts: _Optional[_Iterable[int]] = ..., margins: _Optional[_Mapping[int, str]] = ...) -> None: ...
 
 class PreviewDefaultRequest(_message.Message):
     __slots__ = ("member", "successor", "prices", "rates")

@@ -80,6 +80,7 @@ class Bookkeeper:
         read_ns = max(position.ts_ns for position in self.positions.values())
         self._booked_ns = min(store.marks.get(_BOOKED_NS, 0), read_ns)  # a rebuild keeps marks
         self._head, self._ledger_head = books.head, books.general.head
+        self._unread = books.unread_futures
         ctx.records.watch(CLEARING_REQUESTS, decode=requests.decode_request)
         ctx.records.watch(CLEARING_RULES, int)
 
@@ -214,13 +215,14 @@ class Bookkeeper:
 
     async def open_ledger(self) -> None:
         """Read from the engines what the books of a former release lack."""
-        if self._ledger_head.is_open and self._head.knows_shard_cash:
+        if self._ledger_head.is_open and self._head.knows_shard_cash and not self._unread:
             return
         async with self.engines() as engines, self._applying:
 
             def complete(books: Books) -> None:
                 open_ledger(books, engines)
                 engine_balances.read_shards(books, engines)
+                engine_balances.read_futures(books, engines)
                 books.head.knows_shard_cash = True
 
             await self._write(complete, self.positions)

@@ -22,6 +22,7 @@ from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import AssetClass, ClosingPriceSource, InstrumentStatus
 from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.corporate_action import InstrumentSplit, OptionExercised
+from exchange.model.market.default_fence import DEFAULT_DUE, DefaultFence
 from exchange.model.market.fences import BY_SHARD
 from exchange.model.market.instrument import Instrument
 from exchange.model.market.runaway import RunawayAlert
@@ -71,12 +72,18 @@ from exchange.services.clearing.assets import (
     splits,
 )
 from exchange.services.clearing.assets.perpetuals import PAYMENTS, MarginPools
-from exchange.services.clearing.books import fenced, late_payments, shard_cash, valuation_price
+from exchange.services.clearing.books import (
+    fenced,
+    future_costs,
+    late_payments,
+    shard_cash,
+    valuation_price,
+)
 from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, HOLD_PREFIX, Books
 from exchange.services.clearing.books.lots import note_fraction
 from exchange.services.clearing.books.records import Effect, House, Leg, StatedPrice
 from exchange.services.clearing.books.shard_events import book_id, note_margin, translated
-from exchange.services.clearing.defaults import futures, procedure, withdrawals
+from exchange.services.clearing.defaults import futures, perpetuals, procedure, withdrawals
 from exchange.services.clearing.incidents import late_bust, register
 from exchange.services.clearing.risk.engine_notices import relay, relay_deleveraging
 from exchange.services.clearing.settlement import netting
@@ -221,6 +228,10 @@ class _Command:
     def _ends_day(self) -> bool:
         return any(isinstance(event, ev.TradingDayChanged) for event in self._events)
 
+    @cached_property
+    def _moves_positions(self) -> bool:
+        return any(isinstance(event, risk.PositionAdjusted) for event in self._events)
+
     def apply(self) -> None:
         pools = MarginPools(self._books)
         for event in self._events:
@@ -267,7 +278,10 @@ class _Command:
             if not is_booked_leg:
                 self._follow_price(own)
             self._apply(own)
-            pools.follow(own)
+            if not perpetuals.set_aside(self._books, self._effect, own):
+                pools.follow(own)
+            if isinstance(own, risk.VariationSettled):
+                perpetuals.pass_on(self._books, own)
             self._back_value(own)
 
     def _back_value(self, event: ev.Event) -> None:
@@ -291,8 +305,11 @@ class _Command:
         if self._is_booked_split and isinstance(event, InstrumentSplit):
             return None
         own = translated(books, self._shard, event) if books.shards else event
+        if own:
+            future_costs.follow(books, own)
         if books.default_cases and isinstance(own, risk.VariationSettled):
-            return replace(own, amount=own.amount - futures.follow_variation(books, own))
+            booked = futures.follow_variation(books, own, is_transfer=self._moves_positions)
+            return replace(own, amount=own.amount - booked)
         return fenced.set_aside(books, self._shard, own) if own and books.engine_views else own
 
     def _follow_fences(self, event: ev.Event) -> None:
@@ -309,6 +326,9 @@ class _Command:
             case RecordChanged(record=record) if record.namespace == CLEARING_DUE:
                 if record.key == BY_SHARD and not self._shard:
                     books.head.is_by_shard = True
+                if record.key == DEFAULT_DUE and not self._shard:
+                    named = DefaultFence.of(b"" if event.deleted else record.value)
+                    books.head.fenced_members = sorted(named.members)
                 fenced.retry_fenced(books)
             case ev.InstrumentChanged() if event.instrument.status == InstrumentStatus.RETIRED:
                 fenced.retry_fenced(books)

@@ -195,7 +195,9 @@ def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
 
 def _is_needed(effect: Effect) -> bool:
     is_booked = effect.sequence and effect.action in {"adjust_option", "retire", "split"}
-    return bool(effect.legs or is_booked) or effect.action in _NEEDED
+    return (
+        bool(effect.legs or is_booked or "margins" in effect.arguments) or effect.action in _NEEDED
+    )
 
 
 def _retry(books: Books, request: pb.RetryClearingCommandsRequest) -> Plan:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from decimal import Decimal
 from fractions import Fraction
 from typing import Any
@@ -49,16 +50,18 @@ class Sender:
         is_funded: bool = False,
         is_local: bool = False,
         option: int = 0,
+        margins: Sequence[tuple[int, int, int]] = (),
     ) -> None:
         """Move balances; the outside world takes the other side of what does not net.
 
         A payment that `settles` amounts owed goes to the `shard` that has them. Unless it
         `is_funded`, debits draw on the other shards; by the edition, not if it `is_local`. A
-        writer's payment in shares or coins goes to the shard of its `option`.
+        writer's payment in shares or coins goes to the shard of its `option`. After the legs,
+        `margins` move cash into pools; each has an account, a perpetual and an amount.
         """
         shard = self._market.traded_on.get(option, shard)
         is_funded = is_funded or (is_local and self._shards_pay_alone)
-        await self._transfer(shard, settles=settles, is_funded=is_funded)
+        await self._transfer(shard, settles=settles, is_funded=is_funded, margins=margins)
 
     async def transfer_if_unchanged(self, instrument: int, shard: int, since_seq: int) -> int:
         """As `transfer`, unless an instrument has changed after an event of its shard.
@@ -77,16 +80,22 @@ class Sender:
         settles: str = "",
         is_funded: bool = False,
         condition: TransferCondition | None = None,
+        margins: Sequence[tuple[int, int, int]] = (),
     ) -> TransferResponse:
         outside: Counter[tuple[str, int]] = Counter()
         for leg in self._legs:
             outside[leg.unit, leg.price] -= leg.amount
         rest = [Leg(0, unit, amount, price) for (unit, price), amount in outside.items() if amount]
-        legs = map(self._leg, self._legs + rest)
+        legs, debits = list(map(self._leg, self._legs + rest)), list(self._legs)
+        for account, key, amount in margins:
+            currency = self._market.instruments[key].currency
+            legs.append(self._leg(Leg(account, currency, amount)))
+            legs[-1].symbol = self._symbol(key)
+            debits.append(Leg(account, currency, -amount))
         security = next(filter(None, (self._market.security(leg.unit) for leg in self._legs)), None)
         to = self._ctx.shard_of(security.symbol) if security else self._shard(shard)
         if self._ctx.is_sharded and not is_funded:
-            await cover_debits(self._ctx, self._market, to, self._legs, self._reason)
+            await cover_debits(self._ctx, self._market, to, debits, self._reason)
         return await to.client.transfer(
             legs,
             self._reason,

@@ -17,6 +17,7 @@ from exchange.services.clearing.accounts.restatement import replace_trade
 from exchange.services.clearing.amounts import unit_of, unit_size, value_at
 from exchange.services.clearing.assets.bonds import accrued_amount
 from exchange.services.clearing.books.chart import CUSTOMERS, FEES
+from exchange.services.clearing.books.future_costs import is_dated
 from exchange.services.clearing.books.history import ORDER_COLUMNS
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Leg, Obligation, TradeRow
@@ -96,6 +97,8 @@ class _Sums:
             else:
                 credit(books, instrument, account, *change)
             books.count_perpetual(account, key, -cash, -fees)
+            if instrument.asset_class == _FUTURE and is_dated(books, instrument):
+                books.future_costs.add((account, key), -cash)
             if fees:
                 books.settled.add((account, instrument.currency), -fees)
                 earned[instrument.currency] += fees
@@ -269,6 +272,8 @@ def _revise_opening_balance(
         for order, side, fee in ((event.buy, 1, buy_fee), (event.sell, -1, sell_fee)):
             cost = sign * side * qty * value_at(instrument, price)
             books.count_perpetual(order.account_id, instrument.instrument_id, cost, -sign * fee)
+            if is_dated(books, instrument):
+                books.future_costs.add((order.account_id, instrument.instrument_id), cost)
             for leg in (
                 Leg(order.account_id, unit_of(instrument), sign * side * qty * size, price),
                 Leg(order.account_id, instrument.currency, -sign * (side * value + fee)),

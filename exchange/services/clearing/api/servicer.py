@@ -40,7 +40,7 @@ from exchange.services.clearing.requests import check, fingerprint
 from exchange.services.clearing.settlement.iso20022 import read_advices
 from exchange.services.clearing.shortfalls import require_at_home
 from exchange.services.clearing.succession import fence
-from exchange.services.clearing.succession.preview import NO_LOSS, outages, preview
+from exchange.services.clearing.succession.preview import NO_LOSS, Preview, outages, preview
 from exchange.services.runtime import Permission, allows
 from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, VENUE, Parties, load_parties
 
@@ -128,7 +128,7 @@ class Servicer:
             read_advices(request.content)
             return ""
         if isinstance(request, pb.DeclareDefaultRequest):
-            return (await self._affordable(request)).summary
+            return (await self._affordable(request)).answer.summary
         await self._keeper.sync()
         if isinstance(request, pb.AnnounceCorporateActionRequest) and (
             warning := await merger_warning(self._keeper, request)
@@ -145,7 +145,7 @@ class Servicer:
         self, request: pb.PreviewDefaultRequest, call: Call
     ) -> pb.PreviewDefaultResponse:
         """Say who would pay what."""
-        return await preview(self._keeper, request.member, _declaration(request))
+        return (await preview(self._keeper, request.member, _declaration(request))).answer
 
     async def DeclareDefault(self, request: pb.DeclareDefaultRequest, call: Call) -> Any:
         """Start a default, if the successor can afford it."""
@@ -156,7 +156,7 @@ class Servicer:
                 await keeper.sync()
                 if not await keeper.look(lambda books: books.history.request(key)):
                     found = await self._affordable(request)
-                    notes = [one for one in found.notes if one != NO_LOSS]
+                    notes = [one for one in found.answer.notes if one != NO_LOSS]
                     await fence.prepare(keeper, declaration, found)
                 answer = await self._submit(declaration, call, "DeclareDefault")
         finally:
@@ -164,10 +164,10 @@ class Servicer:
         answer.summary += "".join(f". Note: {one}" for one in notes if one not in answer.summary)
         return answer
 
-    async def _affordable(self, request: pb.DeclareDefaultRequest) -> pb.PreviewDefaultResponse:
+    async def _affordable(self, request: pb.DeclareDefaultRequest) -> Preview:
         found = await preview(self._keeper, request.member, _declaration(request))
-        if found.shortfall:
-            raise fields.refused(f"{request.member} was not stopped, as {found.shortfall}")
+        if why := found.answer.shortfall:
+            raise fields.refused(f"{request.member} was not stopped, as {why}")
         return found
 
     async def PreviewClearingPrice(

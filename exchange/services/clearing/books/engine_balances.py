@@ -13,8 +13,10 @@ from exchange.engine.port import Engine
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.fences import BY_SHARD
 from exchange.model.money.margin import MarginTermsChanged
+from exchange.model.money.perpetual import MarginMode
 from exchange.model.store.namespaces import CLEARING_DUE
-from exchange.services.clearing.amounts import text
+from exchange.services.clearing.amounts import text, value_at
+from exchange.services.clearing.books import future_costs
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.shard_events import book_id, listing, note_margin
@@ -45,14 +47,43 @@ def compare(books: Books, engines: Mapping[int, Engine]) -> pb.VerifyClearingRes
     keys = {*ours, *theirs}
     result = pb.VerifyClearingResponse(seq=engines[0].next_event_seq - 1, compared=len(keys))
     margins, costs = _perpetuals(books, engines)
+    own_margins, own_costs = _pools_in_engines(books)
+    dated = {(x, key): cost for x, key, cost in future_costs.in_engines(books, engines)}
     breaks = chain(
         _breaks(books, "total", ours, theirs),
-        _breaks(books, "in_perpetuals", books.in_perpetuals, margins),
-        _breaks(books, "cost", _by_unit(books.perpetual_costs), _by_unit(costs)),
+        _breaks(books, "in_perpetuals", own_margins, margins),
+        _breaks(books, "cost", _by_unit(own_costs), _by_unit(costs)),
+        _breaks(books, "cost", _known(books, books.future_costs), _known(books, dated)),
         *(_shard_breaks(books, shard, engine) for shard, engine in engines.items() if shard),
     )
     result.breaks.extend(islice(breaks, BREAKS_MAX))
     return result
+
+
+def _pools_in_engines(books: Books) -> tuple[Amounts, Mapping[tuple[int, int], int]]:
+    """`in_perpetuals` and `perpetual_costs`, without what a default has booked ahead."""
+    market, margins, costs = (
+        books.market,
+        Counter(books.in_perpetuals),
+        Counter(books.perpetual_costs),
+    )
+    for case in books.default_cases.values():
+        for account, amounts in case.margins_ahead.items():
+            booked = case.booked_ahead.get(account, {})
+            gains = {key: gain for key, gain in booked.items() if key in market.perpetuals}
+            costs.subtract({(account, key): gain for key, gain in gains.items()})
+            for key, amount in chain(amounts.items(), gains.items()):
+                margins[account, market.instruments[key].currency] -= amount
+    for leg in (leg for effect in books.effects.values() for leg in effect.legs):
+        if (one := market.security(leg.unit)) and one.instrument_id in market.perpetuals:
+            costs[leg.account, one.instrument_id] -= leg.amount * value_at(one, leg.price)
+    return margins, costs
+
+
+def _known(books: Books, costs: Mapping[tuple[int, int], int]) -> Amounts:
+    """Without the futures that are unread, or on their way to another shard."""
+    moving = {unit for _, unit in books.in_transit}.union(f"#{x}" for x in books.unread_futures)
+    return {key: cost for key, cost in _by_unit(costs).items() if key[1] not in moving}
 
 
 def _shard_breaks(books: Books, shard: int, engine: Engine) -> Iterator[pb.ClearingBreak]:
@@ -136,6 +167,21 @@ def open_from(books: Books, engine: Engine, shard: int) -> None:
     for position, cost in costs.items():
         books.perpetual_costs.add(position, cost)
     read_shards(books, {shard: engine})
+    read_futures(books, {shard: engine})
+
+
+def read_futures(books: Books, engines: Mapping[int, Engine]) -> None:
+    """Take futures' costs and perpetuals' margin modes from engines with the same events."""
+    books.future_costs.drop(*(x for x in books.future_costs if books.shard_of(x[1]) in engines))
+    for account, key, cost in future_costs.in_engines(books, engines):
+        books.future_costs.add((account, key), cost)
+    for shard, engine in engines.items() if books.market.perpetuals else ():
+        for account in (one.account_id for one in engine.accounts()):
+            for held in engine.perpetual_account(account).positions:
+                if held.mode == MarginMode.ISOLATED:
+                    position = account, book_id(books, shard, held.instrument_id)
+                    books.general.isolated.put(position, 1)
+    books.unread_futures.drop(*(x for x in books.unread_futures if books.shard_of(x) in engines))
 
 
 def read_shards(books: Books, engines: Mapping[int, Engine]) -> None:

@@ -15,6 +15,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.market.fences import CLEARING_PREFIX
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.perpetual import PaymentCause
@@ -89,6 +90,9 @@ class Books:
         holds: the engine's withdrawal hold, and the one that an operator last set.
         in_perpetuals: the part of a settled balance that is in wallets and isolated margins.
         perpetual_costs: the signed entry value of each position in a perpetual, by account and id.
+        future_costs: the same for dated futures, since their last settlement.
+        unread_futures: what older books lack of a future: the accounts whose cost is unknown, and
+            for a perpetual the margin modes.
         expiries: when each live contract or bond expires.
         fixings: by how much a contract of each expired option was above its strike, as a ratio.
         equalised: what writers paid per unit, as a ratio, by option and the last trade before that.
@@ -192,6 +196,15 @@ class Books:
         self.netting = {o.key: o for o in self.obligations.values() if not o.is_external}
         self._sum_obligations()
         self._load_shards(db)
+        self._load_futures(db)
+
+    def _load_futures(self, db: sa.Connection) -> None:
+        self.future_costs = Stored(db, "future_cost", tuple[int, int], int)
+        self.unread_futures = Stored(db, "unread_future", int, list[int])
+        for key, one in () if self.head.follows_futures else self.market.instruments.items():
+            if one.asset_class == AssetClass.FUTURE and one.status != InstrumentStatus.RETIRED:
+                self.unread_futures.put(key, list(self.holders(one)))
+        self.head.follows_futures = True
 
     def _load_shards(self, db: sa.Connection) -> None:
         self._shard_holds = {

@@ -19,7 +19,7 @@ def tax_names(books: Books, account: int) -> tuple[str, str]:
     market, account = books.market, current(books, account)
     member, (firm, name) = market.accounts[account].member_id, owner(market, account).values()
     step, successor = books.defaulted.get(member, ("", 0))
-    is_leaving = step == "port" and account not in books.default_cases[member].accounts
+    is_leaving = step in {"pools", "port"} and account not in books.default_cases[member].accounts
     if is_leaving and books.general.name_of(account) == chart.CUSTOMERS:
         return f"{firm}/{name}", owner(market, successor)["member"]
     return f"{firm}/{name}", firm

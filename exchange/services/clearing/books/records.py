@@ -36,6 +36,8 @@ class Head(msgspec.Struct):
     Unless the rules' `option_adjustment` was stated, it follows the edition. In books of a
     release that did not note this, `states_adjustment` is None until it is read from the log.
     `holds_for_loans` is the edition's `loans_hold_unsettled`, unless `hold_unsettled` is stated.
+    `follows_futures` is false in books of a release that did not keep `future_costs`.
+    `fenced_members` are those that the home shard's fence of a default names.
     """
 
     date: str = ""
@@ -53,6 +55,8 @@ class Head(msgspec.Struct):
     states_adjustment: bool | None = None
     holds_for_loans: bool = False
     states_hold: bool = False
+    follows_futures: bool = False
+    fenced_members: list[int] = []
 
 
 class StatedPrice(msgspec.Struct, frozen=True):
@@ -326,6 +330,9 @@ class DefaultCase(msgspec.Struct):
         is_fenced: it was declared under rules version 12, so the books act ahead of the engine.
         fixed: the prices at the close-out, by instrument, until the default has run.
         booked_ahead: the P&L of futures that the engine has yet to pay, by account and instrument.
+        successor_margins: the cash that the successor was checked to add, by perpetual.
+        margins_ahead: the cash that the engine has yet to move into pools, by account and
+            perpetual. It has every account whose pools are paused.
     """
 
     date: str = ""
@@ -343,6 +350,8 @@ class DefaultCase(msgspec.Struct):
     is_fenced: bool = False
     fixed: dict[int, int] = {}
     booked_ahead: dict[int, dict[int, int]] = {}
+    successor_margins: dict[int, int] = {}
+    margins_ahead: dict[int, dict[int, int]] = {}
 
 
 class PendingBust(msgspec.Struct, frozen=True):

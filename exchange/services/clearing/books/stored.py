@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from functools import cache
 from typing import Any, TypeVar
 
@@ -83,6 +84,18 @@ class Stored(dict[K, V]):
             self.put(key, total)
         else:
             self.drop(key)
+
+    @contextmanager
+    def supposing(self, key: K, value: V) -> Iterator[None]:
+        """Show a value inside the block. It is never saved."""
+        former, self[key] = self.get(key), value
+        try:
+            yield
+        finally:
+            if former is None:
+                del self[key]
+            else:
+                self[key] = former
 
     def ordered(self: Stored[Any, V]) -> list[V]:
         """The values by key."""

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from fractions import Fraction
+
+from msgspec.structs import replace
 
 from exchange.engine.reference.control.deliverables import link_with
 from exchange.engine.reference.risk.marks import quoted_mark, width_at
@@ -67,12 +69,20 @@ def _listing(books: Books, key: int) -> Listing:
     return listing
 
 
-def price_of(books: Books, instrument: Instrument) -> int:
-    """The engine's valuation price without its quotes; before rules version 11, the last price."""
+def price_of(books: Books, instrument: Instrument, stated: Mapping[int, int] | None = None) -> int:
+    """The engine's valuation price without its quotes; before rules version 11, the last price.
+
+    An option is valued at the `stated` prices of what it delivers, where there are any.
+    """
     key, mark = instrument.instrument_id, books.market.mark(instrument)
     if not books.has_rules_11(instrument) or key in books.market.perpetuals:
         return mark
-    return quoted_mark(_listing(books, key)) or mark
+    listing = _listing(books, key)
+    for share in listing.delivered:
+        if stated and (price := stated.get(share.instrument.instrument_id)):
+            supplied = replace(share.supplied.mark, mark_price=price)
+            share.supplied = replace(share.supplied, mark=supplied)
+    return quoted_mark(listing) or mark
 
 
 def unit_value(books: Books, instrument: Instrument) -> int:

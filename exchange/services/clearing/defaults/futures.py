@@ -7,16 +7,17 @@ at that settlement price.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import Counter
 
-from exchange.api.v1 import clearing_service_pb2 as pb
-from exchange.model.enums import AssetClass
+from exchange.engine.reference.accounts.trade_booking import close_out
+from exchange.engine.reference.risk.risk_books import Holding
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import VariationSettled
 from exchange.services.clearing.accounts import interest
 from exchange.services.clearing.amounts import unit_of
+from exchange.services.clearing.books import future_costs
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, Leg
+from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
 from exchange.services.clearing.defaults.parties import (
     holdings,
     house_accounts,
@@ -26,42 +27,55 @@ from exchange.services.clearing.defaults.parties import (
 from exchange.services.clearing.defaults.prices import Prices
 
 
-def positions(books: Books, member: int) -> dict[tuple[int, int], int]:
-    """Of the member and of its customers that have yet to move, by account and instrument."""
-    held = holdings(books, house_accounts(books, member) + unported(books, member))
-    return {
-        (account, future.instrument_id): qty
-        for (account, unit), qty in held.items()
-        if (future := _dated(books, unit))
-    }
+def book_ahead(books: Books, member: int) -> None:
+    """Book the P&L at the close-out prices, also the successor's on what the close-out offsets."""
+    case, successor = (
+        books.default_cases.put(member, books.default_cases[member]),
+        books.defaulted[member][1],
+    )
+    own, prices, gains = (
+        house_accounts(books, member),
+        Prices(books, case),
+        Counter[tuple[int, int]](),
+    )
+    bought: dict[int, tuple[Holding, int]] = {}
+    for (account, unit), qty in holdings(books, own + unported(books, member)).items():
+        if not (future := _dated(books, unit)):
+            continue
+        key, value = future.instrument_id, qty * prices.value(future)
+        gains[account, key] = value - future_costs.after_queue(books, future, account)
+        if account not in own:
+            continue
+        if key not in bought:
+            cost = future_costs.after_queue(books, future, successor)
+            bought[key] = Holding(cost=cost), books.total(successor, unit)
+        held, position = bought[key]
+        gains[successor, key] += close_out(held, position, qty, value)
+        bought[key] = held, position + qty
+    for (account, key), gain in gains.items():
+        book_gain(books, case, books.market.instruments[key], account, gain)
 
 
-def book_ahead(books: Books, member: int, costs: Iterable[pb.ClearingFutureCost]) -> bool:
-    """Book the P&L at the close-out prices. False, and nothing booked, if a cost is unknown."""
-    known = {(one.account_id, one.instrument_id, one.qty): int(one.cost) for one in costs}
-    held = [(*key, qty) for key, qty in positions(books, member).items()]
-    if not known.keys() >= set(held):
-        return False
-    case = books.default_cases.put(member, books.default_cases[member])
-    prices = Prices(books, case)
-    for account, key, qty in held:
-        future = books.market.instruments[key]
-        gain = qty * prices.of(future) * future.cash_scale - known[account, key, qty]
-        case.booked_ahead.setdefault(account, {})[key] = gain
-        _record(books, future, account, gain)
-    return True
+def book_gain(books: Books, case: DefaultCase, future: Instrument, account: int, gain: int) -> None:
+    """Book P&L that the engine will report with a transfer."""
+    case.booked_ahead.setdefault(account, {})[future.instrument_id] = gain
+    _record(books, future, account, gain)
 
 
-def follow_variation(books: Books, event: VariationSettled) -> int:
+def follow_variation(books: Books, event: VariationSettled, *, is_transfer: bool) -> int:
     """Apply an event that has the books' ids, and return how much of it is booked already."""
-    member = books.market.accounts[event.account_id].member_id
-    case, future = books.default_cases.get(member), books.market.instruments[event.instrument_id]
-    if not (case and case.is_fenced and _dated(books, unit_of(future))):
+    account, future = event.account_id, books.market.instruments[event.instrument_id]
+    if event.cause or not (event.qty or is_transfer):  # a trade or bust leaves the P&L to come
         return 0
-    books.default_cases.put(member, case)
-    if event.qty:  # else it is the P&L of a trade or transfer
+    member = books.market.accounts[account].member_id
+    if event.qty and member in books.default_cases:
         _follow_settlement(books, member, future, event.price)
-    return case.booked_ahead.get(event.account_id, {}).pop(event.instrument_id, 0)
+    booked = 0
+    for member, case in books.default_cases.items():
+        if future.instrument_id in case.booked_ahead.get(account, ()):
+            books.default_cases.put(member, case)
+            booked += case.booked_ahead[account].pop(future.instrument_id)
+    return booked
 
 
 def follow_transfer(books: Books, effect: Effect, price: int) -> None:
@@ -84,6 +98,7 @@ def _follow_settlement(books: Books, member: int, future: Instrument, price: int
     case, key = books.default_cases[member], future.instrument_id
     if key not in case.fixed:
         return
+    books.default_cases.put(member, case)
     case.prices.pop(key, None)
     case.fixed[key] = price
     for name, effect in sorted(books.effects.items(), key=lambda item: item[1].number):
@@ -124,6 +139,4 @@ def _record(books: Books, future: Instrument, account: int, amount: int) -> None
 
 def _dated(books: Books, unit: str) -> Instrument | None:
     found = books.market.security(unit)
-    if found is None or found.instrument_id in books.market.perpetuals:
-        return None
-    return found if found.asset_class == AssetClass.FUTURE else None
+    return found if found and future_costs.is_dated(books, found) else None

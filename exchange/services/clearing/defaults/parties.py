@@ -7,6 +7,7 @@ from collections.abc import Collection
 from exchange.services.clearing.books import chart
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.records import DefaultCase
 from exchange.services.clearing.books.views import owner
 
 
@@ -18,6 +19,16 @@ def name_of(market: Market, account: int) -> str:
 def reason_of(books: Books, member: int) -> str:
     """The reason of a default's commands."""
     return f"default of {books.market.members[member]}"
+
+
+def reasons_of(books: Books, member: int) -> tuple[str, str]:
+    """That reason, and the one of its sales to the successor."""
+    return reason_of(books, member), f"close-out {books.market.members[member]}"
+
+
+def stop_reason(name: str) -> str:
+    """Marks a kill switch that clearing has engaged before a declaration."""
+    return f"clearing declares the default of {name}"
 
 
 def house_accounts(books: Books, member: int) -> list[int]:
@@ -48,7 +59,11 @@ def holdings(books: Books, accounts: Collection[int]) -> dict[tuple[int, str], i
 
 def note_investors(books: Books, member: int, accounts: Collection[int]) -> None:
     """An account that has an investor at the declaration is a customer's."""
-    case = books.default_cases.put(member, books.default_cases[member])
+    keep_investors(books, books.default_cases.put(member, books.default_cases[member]), accounts)
+
+
+def keep_investors(books: Books, case: DefaultCase, accounts: Collection[int]) -> None:
+    """The same for a case that may not be stored yet."""
     case.with_investor = set(accounts) - {case.accounts[0]}  # the waterfall needs one account
     case.accounts = [
         key

@@ -90,7 +90,8 @@ class Prices:
         """The close-out price."""
         key = instrument.instrument_id
         known = self._case.prices.get(key) or self._case.fixed.get(key)
-        return known or valuation_price.price_of(self._books, instrument)
+        stated = self._case.prices if self._case.is_fenced else None
+        return known or valuation_price.price_of(self._books, instrument, stated)
 
     def value(self, instrument: Instrument) -> int:
         """The cash value of one base unit at that price."""
@@ -177,19 +178,6 @@ def fix(books: Books, member: int) -> None:
     prices = Prices(books, case)
     case.fixed = {key: prices.of(listed.instruments[key]) for key in used(books, member)}
     case.date = books.head.date
-
-
-def drop_outdated(books: Books, member: int) -> None:
-    """A price from before an ex-date is not that of what its holders have now."""
-    case, listed = books.default_cases.put(member, books.default_cases[member]), books.market
-    if not case.fixed:
-        return
-    since = (x for x in books.actions.values() if case.date < x.ex_date <= books.head.date)
-    changed = {x.instrument for x in since if x.status not in {"announced", "canceled"}}
-    for prices in (case.prices, case.fixed):
-        for key in list(prices):
-            if not changed.isdisjoint((key, *listed.delivered(listed.instruments[key]))):
-                del prices[key]
 
 
 def doubt(books: Books, member: int) -> tuple[str, int]:

@@ -2,25 +2,29 @@
 
 prices    wait for trustworthy prices, then have the successor's funds checked
 funds     wait for that check, or after a failed one for a reason to repeat it
-transfer  close out, and run the waterfall unless the loss depends on perpetuals
-port      run it once the engine has settled those; open the customers' accounts, and port them
+transfer  close out, and run the waterfall
+pools     move the margin of the perpetuals that have changed hands
+port      open the customers' accounts, and port them
 gather    bring the defaulter's cash from all shards to the home shard
 cover     run the waterfall, or after an earlier run use what has come in since
 done      while the defaulter owes, money that reaches it leads back to `gather`, and the last
           refund that the waterfall awaits to `prices`; once paid and released, it is reinstated
 
 A declaration that was checked behind its fence starts with `transfer`, at its own time in the log.
-The service logs none that would have to wait.
-Before rules version 12 there is no fence and no `port`: `transfer` opens the accounts and has the
-successor checked again, and only then ports and closes out.
+One that would have to wait is refused.
+Before rules version 12 there is no fence, `pools` or `port`: `transfer` opens the accounts and has
+the successor checked again, and only then ports and closes out. Only there does the waterfall await
+refunds.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+
+from msgspec.structs import replace
 
 from exchange.api.v1 import clearing_service_pb2 as pb
-from exchange.errors import invalid
+from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope
 from exchange.model.event import AccountChanged, Event, KillSwitchChanged
 from exchange.model.money.perpetual import MarginMoved
@@ -33,7 +37,7 @@ from exchange.services.clearing.assets import corporate_actions
 from exchange.services.clearing.books import fenced
 from exchange.services.clearing.books.ledger import Books, Plan
 from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
-from exchange.services.clearing.defaults import futures, porting, prices, underway
+from exchange.services.clearing.defaults import futures, perpetuals, porting, prices, underway
 from exchange.services.clearing.defaults.close_out import (
     close_out,
     has_positions,
@@ -42,8 +46,11 @@ from exchange.services.clearing.defaults.close_out import (
 from exchange.services.clearing.defaults.parties import (
     holdings,
     house_accounts,
+    keep_investors,
     note_investors,
     reason_of,
+    reasons_of,
+    stop_reason,
 )
 from exchange.services.clearing.defaults.waterfall import Waterfall
 from exchange.services.clearing.defaults.withdrawals import refund_wait
@@ -69,37 +76,56 @@ def declare(books: Books, request: pb.ClearingDefault) -> Plan:
     if not (own := house_accounts(books, member)):
         raise invalid("member", f"{request.member} has only the venue's and customers' accounts")
     stated = prices.parse_prices(books, request.prices), prices.parse_rates(books, request.rates)
-    if request.HasField("check") and not underway.is_level(books):
-        raise fields.refused(
-            f"{request.member} is stopped but not in default, as {underway.NOT_LEVEL}"
-        )
+    case = replace(books.default_cases.get(member, DefaultCase()), accounts=own)
+    case.prices, case.rates = stated
+    case.date, case.is_recovery, case.is_settled = books.head.date, False, False
+    case.awaits_refunds = case.is_released = False
+    case.is_fenced, case.successor_margins = (
+        underway.can_fence(books),
+        _margins(request.check.margins),
+    )
+    if former != account:
+        case.opened = {}
+    is_new, is_checked = member not in books.default_cases, request.HasField("check")
+    if is_checked and is_new:
+        keep_investors(books, case, request.check.investor_accounts)
+    if is_checked and (why := _change_since_check(books, member, case)):
+        raise not_declared(request.member, why)
 
     def apply() -> str:
-        is_new = member not in books.default_cases
-        case = books.default_cases.put(member, books.default_cases.get(member, DefaultCase()))
-        case.accounts, (case.prices, case.rates) = own, stated
-        case.date, case.is_recovery, case.is_settled = books.head.date, False, False
-        case.awaits_refunds = case.is_released = False
-        case.is_fenced = underway.can_fence(books)
-        if former != account:
-            case.opened = {}
+        books.default_cases.put(member, case)
         books.defaulted.put(member, ("prices", account))
-        is_checked = request.HasField("check")
-        if not is_checked:
-            books.command("suspend", reason, member=request.member)
-            if is_new:
-                books.command("find_investors", reason, member=member)
-            books.command("stop_payouts", reason, member=request.member)
-        elif is_new:
-            note_investors(books, member, request.check.investor_accounts)
         summary = f"{request.member} is in default; {request.successor} takes over its positions"
-        if why := prices.doubt(books, member)[0]:
-            summary += f", but not yet: the close-out waits, as {why}"
-        elif is_checked:
-            _take_over(books, member, request.check.futures)
-        return summary
+        if is_checked:
+            _take_over(books, member)
+            return summary
+        books.command("suspend", reason, member=request.member)
+        if is_new:
+            books.command("find_investors", reason, member=member)
+        books.command("stop_payouts", reason, member=request.member)
+        why = prices.doubt(books, member)[0]
+        return summary + (why and f", but not yet: the close-out waits, as {why}")
 
     return apply
+
+
+def _change_since_check(books: Books, member: int, case: DefaultCase) -> str:
+    """Why a checked declaration can no longer take effect at once; "" if it can."""
+    if not underway.is_level(books):
+        return underway.NOT_LEVEL
+    if member not in books.head.fenced_members:
+        return "its fence was lifted meanwhile; try again"
+    with books.default_cases.supposing(member, case):
+        return prices.doubt(books, member)[0]
+
+
+def not_declared(member: str, why: str) -> ClientFault:
+    """The refusal of a declaration for which the member has been stopped already."""
+    return fields.refused(f"{member} is not in default, as {why}. Its open orders were canceled")
+
+
+def _margins(amounts: Mapping[int, str]) -> dict[int, int]:
+    return {key: fields.number(amount, "margins") for key, amount in sorted(amounts.items())}
 
 
 def follow(books: Books, events: Iterable[Event], effect: Effect | None) -> bool:
@@ -148,9 +174,11 @@ def recover(books: Books, members: Iterable[int]) -> None:
 
 
 def follow_kill_switch(books: Books, event: KillSwitchChanged) -> None:
-    """Apply one of the home shard."""
-    if event.scope == KillScope.MEMBER and (case := books.default_cases.get(event.target_id)):
-        books.default_cases.put(event.target_id, case).is_released = not event.engaged
+    """Apply one of the home shard. That of a repeated declaration counts only with it."""
+    member = event.target_id
+    case = books.default_cases.get(member) if event.scope == KillScope.MEMBER else None
+    if case and not (event.engaged and event.reason == stop_reason(books.market.members[member])):
+        books.default_cases.put(member, case).is_released = not event.engaged
 
 
 def answer(books: Books, effect: Effect, outcome: pb.ClearingCommandOutcome) -> None:
@@ -160,6 +188,8 @@ def answer(books: Books, effect: Effect, outcome: pb.ClearingCommandOutcome) -> 
         if outcome.shortfall:
             _wait(books, member, outcome.shortfall, books.now_ns + RECHECK_NS)
         else:
+            case = books.default_cases.put(member, books.default_cases[member])
+            case.successor_margins = _margins(outcome.margins)
             _go(books, member, "transfer")
     elif effect.action == "find_investors":
         note_investors(books, effect.arguments["member"], outcome.investor_accounts)
@@ -202,7 +232,7 @@ def rate_wait(member: str, missing: set[str]) -> str:
 
 def _is_idle(books: Books, member: int) -> bool:
     """A refused command holds up only its own default."""
-    own = reason_of(books, member), f"close-out {books.market.members[member]}"
+    own = reasons_of(books, member)
     return not (fenced.sendable(books) or any(x.reason in own for x in books.effects.values()))
 
 
@@ -263,36 +293,33 @@ def _close_out(books: Books, member: int) -> None:
         books.command("spread_margin", reason_of(books, member), account=books.defaulted[member][1])
 
 
-def _take_over(books: Books, member: int, costs: Iterable[pb.ClearingFutureCost] = ()) -> None:
+def _take_over(books: Books, member: int) -> None:
     """Decide who pays what at the prices of this moment. Customers stay in their accounts."""
     books.price_waits.drop(("default", member))
-    has_perpetuals = underway.has_perpetuals(books, member)
     prices.fix(books, member)
     charges.collect_commissions(books, set(books.market.accounts_of[member]))
-    knows_futures = futures.book_ahead(books, member, costs)
+    futures.book_ahead(books, member)
     porting.note_unvalued(books, member)
+    perpetuals.hand_over(books, member)
     _close_out(books, member)
-    if knows_futures and not has_perpetuals:
-        _run_waterfall(books, member)
-        books.default_cases[member].is_recovery = True
-    _go(books, member, "port")
+    _run_waterfall(books, member)
+    books.default_cases[member].is_recovery = True
+    _go(books, member, "pools")
     corporate_actions.declare_owed(books)  # at the successor's withholding rate
 
 
+def _move_margins(books: Books, member: int) -> None:
+    perpetuals.move_margins(books, member)
+    _go(books, member, "port")
+
+
 def _port(books: Books, member: int) -> None:
-    case = books.default_cases.put(member, books.default_cases[member])
+    perpetuals.catch_up(books, member)
     if _has_lost_successor(books, member):
-        case.is_recovery = False
+        books.default_cases[member].is_recovery = False
         futures.catch_up(books, member)
         _go(books, member, "prices")
         return
-    is_known = all(
-        key in case.booked_ahead.get(account, ())
-        for account, key in futures.positions(books, member)
-    )
-    if is_known and not (case.is_recovery or underway.has_perpetuals(books, member)):
-        _run_waterfall(books, member)
-        case.is_recovery = True
     if not porting.open_accounts(books, member):
         porting.port(books, member)
         replace_obligations(books, member)
@@ -320,11 +347,10 @@ def _cover(books: Books, member: int) -> None:
 
 
 def _run_waterfall(books: Books, member: int) -> None:
-    prices.drop_outdated(books, member)
     waterfall, name = Waterfall(books, member), books.market.members[member]
     waterfall.use_own_money()
     case, refunds = books.default_cases[member], refund_wait(books, member)
-    is_due = case.awaits_refunds if case.is_recovery else bool(refunds)
+    is_due = case.awaits_refunds if case.is_recovery else bool(refunds) and not case.is_fenced
     case.awaits_refunds = is_due and waterfall.has_deficit
     waterfall.charge_others()
     if waterfall.missing:
@@ -348,6 +374,7 @@ def _review(books: Books, member: int) -> None:
 _STEPS = {
     "prices": _check,
     "transfer": _transfer,
+    "pools": _move_margins,
     "port": _port,
     "gather": _gather,
     "cover": _cover,

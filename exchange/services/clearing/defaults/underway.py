@@ -5,16 +5,16 @@ from __future__ import annotations
 from exchange.model.market.default_fence import DefaultFence
 from exchange.services.clearing.assets import ex_date_holds
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.defaults.parties import holdings, house_accounts, reason_of
+from exchange.services.clearing.defaults.parties import reason_of, reasons_of
 
 NOT_LEVEL = (
-    "the engine has yet to apply an exercise, expiry or porting that may change its positions; "
+    "the engine has yet to apply an exercise, expiry or default that may change its positions; "
     "see `exctl clearing status`, and try again"
 )
 _MOVE_POSITIONS = frozenset({"exercise", "retire", "port_balances", "hand_over_perpetuals"})
 """The books learn from the engine what these commands change."""
 _NEED_SUCCESSOR = frozenset({"check_successor", "hand_over_perpetuals", "spread_margin"})
-_RUNNING = frozenset({"transfer", "port", "gather", "cover"})
+_RUNNING = frozenset({"transfer", "pools", "port", "gather", "cover"})
 
 
 def can_fence(books: Books) -> bool:
@@ -27,16 +27,11 @@ def is_level(books: Books) -> bool:
     """Whether the books know every position as it will be after the queued commands."""
     queued = {effect.action for effect in books.effects.values() if not effect.error}
     refused = {x.arguments.get("instrument") for x in books.effects.values() if x.error}
+    stuck = {effect.reason for effect in books.effects.values() if effect.error}
+    for member, case in books.default_cases.items():
+        if case.margins_ahead and stuck.isdisjoint(reasons_of(books, member)):
+            return False
     return not (queued & _MOVE_POSITIONS or ex_date_holds.awaiting_engine(books) - refused)
-
-
-def has_perpetuals(books: Books, member: int) -> bool:
-    """Whether the loss depends on positions or wallets that only the engine can settle."""
-    own = set(house_accounts(books, member))
-    positions = (books.market.security(unit) for _, unit in holdings(books, own))
-    return any(account in own for account, _ in books.in_perpetuals) or any(
-        one.instrument_id in books.market.perpetuals for one in positions if one
-    )
 
 
 def still_needed(fence: DefaultFence, books: Books) -> DefaultFence:
@@ -45,6 +40,7 @@ def still_needed(fence: DefaultFence, books: Books) -> DefaultFence:
     if any(x.legs and x.reason.startswith(("default ", "close-out ")) for x in effects):
         return fence
     members, has_payers = set(), any(x.action in _NEED_SUCCESSOR for x in effects)
+    has_pools = False
     for member in fence.members & books.default_cases.keys():
         own = [x for x in effects if x.reason == reason_of(books, member)]
         is_running = books.defaulted[member][0] in _RUNNING
@@ -52,5 +48,8 @@ def still_needed(fence: DefaultFence, books: Books) -> DefaultFence:
             members.add(member)
         is_stuck = any(x.error and not x.was_fenced for x in own)
         has_payers |= is_running and not (is_stuck or books.default_cases[member].is_recovery)
+        is_checked = books.defaulted[member][0] in {"funds", "transfer"} and bool(own or is_running)
+        has_pools |= is_checked or bool(books.default_cases[member].margins_ahead)
     accounts = fence.accounts if has_payers else frozenset()
-    return DefaultFence(fence.since_ns, frozenset(members), accounts)
+    paused = fence.paused if has_pools else frozenset()
+    return DefaultFence(fence.since_ns, frozenset(members), accounts, paused)

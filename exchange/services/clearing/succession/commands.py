@@ -61,12 +61,13 @@ class DefaultCommands:
         """Report what the successor lacks. With `fences`, what it has stays for the close-out."""
         keeper, name = self._keeper, self._market.members[member]
         found = await preview(keeper, name)
-        if fences and not found.shortfall:
+        if fences and not found.answer.shortfall:
             successor = await keeper.look(lambda books: books.defaulted[member][1])
             async with keeper.fencing:
                 await fence.put_up(keeper, member, successor, found)
             found = await preview(keeper, name)
-        self._outcome.shortfall = found.shortfall
+            self._outcome.margins.update(found.margins)
+        self._outcome.shortfall = found.answer.shortfall
 
     async def find_cash(self, account: int, shard: int) -> None:
         """Report an account's balances on a shard."""

@@ -14,11 +14,12 @@ from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.services.clearing import fields
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.defaults import futures, underway
+from exchange.services.clearing.defaults import underway
+from exchange.services.clearing.defaults.parties import stop_reason
+from exchange.services.clearing.defaults.procedure import not_declared
 from exchange.services.clearing.defaults.waterfall import ASSESSMENT
 from exchange.services.clearing.succession.access import with_investor
-from exchange.services.clearing.succession.account_view import read, units
-from exchange.services.clearing.succession.preview import preview
+from exchange.services.clearing.succession.preview import Preview, preview
 from exchange.services.runtime import Shard
 
 LEVEL_ROUNDS = 3
@@ -27,9 +28,7 @@ _REQUEST_BYTES_MAX = VALUE_BYTES_MAX - 256
 """It leaves room for the request id, which is set later."""
 
 
-async def prepare(
-    keeper: Bookkeeper, request: pb.ClearingDefault, found: pb.PreviewDefaultResponse
-) -> None:
+async def prepare(keeper: Bookkeeper, request: pb.ClearingDefault, found: Preview) -> None:
     """Stop and fence the member, and set `request.check`. Raises ClientFault.
 
     The caller holds `keeper.fencing` until the books have the declaration.
@@ -40,23 +39,20 @@ async def prepare(
     member, successor = keeper.market.member(name), keeper.market.account(request.successor)
     if why := await _obstacle(keeper, request, found):
         raise fields.refused(f"{name} was not stopped, as {why}")
+    await keeper.open_ledger()
+    await put_up(keeper, member, successor, found)  # first, as `lift` undoes the rest by it
     with ignoring("ALREADY_ENGAGED"):
-        await client.engage_kill_switch(kill_target("member", member=name), f"default of {name}")
-    await put_up(keeper, member, successor, found)
+        await client.engage_kill_switch(kill_target("member", member=name), stop_reason(name))
     await stop_payouts(keeper, name)
     await _becomes_level(keeper)  # else the books refuse the declaration
     found = await preview(keeper, name, request)
-    if why := found.shortfall or await _obstacle(keeper, request, found):
-        raise fields.refused(f"{name} is stopped but not in default, as {why}")
+    if why := found.answer.shortfall or await _obstacle(keeper, request, found):
+        raise not_declared(name, why)
     await put_up(keeper, member, successor, found)  # a last trade may have raised the loss
-    request.check.CopyFrom(await _check(keeper, member))
-    if request.ByteSize() > _REQUEST_BYTES_MAX:  # the waterfall then waits for the engine
-        request.check.ClearField("futures")
+    request.check.CopyFrom(await _check(keeper, member, found))
 
 
-async def _obstacle(
-    keeper: Bookkeeper, request: pb.ClearingDefault, found: pb.PreviewDefaultResponse
-) -> str:
+async def _obstacle(keeper: Bookkeeper, request: pb.ClearingDefault, found: Preview) -> str:
     """Why a declaration that the successor can afford cannot take effect now; "" if it can."""
     member, successor = (
         keeper.market.member(request.member),
@@ -68,10 +64,12 @@ async def _obstacle(
             f"its fence would name {len(widest.accounts):,} accounts, more than a record holds; "
             "add house capital, so that no member is assessed"
         )
-    investors = await with_investor(keeper, member)
-    size = request.ByteSize() + pb.ClearingDefaultCheck(investor_accounts=investors).ByteSize()
-    if size > _REQUEST_BYTES_MAX:
-        return f"its {len(investors):,} accounts with an investor are more than a record holds"
+    check = await _check(keeper, member, found)
+    if request.ByteSize() + check.ByteSize() > _REQUEST_BYTES_MAX:
+        return (
+            f"its {len(check.investor_accounts):,} accounts with an investor and "
+            f"{len(check.margins):,} perpetuals are more than a record holds"
+        )
     return "" if await _becomes_level(keeper) else underway.NOT_LEVEL
 
 
@@ -83,25 +81,12 @@ async def _becomes_level(keeper: Bookkeeper) -> bool:
     return await keeper.look(underway.is_level)
 
 
-async def _check(keeper: Bookkeeper, member: int) -> pb.ClearingDefaultCheck:
-    check = pb.ClearingDefaultCheck(investor_accounts=await with_investor(keeper, member))
-    dated = await keeper.look(lambda books: futures.positions(books, member))
-    for account in sorted({account for account, _ in dated}):
-        for shard in keeper.ctx.shards:
-            for listed, held in (await read(shard, keeper.market, account)).positions(
-                keeper.market
-            ):
-                if (account, key := listed.instrument_id) in dated:
-                    cost = str(units(held.cost))
-                    check.futures.add(
-                        account_id=account, instrument_id=key, qty=held.qty, cost=cost
-                    )
-    return check
+async def _check(keeper: Bookkeeper, member: int, found: Preview) -> pb.ClearingDefaultCheck:
+    investors = await with_investor(keeper, member)
+    return pb.ClearingDefaultCheck(investor_accounts=investors, margins=found.margins)
 
 
-async def put_up(
-    keeper: Bookkeeper, member: int, successor: int, found: pb.PreviewDefaultResponse
-) -> None:
+async def put_up(keeper: Bookkeeper, member: int, successor: int, found: Preview) -> None:
     """Add a defaulter, its successor and those whom its preview assesses. Needs `fencing`."""
     for shard in keeper.ctx.shards:
         await shard.sync()
@@ -109,12 +94,13 @@ async def put_up(
 
 
 def _wider(
-    keeper: Bookkeeper, shard: Shard, member: int, successor: int, found: pb.PreviewDefaultResponse
+    keeper: Bookkeeper, shard: Shard, member: int, successor: int, found: Preview
 ) -> DefaultFence:
-    assessed = {one.party for one in found.shares if one.layer == ASSESSMENT}
+    assessed = {one.party for one in found.answer.shares if one.layer == ASSESSMENT}
     payers = {successor, *map(keeper.market.account, assessed)}
     former = _stored(shard) or DefaultFence(time.time_ns())
-    return DefaultFence(former.since_ns, former.members | {member}, former.accounts | payers)
+    members, paused = former.members | {member}, former.paused | found.paused
+    return DefaultFence(former.since_ns, members, former.accounts | payers, paused)
 
 
 async def lift(keeper: Bookkeeper) -> None:
@@ -146,7 +132,25 @@ async def _narrow(keeper: Bookkeeper, shard: Shard) -> None:
     for name in await keeper.look(partial(_not_owing, former.members - needed.members)):
         if keeper.ctx.records.version(DEFAULTERS, name):
             await allow_payouts(keeper, name)
+    if not shard.number:
+        for name in await keeper.look(partial(_not_stopped, former.members - needed.members)):
+            await _release(keeper, name)
     await _write(shard, needed)
+
+
+async def _release(keeper: Bookkeeper, member: str) -> None:
+    """Release the kill switch of a declaration that came to nothing. One of staff stays."""
+    target = kill_target("member", member=member)
+    for switch in await keeper.ctx.home.client.list_kill_switches():
+        if switch.target == target and switch.reason == stop_reason(member):
+            with ignoring("NOT_ENGAGED"):
+                await keeper.ctx.client.release_kill_switch(target, "no default was declared")
+
+
+def _not_stopped(members: frozenset[int], books: Books) -> list[str]:
+    cases, names = books.default_cases, books.market.members
+    known = sorted(members & names.keys())
+    return [names[key] for key in known if key not in cases or cases[key].is_released]
 
 
 def _not_owing(members: frozenset[int], books: Books) -> list[str]:

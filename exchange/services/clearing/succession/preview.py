@@ -27,6 +27,7 @@ from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.defaults import (
     parties,
+    perpetuals,
     porting,
     prices,
     procedure,
@@ -59,9 +60,22 @@ class _Unwritten(History):
         """Keep no row of a trial."""
 
 
+class Preview(NamedTuple):
+    """What a default would do.
+
+    Attributes:
+        paused: the accounts whose margin pools it changes.
+        margins: the cash that the successor would add to its pools, by perpetual.
+    """
+
+    answer: pb.PreviewDefaultResponse
+    paused: set[int]
+    margins: dict[int, str]
+
+
 async def preview(
     keeper: Bookkeeper, member: str, request: pb.ClearingDefault | None = None
-) -> pb.PreviewDefaultResponse:
+) -> Preview:
     """Of a new declaration, or without one of a running default. Raises ClientFault."""
     await keeper.sync()
     market, shards = keeper.market, []
@@ -74,14 +88,14 @@ async def preview(
         orders = await shard.client.list_orders(live_only=True, member=firm, account=name)
         shards.append(_OnShard(views, await account_view.perpetual_terms(shard, market), orders))
 
-    def run(books: Books) -> pb.PreviewDefaultResponse:
+    def run(books: Books) -> Preview:
         copy = Books(books.history.db, {}, books.shards)
         copy.history, copy.now_ns = _Unwritten(books.history.db), books.now_ns
         if request:
             procedure.declare(copy, request)()
         if defaulter not in books.default_cases:
             parties.note_investors(copy, defaulter, invested)
-        trial = _Trial(copy, defaulter, shards)
+        trial, paused = _Trial(copy, defaulter, shards), perpetuals.paused_accounts(copy, defaulter)
         answer, doubt = trial.describe(), prices.doubt(copy, defaulter)[0]
         can_wait = not (request and underway.can_fence(books))
         if doubt and can_wait:
@@ -92,11 +106,12 @@ async def preview(
         if not down:
             trial.run()
         if not can_wait:  # an outage would decide when the wait ends, and so the prices
-            answer.shortfall = down or doubt or answer.shortfall
+            refunds = trial.refunds and f"{trial.refunds}. Use a kill switch meanwhile"
+            answer.shortfall = down or doubt or answer.shortfall or refunds
         if defaulter not in books.default_cases:
             answer.shortfall = _unclear_owner(copy, defaulter, invested) or answer.shortfall
         answer.summary = _summary(answer, member, firm)
-        return answer
+        return Preview(answer, paused, trial.margins)
 
     return await keeper.look(run)
 
@@ -132,7 +147,12 @@ def _accounts(name: str, request: pb.ClearingDefault | None, books: Books) -> tu
 
 
 class _Trial:
-    """Takes the steps of `procedure` at once. Customers stay in their accounts."""
+    """Takes the steps of `procedure` at once. Customers stay in their accounts.
+
+    Attributes:
+        margins: as in `Preview`.
+        refunds: what to do about withdrawals that would lower the loss of others, or "".
+    """
 
     def __init__(self, books: Books, member: int, shards: list[_OnShard]) -> None:
         self._books, self._member, self._shards = books, member, shards
@@ -141,6 +161,8 @@ class _Trial:
         self._own = set(parties.house_accounts(books, member))
         self._costs, self._margins = Counter[int](), Counter[str]()
         self._faults: list[str] = []
+        self.margins: dict[int, str] = {}
+        self.refunds = ""
         self._answer = pb.PreviewDefaultResponse()
         for shard in shards:
             for listed, held in shard.views[self._successor].positions(books.market):
@@ -176,8 +198,9 @@ class _Trial:
                 f"the successor {parties.name_of(books.market, successor)} "
                 f"{some_of(self._faults)}; fund it, or name another with `exctl clearing default`"
             )
-        if waterfall.has_deficit and (why := withdrawals.refund_wait(books, member)):
-            answer.notes.append(why)
+        self.refunds = withdrawals.refund_wait(books, member) if waterfall.has_deficit else ""
+        if self.refunds and not self._case.is_fenced:
+            answer.notes.append(self.refunds)
         waterfall.charge_others()
         name = books.market.members[member]
         if waterfall.missing:
@@ -249,6 +272,8 @@ class _Trial:
             listed = market.instruments[key]
             self._margins[listed.currency] += margin.cash
             books.in_perpetuals.add((self._successor, listed.currency), margin.cash)
+            if margin.cash:
+                self.margins[key] = text(margin.cash)
             if margin.is_above_tier:
                 self._faults.append(f"would exceed the tier of its leverage in {listed.symbol}")
 

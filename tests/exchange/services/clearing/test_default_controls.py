@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from exchange.client import ClientError, kill_target
@@ -29,7 +31,10 @@ PORTED = {"member": "mm1", "account": "ann"}
 
 @pytest.fixture(params=[venue, sharded])
 async def bank(request, tmp_path):
-    async with funded(tmp_path, "clearing", "identity", rig=request.param) as bank:
+    options = {"edition": "0.4"} if "without_fences" in request.fixturenames else {}
+    async with funded(
+        tmp_path, "clearing", "identity", rig=partial(request.param, **options)
+    ) as bank:
         yield bank
 
 
@@ -41,7 +46,8 @@ async def desk(bank, tmp_path):
     await assert_rebuilds(desk)
 
 
-async def test_others_pay_only_after_the_defaulters_withdrawals_are_taken_back(bank, desk):
+async def overdrawn_with_withdrawals(bank, desk):
+    """Alice owes 150 after withdrawals of 60, 40 and 7. Only the last has been handed over."""
     await desk.cash("alice", "107")
     await bank.staff("AddWithdrawalAddress", address="home", **FIRM)
     clerk = bank.v.client(token=await bank.v.user_token("clerk", "admin"))
@@ -52,6 +58,31 @@ async def test_others_pay_only_after_the_defaulters_withdrawals_are_taken_back(b
     await desk.admin.transfer([x | {"asset": "USD"} for x in legs], "x", allow_overdraft=True)
     await post(desk, "", "500", "capital")
     assert asked in (await desk.call("PreviewDefault", **ALICE)).summary
+    return clerk, asked, approved, sent
+
+
+async def test_a_default_is_refused_until_its_withdrawals_are_taken_back(bank, desk):
+    clerk, asked, approved, sent = await overdrawn_with_withdrawals(bank, desk)
+    for key in (asked, approved):
+        await desk.refused(f"not stopped, as .*funding reject.*{key}", "DeclareDefault", **ALICE)
+        await bank.review(key, "reject", note="default")
+    await desk.do("DeclareDefault", **ALICE)
+    assert (await waits(desk), await debts(desk)) == ("", ["house capital  50 USD"])
+    await bank.settle(sent, "failed")
+    assert await debts(desk) == ["house capital  43 USD"]
+
+    await desk.admin.release_kill_switch(kill_target("member", member="alice"), "too early")
+    await desk.venue.stop("clearing")  # so that nothing collects the deposit
+    await desk.cash("alice", "53")
+    with pytest.raises(ClientError, match="until its default is paid"):
+        await bank.withdraw("53", clerk, **FIRM)
+    await desk.venue.restart("clearing")
+    assert await debts(desk) == []
+
+
+@pytest.mark.usefixtures("without_fences")
+async def test_before_rules_12_others_pay_after_the_withdrawals_are_taken_back(bank, desk):
+    clerk, asked, approved, sent = await overdrawn_with_withdrawals(bank, desk)
     await desk.do("DeclareDefault", **ALICE)
     await desk.admin.release_kill_switch(kill_target("member", member="alice"), "too early")
     with pytest.raises(ClientError, match="until its default is paid"):

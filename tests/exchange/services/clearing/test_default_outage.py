@@ -8,13 +8,15 @@ from unittest import mock
 
 import pytest
 
+from exchange.client import kill_target
 from exchange.client.errors import Fault, UnavailableError
 from exchange.model.reject import RejectReason as R
-from exchange.model.store.namespaces import CLEARING_DUE, DEFAULTERS
+from exchange.model.store.namespaces import CLEARING_DUE, CLEARING_REQUESTS, DEFAULTERS
 from exchange.services.clearing.agent import Agent
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.fields import refused
 from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.succession import fence
 from tests.exchange.services.clearing.rig import january, open_desk
 from tests.exchange.services.clearing.test_defaults import (
     AT_70,
@@ -27,6 +29,8 @@ from tests.exchange.services.clearing.test_defaults import (
     set_type,
 )
 from tests.exchange.services.clearing.test_fences import at, holds, order, waits_for
+from tests.exchange.services.clearing.test_occ_adjustments import spin_off
+from tests.exchange.services.clearing.test_occ_adjustments import terms as deliverable
 from tests.exchange.services.clearing.test_outage import restart
 from tests.exchange.services.clearing.test_risk import post
 from tests.shard_rig import sharded
@@ -52,6 +56,10 @@ async def declaring(desk, **terms):
     """The same without an outage."""
     await desk.do("DeclareDefault", **terms)
     yield
+    await desk.idle()
+
+
+WITH_AND_WITHOUT_OUTAGE = [outage_after_declaring, pytest.param(declaring, marks=pytest.mark.slow)]
 
 
 async def is_lifted(desk):
@@ -118,17 +126,123 @@ async def test_a_loss_on_futures_is_covered_at_the_rates_of_the_declaration(desk
     assert await holds(desk, "mm1") == {"F": 10, "BTC": 1, "USD": -100}
 
 
-async def test_a_declaration_that_was_not_logged_leaves_only_the_kill_switch(desk):
+async def test_a_declaration_that_was_not_logged_leaves_nothing(desk):
     await exposed(desk)
     terms = {"request_id": "once", **AT_70}
     with mock.patch.object(Bookkeeper, "submit", side_effect=refused("interrupted")):
         await desk.refused("interrupted", "DeclareDefault", **terms)
     await eventually(lambda: is_lifted(desk))
-    assert not await desk.admin.list_records(DEFAULTERS)
-    assert len(await desk.admin.list_kill_switches()) == 1
+    await assert_untouched(desk)
 
     assert await desk.do("DeclareDefault", **terms) == await desk.do("DeclareDefault", **terms)
     assert await holds(desk, "mm1") == {"S": 1000, "USD": -70_000}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("by_staff", [False, True])
+async def test_a_restart_releases_the_kill_switch_unless_staff_engaged_it(anywhere, by_staff):  # noqa: F811
+    desk = anywhere
+    if by_staff:
+        await desk.admin.engage_kill_switch(kill_target("member", member="bob"), "default of bob")
+    with mock.patch.object(fence, "lift"), mock.patch.object(fence, "stop_payouts") as step:
+        step.side_effect = refused("interrupted")
+        await desk.refused("interrupted", "DeclareDefault", **BOB)
+        await desk.venue.stop("clearing")
+    assert len(await desk.admin.list_kill_switches()) == 1
+    await restart(desk)
+    await eventually(lambda: is_lifted(desk))
+    assert len(await desk.admin.list_kill_switches()) == by_staff
+
+
+@pytest.mark.slow
+async def test_a_price_that_turns_doubtful_at_the_last_moment_refuses_a_default(desk):
+    await exposed(desk)
+    submit = Bookkeeper.submit
+
+    async def after_thin_trade(self, request, *rest):
+        if request.DESCRIPTOR.name == "ClearingDefault":
+            await desk.trade("mm2 alice 1 S 85")
+        return await submit(self, request, *rest)
+
+    with mock.patch.object(Bookkeeper, "submit", after_thin_trade):
+        await desk.refused("not in default, as .*thin trades", "DeclareDefault", **BOB)
+    await eventually(lambda: is_lifted(desk))
+    await assert_untouched(desk)
+
+
+@pytest.mark.slow
+async def test_a_failed_repeat_leaves_a_released_defaulter_released(desk):
+    await exposed(desk)
+    await desk.do("DeclareDefault", **AT_70)
+    await desk.admin.release_kill_switch(kill_target("member", member="bob"), "it may trade")
+    with mock.patch.object(Bookkeeper, "submit", side_effect=refused("interrupted")):
+        await desk.refused("interrupted", "DeclareDefault", **BOB)
+    await eventually(lambda: is_lifted(desk))
+    assert not await desk.admin.list_kill_switches()
+    assert len(await desk.admin.list_records(DEFAULTERS)) == 1
+
+
+@pytest.mark.slow
+async def test_a_declaration_that_arrives_after_its_fence_was_lifted_is_void(desk):
+    await exposed(desk)
+    with mock.patch.object(Bookkeeper, "submit", side_effect=refused("no answer")) as submit:
+        await desk.refused("no answer", "DeclareDefault", **AT_70)
+    await eventually(lambda: is_lifted(desk))
+    (delayed,) = submit.call_args_list[0].args
+    await desk.admin.put_record(CLEARING_REQUESTS, "ClearingDefault", delayed.SerializeToString())
+    await desk.idle()
+    assert await holds(desk, "bob") == {"S": 1000, "USD": -100_000}
+    await assert_untouched(desk)
+
+
+@pytest.mark.parametrize("default", WITH_AND_WITHOUT_OUTAGE)
+async def test_options_on_a_basket_are_closed_out_at_the_value_of_all_its_shares(desk, default):
+    """A call on 100 ABC at 75 and 100 XYZ at 25, for 9,000. XYZ splits during the outage."""
+    await desk.option("C", "90")
+    await post(desk, "", "5000", "capital")
+    await account(desk, "ann", independent=True)
+    await set_type(desk, "CASH", "bob", "ann")
+    await desk.admin.adjust_position("bob", "ann", "ABC", 100, price="20", reason="delivery")
+    await desk.trade("alice bob 2 C 3")
+    await desk.client("bob").submit_order("C", "sell", 1, "3", account="ann")
+    await desk.client("alice").submit_order("C", "buy", 1, "3")
+    await spin_off(desk)
+    await desk.announce("XYZ", "split", 10, ratio="2:1")
+    async with default(desk, **BOB):
+        await at(desk, 11)
+
+    assert await deliverable(desk) == "100 ABC + 200 XYZ at 90"
+    assert await debts(desk) == ["house capital  1400 USD"]
+    assert await holds(desk, "mm1") == {"C": -2, "USD": 2000}
+    assert await holds(desk, "mm1", "ann") == {"C": -1, "ABC": 100, "XYZ": 200, "USD": 300}
+    await desk.go(20)
+    assert await holds(desk, "mm1") == {"ABC": -200, "XYZ": -400, "USD": 20_000}
+    assert await holds(desk, "mm1", "ann") == {"USD": 9300}
+    await assert_rebuilds(desk)
+
+
+@pytest.mark.slow
+async def test_a_stated_price_replaces_a_thin_one_also_in_a_basket(desk):
+    await desk.option("C", "90")
+    await desk.trade("alice bob 2 C 3")
+    await spin_off(desk)
+    await desk.trade("mm2 alice 1 XYZ 28")
+    await desk.refused("thin trades.*--price XYZ=PRICE", "DeclareDefault", **BOB)
+    await desk.do("DeclareDefault", prices=["XYZ=20"], **BOB)  # 75 + 20 - 90
+    assert await holds(desk, "mm1") == {"C": -2, "USD": 1000}
+
+
+@pytest.mark.slow
+async def test_a_successor_needs_every_share_of_a_basket_as_cover(desk):
+    await desk.option("C", "100")
+    await desk.trade("alice bob 1 C 3")
+    await spin_off(desk)
+    await set_type(desk, "CASH")
+    await desk.shares("mm1", "ABC", 100)
+    await desk.refused("the successor mm1/mm1", "DeclareDefault", **BOB)
+    await desk.shares("mm1", "XYZ", 100)
+    await desk.do("DeclareDefault", prices=["C=2"], **BOB)
+    assert await holds(desk, "mm1") == {"C": -1, "ABC": 100, "XYZ": 100, "USD": 200}
 
 
 async def assert_untouched(desk):

@@ -547,6 +547,7 @@ async def test_a_crash_between_the_transfers_of_a_large_customer_doubles_no_marg
 
 
 @slow
+@pytest.mark.usefixtures("without_fences")
 async def test_a_crash_in_the_close_out_leaves_no_position_without_margin(desk, monkeypatch):
     await three_perpetuals(desk, "bob", "cross cross isolated")
     await desk.cash("mm1", "500")
@@ -558,6 +559,7 @@ async def test_a_crash_in_the_close_out_leaves_no_position_without_margin(desk, 
 
 @slow
 @pytest.mark.parametrize("mode", ["cross", "isolated"])
+@pytest.mark.usefixtures("without_fences")
 async def test_a_crash_between_many_own_accounts_leaves_the_successor_its_margin(
     desk, monkeypatch, mode
 ):
