@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import datetime
+from datetime import datetime, timedelta
 from fractions import Fraction
 from functools import partial
 
 from chaos.outages.requests import HOME, SECOND
 from chaos.outages.schedule import DAYS, EXPIRY_TIME, moment
-from chaos.outages.week import ANNOUNCING, DEALER, FUNDING, LISTING, SHARES, Week
+from chaos.outages.week import ANNOUNCING, DEALER, FUNDING, LISTING, OPENING, SHARES, Week
 
 
 def _options(week: Week, suffix: str, day: str) -> tuple[str, str]:
@@ -140,6 +140,22 @@ def _defaults(week: Week) -> None:
     week.customer("successor", "margin", 60_000, ABC=0)
     week.add(at, "default", "failing", week.rng.choice((DEALER, "successor")))
     week.due.append(at)
+    _failing_pool(week, at)
+
+
+def _failing_pool(week: Week, default_at: datetime) -> None:
+    """The index falls after the default: too far for the defaulter's margin, but not for more."""
+    week.add(LISTING, "account", "maker-PERP", "unlimited")
+    week.add(LISTING, "perpetual", "PERP", 100.0, "maker-PERP")
+    week.add(FUNDING, "deposit", DEALER, 200)
+    for who, margin in ("failing", 105), ("maker-PERP", 5000):
+        week.add(FUNDING, "deposit", who, margin)
+        week.add(FUNDING, "margin", who, "PERP", margin)
+    week.add(OPENING, "offer", "maker-PERP", "PERP", 100.0, 10)
+    week.add(OPENING, "buy", "failing", "PERP", 100.0, 10)
+    week.add(OPENING, "rest_bid", "maker-PERP", "PERP", 90.0, 10)
+    week.add(default_at - timedelta(minutes=5), "index", "PERP", 95.0)
+    week.add(default_at + timedelta(minutes=50), "index", "PERP", 90.0)
 
 
 def _liquidations(week: Week) -> None:

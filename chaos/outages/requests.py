@@ -9,8 +9,8 @@ from typing import Any
 from chaos.outages.bank import Bank
 from chaos.outages.schedule import EXPIRY_TIME, moment
 from exchange.client import AsyncClient, instrument
-from exchange.client.messages import AccountLimits, Instrument, Mark
-from exchange.model.units import NS_PER_S
+from exchange.client.messages import AccountLimits, Instrument, MarginTier, Mark, PerpetualTerms
+from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.rpc.catalogue import request_for
 
 HOME, SECOND = "s1", "s2"
@@ -74,6 +74,16 @@ class Requests:
         """List a future on 10 units."""
         expiry = moment(day, EXPIRY_TIME)
         await self._list(symbol, "future", price, HOME, contract_multiplier=10, expiry_time=expiry)
+
+    async def perpetual(self, symbol: str, index: str, fund: str) -> None:
+        """List a perpetual with 10x leverage, 2 % maintenance margin and the usual funding."""
+        await self._list(symbol, "future", index, HOME)
+        tier = MarginTier(notional_cap="1000000", max_leverage=10, maintenance_rate="0.02")
+        terms = PerpetualTerms(
+            symbol=symbol, insurance_member=fund, tiers=[tier], default_leverage=10, basis_cap="0"
+        )
+        await self._admin.set_perpetual(terms)
+        await self.index(symbol, index)
 
     async def bond(self, symbol: str, years_left: str, day: str) -> None:
         """List a 6 % bond that pays a coupon on a day, and matures some years after it."""
@@ -160,6 +170,10 @@ class Requests:
         """Book a withdrawal in the engine."""
         await self.deposit(who, f"-{amount}")
 
+    async def margin(self, who: str, symbol: str, amount: str) -> None:
+        """Move cash to the wallet of a perpetual."""
+        await self._admin.move_margin(symbol, amount, **holder(who))
+
     async def bank(self) -> None:
         """Connect funding to the bank."""
         await self._bank.open()
@@ -228,6 +242,10 @@ class Requests:
     async def mark(self, symbol: str, price: str) -> None:
         """Supply a mark price for three hours."""
         await self._admin.set_marks([Mark(symbol=symbol, mark_price=price)], MARK_VALID_NS)
+
+    async def index(self, symbol: str, price: str) -> None:
+        """Supply an index price for the whole week."""
+        await self._admin.set_marks([Mark(symbol=symbol, index_price=price)], 7 * DAY_NS)
 
     async def final(self, symbol: str, price: str) -> None:
         """State the final price of an option's underlying, or of a future."""

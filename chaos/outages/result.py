@@ -87,6 +87,7 @@ async def read_balances(admin: AsyncClient, accounts: list[Step]) -> dict[tuple[
                 found[who, row.currency] = Decimal(row.cash)
                 found[who, f"{row.currency} receivable"] = Decimal(row.receivable or 0)
                 found[who, f"{row.currency} payable"] = Decimal(row.payable or 0)
+                found[who, f"{row.currency} in perpetuals"] = Decimal(row.in_perpetuals or 0)
             for holding in portfolio.holdings:
                 found[who, holding.symbol] = Decimal(holding.qty)
     for sheet in (await admin.call(request_for("GetBalanceSheet", asset="USD"))).sheets:
