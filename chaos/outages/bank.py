@@ -57,7 +57,8 @@ class Bank:
             if payment.state == "review":
                 payment = await self._ask("ReviewPayment", id=payment.id, decision="approve")
             if payment.state == "approved":
-                payment = await self._ask("ReviewPayment", id=payment.id, decision="claim")
+                claim = {"decision": "claim", "last_paid": next(reversed(+self._payouts), "")}
+                payment = await self._ask("ReviewPayment", id=payment.id, **claim)
                 self._payouts[payment.id] += 1
         except RefusedError as error:
             note = error.message[:150]

@@ -81,6 +81,8 @@ def adjust(
     traded = {code for row in listed for code in (row.currency, row.base_asset)}
     if currency not in traded:
         warn(f"warning: no instrument is quoted in {currency}{suggestion(currency, traded)}")
+    if amount < 0:
+        _warn_of_payment_alarms(app)
     told = _book(
         app,
         (member, account, currency, -amount),
@@ -215,6 +217,13 @@ def hold(
         )
     )
     app.output.record(told, {"account": f"{member}/{account}", f"{asset} held": amount})
+
+
+def _warn_of_payment_alarms(app: App) -> None:
+    """A debit is never held, since it also books a lost payout. But staff may pay by hand on it."""
+    services = app.run(lambda client: client.services())
+    for alarm in sorted({text for one in services if one.name == "funding" for text in one.alarms}):
+        warn(f"warning: pay nothing out for this debit while funding has an alarm: {alarm}")
 
 
 def _book(

@@ -102,7 +102,25 @@ def _add_decision(decision: str, text: str, options: str = "") -> None:
 
 _add_decision("approve", "Approve a payment that is in review.")
 _add_decision("reject", "Reject a payment. A withdrawal is refunded.", ' --note "wrong holder"')
-_add_decision("claim", "Take an approved withdrawal to pay it by hand. Pay only if this succeeds.")
+
+
+@funding.command("claim", cls=Verb)
+@click.argument("id")
+@click.option("--last-paid", default="", help="Id or reference of the bank's newest payout.")
+@note_option
+@request_id_option
+@with_app
+def claim(app: App, /, **given: Any) -> None:
+    """Take an approved withdrawal to pay it by hand. Pay only if this succeeds.
+
+    Copy --last-paid from the bank, not from the venue. If the venue has lost that payout, as after
+    a return to a snapshot, it stops all payouts.
+
+    \b
+    Example:
+      exctl funding claim ID --last-paid W5d41402abc4b2a76b9719d91
+    """
+    show(app, app.call("ReviewPayment", decision="claim", **given).payment)
 
 
 @funding.command("settle", cls=Verb)

@@ -385,16 +385,18 @@ class RemoveWithdrawalAddressResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class ReviewPaymentRequest(_message.Message):
-    __slots__ = ("request_id", "id", "decision", "note")
+    __slots__ = ("request_id", "id", "decision", "note", "last_paid")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     DECISION_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
+    LAST_PAID_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     id: str
     decision: str
     note: str
-    def __init__(self, request_id: _Optional[str] = ..., id: _Optional[str] = ..., decision: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...
+    last_paid: str
+    def __init__(self, request_id: _Optional[str] = ..., id: _Optional[str] = ..., decision: _Optional[str] = ..., note: _Optional[str] = ..., last_paid: _Optional[str] = ...) -> None: ...
 
 class ReviewPaymentResponse(_message.Message):
     __slots__ = ("payment",)

@@ -185,6 +185,9 @@ DEFICITS = _add("funding.deficit", "funding", CLOSED)
 """By asset: what the venue lacks, and whether staff pay anyway. If unreadable, they do not."""
 START_HOLDS = _add("funding.start_hold", "funding", OPAQUE)
 """Under `ASSET/CUSTODIAN`: its payouts are unconfirmed since a start of the whole venue."""
+LOST_PAYOUTS = _add("funding.lost_payout", "funding", OPAQUE)
+"""By payment id: the custodian of a payout that the venue has not booked. It stops all payouts,
+and is empty once staff have released them."""
 ASSETS = _add("funding.asset", "funding", REFUSED, DISK_FULL_STOP)
 MARKS = _add("funding.mark", "funding", STOPS, DISK_FULL_STOP)
 INDICES = _add("marketdata.index", "marketdata", SKIPPED)

@@ -173,7 +173,9 @@ DEFAULTS: Final = {
         _since("0.5"), "payouts stop when equity less shortfalls is negative, or clearing is down"
     ),
     "funding.confirm_start": Default(
-        _since("0.5"), "after a start of the whole venue, payouts wait for custodians or staff"
+        _since("0.5"),
+        "after a start of the whole venue, payouts wait for custodians or staff; "
+        "a claim names the bank's newest payout",
     ),
     "identity.hold_on_hit": Default(
         _FROM_04,

@@ -20,6 +20,13 @@ from exchange.services.funding.payment import Payment, digest
 from exchange.services.runtime import Context, Principal
 
 
+class PayoutsWait(ClientFault):
+    """Refuses a hand-over for a reason of the venue, not of the account."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__("FAILED_PRECONDITION", message)
+
+
 class Owner(NamedTuple):
     """An account."""
 

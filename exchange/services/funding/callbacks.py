@@ -114,8 +114,10 @@ async def _withdrawal(payouts: Payouts, name: str, report: WithdrawalReport) -> 
     if report.status == "absent":
         raise invalid("status", "absent only answers withdrawal.status")
 
+    is_evidence = report.status != FAILED and books.ctx.config.reconcile
+
     async def suspect_rollback(asset: str) -> None:
-        if report.status != FAILED:
+        if is_evidence:
             await payouts.pause.on_unsent_payout(name, report.id, asset)
 
     if known := await books.find(report.id):
@@ -123,7 +125,7 @@ async def _withdrawal(payouts: Payouts, name: str, report: WithdrawalReport) -> 
         if known.state in NEVER_SENT:
             await suspect_rollback(known.asset)
     elif not report.account:
-        await suspect_rollback("")
+        await payouts.lost.note(name, [report.id] if is_evidence else [], "")
     else:
         lost, fee = _reported(books, name, report.id, report), cash_bound(report.fee, "fee")
         amount = cash_bound(cash_text(lost.amount + fee), "amount")

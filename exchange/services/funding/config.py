@@ -41,8 +41,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         check_solvency: pay only while equity covers all shortfalls. Otherwise any shortfall stops
             payouts, and negative equity alone does not.
         confirm_start: after a start of the whole venue, hold payouts until their custodian or
-            staff confirm that none was lost. Also ask an automatic custodian about each withdrawal
-            before its hand-over or refund.
+            staff confirm that none was lost. A hand-over or refund also waits for an automatic
+            custodian's answer, and a claim must name the bank's newest payout.
     """
 
     database: str = ""

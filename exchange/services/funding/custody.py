@@ -54,7 +54,7 @@ class _BalanceAnswer(msgspec.Struct, frozen=True):
 class _Answer(msgspec.Struct, frozen=True, kw_only=True):
     """`recent`: the last withdrawals that a custodian was sent and has not failed, newest first."""
 
-    recent: tuple[WithdrawalId, ...] = ()
+    recent: tuple[WithdrawalId, ...] | None = None
 
 
 class Outcome(_Answer, frozen=True):
@@ -123,7 +123,7 @@ class Sandbox:
     async def withdrawal(self, verb: Verb, payment: Payment) -> Outcome:
         """The outcome that the address asks for."""
         if verb == "status":
-            return Outcome(payment.id, "absent")
+            return Outcome(payment.id, "absent", recent=())
         if verb == "cancel" or payment.address.startswith("fail"):
             return Outcome(payment.id, "failed", reason="the sandbox did not pay it")
         if payment.address.startswith("stuck"):

@@ -12,7 +12,13 @@ from exchange.model.notation.spelling import one_of
 from exchange.model.versions.rules_version import RULES_12
 from exchange.rpc.access.account_stops import require_no_stop
 from exchange.rpc.access.permissions import denied
-from exchange.services.funding.accounts import named_owner, refused, require_open, withdrawable
+from exchange.services.funding.accounts import (
+    PayoutsWait,
+    named_owner,
+    refused,
+    require_open,
+    withdrawable,
+)
 from exchange.services.funding.config import MANUAL
 from exchange.services.funding.custody import CustodyUnavailable, HttpCustodian, Outcome
 from exchange.services.funding.payment import (
@@ -49,7 +55,9 @@ async def review(payouts: Payouts, request: pb.ReviewPaymentRequest, by: str) ->
     if decision == "claim":
         if one.custodian in payouts.custodians:
             raise one.conflict(f"custodian {one.custodian} pays it")
-        return await _claim(payouts, one, step)
+        return await _claim(payouts, one, line(request.last_paid, "last_paid"), step)
+    if request.last_paid:
+        raise invalid("last_paid", "only a claim takes it; leave it out")
     if decision == "approve" and not one.account_id:
         await ctx.home.sync()
         return await change(account_id=named_owner(ctx, one.owner).account_id)
@@ -85,13 +93,14 @@ def checked_outcome(request: pb.SettlePaymentRequest) -> tuple[str, str, str]:
     return outcome, reference, line(request.note, "note", required=outcome in {FAILED, REVERSED})
 
 
-async def _claim(payouts: Payouts, one: Payment, step: dict[str, Any]) -> Payment:
+async def _claim(payouts: Payouts, one: Payment, last_paid: str, step: dict[str, Any]) -> Payment:
     """Customers read the same refusals as notes, so only staff are pointed to the stops."""
+    if one.state == APPROVED:
+        await payouts.lost.check_last_paid(one, last_paid)
+        one = await payouts.books.get(one.id)
     try:
         return await payouts.hand_over(one, **step)
-    except ClientFault as fault:
-        if not fault.message.startswith("payouts "):
-            raise
+    except PayoutsWait as fault:
         hint = "`exctl funding stops` and `exctl status` say why"
         raise ClientFault(fault.reason, f"{fault.message}; {hint}") from fault
 
@@ -108,12 +117,11 @@ async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) ->
         raise invalid("amount", "only a deposit's can change; leave it out")
     # A statement can show a payment whose claim was rolled back.
     is_missed = one.state == APPROVED and is_short(payouts.books.ctx.records, one.asset)
-    is_stated = (
-        outcome == COMPLETED
-        and not one.unbooked
-        and one.custodian not in payouts.custodians
-        and (is_missed or payouts.start_holds.doubts(one))
+    is_doubted = one.custodian not in payouts.custodians and (
+        is_missed or payouts.start_holds.doubts(one)
     )
+    is_lost = one.id in payouts.lost.in_force()
+    is_stated = outcome == COMPLETED and not one.unbooked and (is_doubted or is_lost)
     custodian = payouts.custodians.get(one.custodian)
     is_reverted = (one.state, outcome) == (COMPLETED, FAILED) and isinstance(
         custodian, HttpCustodian

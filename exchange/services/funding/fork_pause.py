@@ -64,8 +64,6 @@ class ForkPause:
         `asset` is empty if it is not known.
         """
         ctx, evidence = self._ctx, f"{self._ctx.name}/{key}"
-        if not ctx.config.reconcile:
-            return
         await self.enforce()
         is_expected = any(asset in {"", one} for one in self.waiting())
         if not is_expected and not ctx.records.version(ROLLBACKS, evidence):

@@ -22,6 +22,7 @@ from exchange.model.store.namespaces import ACCOUNT_STOPS, MARKS
 from exchange.rpc.access.account_stops import require_no_stop
 from exchange.rpc.access.ported_accounts import lineage
 from exchange.services.funding.accounts import (
+    PayoutsWait,
     refused,
     require_no_hold,
     require_no_kill_switch,
@@ -31,6 +32,7 @@ from exchange.services.funding.accounts import (
 from exchange.services.funding.books import Books
 from exchange.services.funding.custody import Custodian, CustodyUnavailable, Outcome, Verb
 from exchange.services.funding.fork_pause import ForkPause, newest_loss
+from exchange.services.funding.lost_payouts import LostPayouts
 from exchange.services.funding.own_money import OwnMoney
 from exchange.services.funding.payment import (
     APPROVED,
@@ -50,7 +52,7 @@ from exchange.services.funding.schema import ADDRESSES, PAYMENTS
 from exchange.services.funding.shard_surplus import ShardSurplus
 from exchange.services.funding.solvency import Solvency
 from exchange.services.funding.start_holds import NOT_HANDED_OVER, StartHolds
-from exchange.services.funding.stops import causeless_stops
+from exchange.services.funding.stops import restore_stops
 from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
@@ -67,6 +69,8 @@ SUPERSEDED = msgspec.json.encode(Handover("", -1))
 """Under HANDOVER: after a rollback, 0.3.0 doubts every open withdrawal in its old store."""
 
 SCAN_S = 0.5
+REFUND_WAIT_S = 2.0
+"""How long a refund waits for its custodian without `confirm_start`."""
 ADDRESS_LOST = "its address was lost; request it again"
 ADDRESS_REMOVED = "its address was removed from the allow-list"
 
@@ -78,9 +82,10 @@ class Payouts:
         self.books, self.custodians = books, custodians
         self._ctx, self._store = books.ctx, books.store
         self.pause, self.own_money = ForkPause(books, self._doubt_lost_claims), OwnMoney(books)
-        self.unconfirmed = Unconfirmed(books.ctx)
+        self.unconfirmed, self.lost = Unconfirmed(books.ctx), LostPayouts(books, self.pause)
         self.start_holds = StartHolds(books, self.pause, self.unconfirmed)
         self.solvency = Solvency(books, self.start_holds.holds_asset)
+        self._is_listing: dict[str, bool] = {}
         self._shard_surplus = ShardSurplus(books.ctx)
 
     async def recover(self) -> None:
@@ -143,13 +148,20 @@ class Payouts:
         await withdrawable(self._ctx, payment)  # a debt may have come to light since the approval
         self.solvency.require(payment)  # after that, since the deficit may be this account's debt
         if self.unconfirmed.holds(payment):
-            raise refused(f"payouts of {payment.asset} wait until the venue has reconciled custody")
+            raise PayoutsWait(
+                f"payouts of {payment.asset} wait until the venue has reconciled custody"
+            )
         if terms_of(records, payment.asset).withdrawals_paused:
             raise refused(f"withdrawals of {payment.asset} are paused")
         if self.start_holds.holds(payment):
-            raise refused(f"payouts of {payment.asset} wait for a check after the venue's restart")
-        if any(causeless_stops(records)):
-            raise refused("payouts wait until the venue has checked its payments after a restore")
+            raise PayoutsWait(
+                f"payouts of {payment.asset} wait for a check after the venue's restart"
+            )
+        await self.lost.update()
+        if any(restore_stops(records)):
+            raise PayoutsWait(
+                "payouts wait until the venue has checked its payments after a restore"
+            )
         await self._shard_surplus.require_none()
         await self.own_money.require_equity(payment)
         if not (mark := records.get(MARKS, HANDOVER)) or mark.value != SUPERSEDED:
@@ -208,6 +220,7 @@ class Payouts:
                         if one.state == APPROVED:
                             await self.solvency.prepare(one, one.updated_ns)
                         await self._advance(one.id)
+                        await self.lost.note_listing(name, is_listing=self._is_listing.get(name))
                         problems.pop(one.id, None)
                     except (ClientError, ClientFault, CustodyUnavailable) as error:
                         problems[one.id] = f"withdrawal {one.id} waits: {error.message}"
@@ -218,7 +231,7 @@ class Payouts:
         """Learn whether a withdrawal was paid after all. Call it before `Books.exclusively`."""
         try:
             if self._needs_look_up(one):
-                await self._look_up(one)
+                await self._look_up(one, REFUND_WAIT_S)
         except CustodyUnavailable as error:
             why = f"{one.id} is not refunded until its custodian confirms that it is unpaid"
             raise refused(f"{why}; try again later") from error
@@ -226,14 +239,22 @@ class Payouts:
     def _needs_look_up(self, one: Payment) -> bool:
         """The venue cannot always tell that it has gone back in time, so it always asks."""
         is_unsent = one.kind == WITHDRAWAL and one.state in {REVIEW, APPROVED}
-        return is_unsent and one.custodian in self.custodians and self._ctx.config.confirm_start
+        return is_unsent and one.custodian in self.custodians
 
-    async def _look_up(self, one: Payment) -> None:
-        """Ask whether this withdrawal, or another, was sent in a history that has been lost."""
-        outcome = await self.custodians[one.custodian].withdrawal("status", one)
-        listed = await self.books.where(PAYMENTS.c.id.in_(outcome.recent)) if outcome.recent else []
-        sent = {x.id for x in listed if x.state not in NEVER_SENT}
-        lost = next((key for key in outcome.recent if key not in sent), "")
+    async def _look_up(self, one: Payment, wait_s: float | None = None) -> None:
+        """Ask whether this withdrawal, or another, was sent in a history that has been lost.
+
+        Without `confirm_start`, the caller goes on if there is no answer within `wait_s`.
+        """
+        is_required = self._ctx.config.confirm_start or self.start_holds.doubts(one)
+        try:
+            async with asyncio.timeout(None if is_required else wait_s):
+                outcome = await self.custodians[one.custodian].withdrawal("status", one)
+        except (CustodyUnavailable, TimeoutError) as error:
+            if is_required:
+                raise
+            self._ctx.log.warning("%s is not confirmed as unpaid: %r", one.id, error)
+            return
 
         async def adopt() -> None:
             if (await self.books.get(one.id)).state in NEVER_SENT:  # else it was sent meanwhile
@@ -244,9 +265,9 @@ class Payouts:
 
         if outcome.status != "absent":
             await self.books.exclusively(adopt)
-        if lost:
-            report = partial(self.pause.on_unsent_payout, one.custodian, lost, one.asset)
-            await self.books.exclusively(report)
+        if lost := await self.lost.unnoted(outcome.recent or ()):
+            await self.books.exclusively(partial(self.lost.note, one.custodian, lost, one.asset))
+        self._is_listing[one.custodian] = outcome.recent is not None
         self.start_holds.answered(one)
 
     async def _advance(self, key: str) -> None:

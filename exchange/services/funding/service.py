@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from exchange.model.store.namespaces import ASSETS
+from exchange.model.store.namespaces import ASSETS, MARKS
 from exchange.model.venue.findings import Finding
 from exchange.services.funding.config import Config
 from exchange.services.runtime import Context, Service
@@ -36,6 +36,7 @@ async def run(ctx: Context[Config]) -> None:
     ctx.spawn(payouts.pause.keep_watching())
     ctx.spawn(payouts.solvency.keep_assessing())
     ctx.spawn(payouts.start_holds.keep_watching())
+    ctx.spawn(payouts.lost.keep_watching())
     for name in custodians:
         ctx.spawn(payouts.keep_sending(name))
     if ctx.config.proof_hours:
@@ -47,6 +48,7 @@ async def run(ctx: Context[Config]) -> None:
 
 def review(ctx: Context[Config]) -> Iterator[Finding]:
     """What `exctl doctor` lists."""
+    from exchange.services.funding.lost_payouts import UNLISTED
     from exchange.services.funding.terms import Terms, untraded
 
     if ctx.config.sandbox:
@@ -57,6 +59,20 @@ def review(ctx: Context[Config]) -> Iterator[Finding]:
         if terms and not terms.deposits_paused and (problem := untraded(ctx, asset)):
             fix = f"list an instrument, or run `exctl funding set {asset} --deposits-paused`"
             yield Finding("untraded", f"customers can deposit {asset}, but {problem}", fix)
+    if ctx.records.count(ASSETS) and not ctx.config.confirm_start:
+        problem = (
+            "after a start from snapshots, a withdrawal can be paid twice if its custodian is "
+            "manual or does not answer"
+        )
+        fix = "select edition 0.5, or set funding.confirm_start = true in services.toml"
+        yield Finding("rollback", problem, fix)
+    for one in ctx.config.custodians:
+        if ctx.records.version(MARKS, UNLISTED + one.name):
+            problem = (
+                f"custodian {one.name} does not list its recent withdrawals, so a payout that the "
+                "venue has lost in a snapshot can be made again"
+            )
+            yield Finding("rollback", problem, "have it answer `withdrawal.status` with `recent`")
     if ctx.records.count(ASSETS) and not ctx.config.hold_hours:
         problem = "a change of a customer's credentials holds no withdrawals"
         yield Finding("hold", problem, "remove funding.hold_hours from services.toml")

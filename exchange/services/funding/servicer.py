@@ -58,7 +58,7 @@ class Servicer(CustomerDesk):
         super().__init__(payouts)
         self._publisher, self._custodians = publisher, [MANUAL, *payouts.custodians]
         self.reconciler = Reconciler(
-            payouts.books, payouts.custodians, payouts.unconfirmed, payouts.solvency
+            payouts.books, payouts.custodians, payouts.unconfirmed, payouts.solvency, payouts.lost
         )
 
     async def SetFundingAsset(
@@ -163,6 +163,7 @@ class Servicer(CustomerDesk):
             await self._ctx.home.sync()
             released = await stops.release(self._ctx, request, self._asset_stops())
             await self._payouts.start_holds.update()
+            await self._payouts.lost.update()
             return released
 
         lifted = await self._books.exclusively(release)

@@ -12,7 +12,7 @@ from exchange.feeds.refdata.shard_map import debited
 from exchange.model.enums import InstrumentStatus
 from exchange.model.store.namespaces import DRIFT, RECEIVED
 from exchange.model.store.shard_moves import Drift, Total, units_of
-from exchange.services.funding.accounts import refused
+from exchange.services.funding.accounts import PayoutsWait
 from exchange.services.runtime import Context
 
 
@@ -46,7 +46,9 @@ class ShardSurplus:
             await ctx.sync()  # a source's copy may have been older than its target's
         short = [flow for flow, units in credited.items() if units > self._debited(flow)]
         if short or (doubled and doubled & self._doubled()):
-            raise refused("payouts wait until the venue settles a difference between its shards")
+            raise PayoutsWait(
+                "payouts wait until the venue settles a difference between its shards"
+            )
         self._covered |= versions
 
     def _credited(self) -> tuple[Counter[_Flow], dict[_Flow, int]]:
@@ -71,7 +73,7 @@ class ShardSurplus:
         name, member, account, asset = flow.key.split("/")
         source = next((shard for shard in self._ctx.shards if shard.name == name), None)
         if source is None:  # the service restarts when a shard is added
-            raise refused(f"payouts wait until the funding service has reached shard {name}")
+            raise PayoutsWait(f"payouts wait until the funding service has reached shard {name}")
         return debited(source.directory.records, flow.target, f"{member}/{account}", asset)
 
     def _doubled(self) -> set[str]:

@@ -22,7 +22,7 @@ from exchange.model.units import NS_PER_S
 from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.services.funding import stops
-from exchange.services.funding.accounts import refused
+from exchange.services.funding.accounts import PayoutsWait
 from exchange.services.funding.books import Books
 from exchange.services.funding.config import SANDBOX
 from exchange.services.funding.own_money import has_ledger, leaving_equity
@@ -71,9 +71,9 @@ class Solvency:
         if self.is_on and payment.custodian != SANDBOX:
             last = self._readings.get(asset)
             if not last or last.problem or last.began_ns < payment.updated_ns <= time.time_ns():
-                raise refused(f"payouts of {asset} wait for the clearing service")
+                raise PayoutsWait(f"payouts of {asset} wait for the clearing service")
         if self.is_stopped(asset):
-            raise refused(f"payouts of {asset} wait until the venue has reconciled custody")
+            raise PayoutsWait(f"payouts of {asset} wait until the venue has reconciled custody")
 
     async def assess(self, asset: str) -> None:
         """Bring an asset's deficit up to date. A failure holds its payouts, with an alarm.

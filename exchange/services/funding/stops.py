@@ -16,6 +16,7 @@ from exchange.model.store.namespaces import (
     ACCOUNT_STOPS,
     CAUSELESS,
     DEFICITS,
+    LOST_PAYOUTS,
     SHORTFALLS,
     START_HOLDS,
 )
@@ -118,8 +119,12 @@ def unapproved_statements(records: Records) -> list[pb.PayoutStop]:
     return [x for x in asset_stops(records) if x.version in versions and x.target not in stopped]
 
 
-def causeless_stops(records: Records) -> Iterator[pb.PayoutStop]:
-    """Payments whose cause a restore has lost. The money can be traded, so they stop all assets."""
+def restore_stops(records: Records) -> Iterator[pb.PayoutStop]:
+    """Money that exists twice after a rollback. It can be traded, so these stop all assets."""
+    for key, record in records.items(LOST_PAYOUTS):
+        if name := record.value.decode(errors="replace"):
+            reason = f"custodian {name} has paid withdrawal {key}, which the venue has not booked"
+            yield pb.PayoutStop(target=RESTORE, reason=reason, version=record.version)
     for _, record in records.items(CAUSELESS):
         if record.value:
             reason = f"a shard has kept `{record.value.decode(errors='replace')}` without its cause"
@@ -138,7 +143,7 @@ def is_short(records: Records, asset: str) -> bool:
 
 def all_stops(records: Records, assets: AssetStops = None) -> Iterator[pb.PayoutStop]:
     """Those of the venue and of assets, then those of accounts."""
-    yield from causeless_stops(records)
+    yield from restore_stops(records)
     yield from asset_stops(records) if assets is None else assets
     for key, record in records.items(ACCOUNT_STOPS):
         reason = f"deposit {record.value.decode(errors='replace')} was reversed"
@@ -198,10 +203,14 @@ async def release(
     found = to_release(ctx.records, request, assets)
     keys = {record.version: key for key, record in ctx.records.items(SHORTFALLS)}
     holds = {record.version: key for key, record in ctx.records.items(START_HOLDS)}
-    kept = {record.version: key for key, record in ctx.records.items(CAUSELESS)}
+    kept = {
+        record.version: (namespace, key)
+        for namespace in (CAUSELESS, LOST_PAYOUTS)
+        for key, record in ctx.records.items(namespace)
+    }
     for stop in found:
         if stop.version in kept:
-            await ctx.home.client.put_record(CAUSELESS, kept[stop.version], b"")
+            await ctx.home.client.put_record(*kept[stop.version], b"")
         elif stop.version in holds:
             await ctx.home.client.delete_record(START_HOLDS, holds[stop.version])
         elif stop in deficit_stops(ctx.records):

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
 from exchange.rpc.translate.money import cash_text
-from exchange.services.funding.payment import APPROVED, REVIEW, Payment
+from exchange.services.funding.payment import APPROVED, CANCELED, REJECTED, REVIEW, Payment
 from exchange.services.funding.reconciliation.statement_lines import quoted_id
 from exchange.services.funding.reconciliation.transactions import Transaction
 from exchange.services.funding.reconciliation.verdict import (
@@ -31,12 +31,14 @@ class Matches:
         undecided: those that the list cannot decide.
         unmatched: each with the reason.
         unclaimed: withdrawals that the custodian has paid, and that could still be handed over.
+        lost: the ids of withdrawals that it has paid, and that the venue lacks or has refunded.
     """
 
     counted: list[Flight] = field(default_factory=list)
     undecided: list[Flight] = field(default_factory=list)
     unmatched: list[tuple[Transaction, str]] = field(default_factory=list)
     unclaimed: list[Payment] = field(default_factory=list)
+    lost: list[str] = field(default_factory=list)
 
     def verdict(self, difference: int, *, rounding: int = 0, fees: int = 0) -> Verdict:
         """An unmatched debit is never in order, since an unknown credit can hide it."""
@@ -89,7 +91,21 @@ def match(
     unlisted = [x for x in sorted(waiting) if x.id not in seen]
     _match_amounts(found, unnamed, unlisted, [x for x in booked if x.id not in seen])
     found.unmatched.sort(key=lambda pair: pair[0].row)
+    found.lost = _lost(transactions)
     return found
+
+
+def _lost(transactions: Sequence[Transaction]) -> list[str]:
+    """A payout that came back is not lost, also if the bank has charged for that."""
+    listed = {(one.payment_id, one.amount) for one in transactions}
+    lost = {
+        one.payment_id
+        for one in transactions
+        if one.payment_id.startswith("W")
+        and one.amount < 0
+        and (not one.payment or one.payment.state in {CANCELED, REJECTED})
+    }
+    return sorted(lost - {key for key, amount in listed if amount > 0 and (key, -amount) in listed})
 
 
 def _without_returns(transactions: Sequence[Transaction]) -> Iterator[Transaction]:

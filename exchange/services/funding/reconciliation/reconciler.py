@@ -29,13 +29,16 @@ from exchange.model.money.payments import (
 from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import ASSETS, POSTINGS, SHORTFALLS
 from exchange.model.units import DAY_NS
+from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.schedule.moments import field_date
 from exchange.services.funding.accounts import refused
 from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.config import MANUAL, SANDBOX
 from exchange.services.funding.custody import Custodian, CustodyUnavailable
-from exchange.services.funding.payment import APPROVED, REVIEW, UNKNOWN, Payment
+from exchange.services.funding.fork_pause import ForkPause
+from exchange.services.funding.lost_payouts import LostPayouts
+from exchange.services.funding.payment import APPROVED, REVIEW, UNKNOWN
 from exchange.services.funding.reconciliation.in_flight import (
     CUSTODY,
     entries_between,
@@ -95,8 +98,10 @@ class Reconciler:
         custodians: dict[str, Custodian],
         unconfirmed: Unconfirmed,
         solvency: Solvency | None = None,
+        lost: LostPayouts | None = None,
     ) -> None:
         self._solvency = solvency or Solvency(books)
+        self._lost = lost or LostPayouts(books, ForkPause(books))
         self._books, self._ctx, self._unconfirmed = books, books.ctx, unconfirmed
         self._custodians = {ledger_name(name): one for name, one in custodians.items()}
         self._running = asyncio.Lock()
@@ -156,7 +161,7 @@ class Reconciler:
             )
         if problem := size_problem(sum(len(stated.transactions) for stated in statement)):
             raise invalid("statement", problem)
-        unclaimed: list[Payment] = []
+        matched: list[tuple[pb.Reconciliation, Matches]] = []
         holdings, found = await self._holdings(), dict[str, pb.Reconciliation]()
         async with self._running:
             since_ns = await self._begin()
@@ -177,12 +182,12 @@ class Reconciler:
                         await self._balance(row, network)  # brings network fees up to date
                     is_itemized = stated.itemized or stated.transactions
                     listed = stated.transactions if is_itemized else None
-                    unclaimed += await self._compare(row, since_ns, listed, today)
+                    matched.append((row, await self._compare(row, since_ns, listed, today)))
                 except (ClientFault, InvalidRequestError) as error:
                     where = f"row {stated.row or number}"
                     raise invalid("statement", f"{where}, {error.message}") from error
-            for payment in unclaimed:
-                await self._books.exclusively(partial(self._doubt, payment.id))
+            for row, matches in matched:
+                await self._books.exclusively(partial(self._doubt, row, matches))
             for row in found.values():
                 await self._keep(
                     row, _Run(by_staff=True, needs_approval=needs_approval, today=today)
@@ -375,8 +380,8 @@ class Reconciler:
         since_ns: int,
         listed: Sequence[pb.StatedTransaction] | None = None,
         today: str = "",
-    ) -> list[Payment]:
-        """Fill in the result. Returns the withdrawals that are listed but were not handed over."""
+    ) -> Matches:
+        """Fill in the result. Returns what the listed transactions come to."""
         books, name = self._books, row.custodian
         booked = (await self._booked(row.asset, row.date)).get((row.asset, name), 0)
         flights, held, is_live = [], cash_amount(row.held, "balance"), row.source == LIVE
@@ -404,7 +409,7 @@ class Reconciler:
         for one in verdict.flights[:SHOWN_MAX]:
             row.in_flight.add(id=one.id, amount=cash_text(one.amount))
         row.time.CopyFrom(timestamp(time.time_ns()))
-        return matches.unclaimed
+        return matches
 
     async def _match(
         self,
@@ -422,11 +427,14 @@ class Reconciler:
             row.unmatched.add(row=one.row, amount=cash_text(one.amount), reason=reason)
         return matches
 
-    async def _doubt(self, key: str) -> None:
-        """Keep a withdrawal that a statement shows as paid from being claimed or refunded."""
-        payment = await self._books.get(key)
-        if payment.state in {REVIEW, APPROVED}:
-            await self._books.change(payment, state=UNKNOWN)
+    async def _doubt(self, row: pb.Reconciliation, matches: Matches) -> None:
+        """Keep the withdrawals that a statement shows as paid from being paid again or refunded."""
+        for listed in matches.unclaimed:
+            if (payment := await self._books.get(listed.id)).state in {REVIEW, APPROVED}:
+                await self._books.change(payment, state=UNKNOWN)
+        await self._lost.note(configured_name(row.custodian), matches.lost, row.asset)
+        if lost := set(matches.lost).intersection(self._lost.in_force()):
+            row.stop = f"all payouts are stopped, since the venue has not booked {some_of(lost)}"
 
     async def _keep(self, row: pb.Reconciliation, run: _Run) -> None:
         def save(db: sa.Connection) -> None:
@@ -435,8 +443,9 @@ class Reconciler:
                 RECONCILIATIONS.insert().values(key=_key(row), result=row.SerializeToString())
             )
 
+        lost = row.stop
         await self._decide(row, run)
-        row.stop = self._solvency.stop_text(_key(row)) or row.stop
+        row.stop = lost or self._solvency.stop_text(_key(row)) or row.stop
         self.report()
         await self._books.store.write(save)
 

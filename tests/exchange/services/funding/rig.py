@@ -139,8 +139,12 @@ class Desk:
     def report(self, report, **options):
         return self.staff("ApplyCustodyReport", custodian="vault", **signed(report, **options))
 
-    def review(self, key, decision, **more):
-        return self.staff("ReviewPayment", id=key, decision=decision, **more)
+    async def review(self, key, decision, **more):
+        """Unless a test plays the bank, the bank has paid what the venue says."""
+        if decision == "claim" and "last_paid" not in more:
+            paid = (await self.staff("ListWithdrawals", states=["completed"])).payments
+            more["last_paid"] = paid[0].id if paid else ""
+        return await self.staff("ReviewPayment", id=key, decision=decision, **more)
 
     def settle(self, key, outcome, **more):
         return self.staff("SettlePayment", id=key, outcome=outcome, note="checked", **more)

@@ -189,20 +189,6 @@ async def test_no_withdrawal_is_refunded_or_sent_before_its_custodian_has_answer
         assert (await d.booked(), "BTC, USD are paused" in alarms(d)) == ("4", True)
 
 
-async def test_a_lost_payout_is_found_by_its_id_although_a_lost_deposit_hides_it(tmp_path):
-    async with funded(tmp_path) as d:
-        d.wallet.lists_recent = True
-        await d.report(incoming("a", "4"))
-        await d.reaches(await d.withdraw("1"), "completed")
-        lost = "W" + "0" * 24
-        d.wallet.orders[lost], d.wallet.states[lost] = {"amount": "1.9"}, "completed"
-        await d.reaches(key := await d.withdraw("2"), "review")
-        assert (d.wallet.sends, "BTC, USD are paused" in alarms(d)) == (1, True)
-        await d.terms()
-        await d.review(key, "approve")
-        await d.reaches(key, "completed")
-
-
 @pytest.mark.parametrize("who_notices", ["funding", "the node"])
 async def test_a_return_from_a_memory_snapshot_holds_payouts(tmp_path, monkeypatch, who_notices):
     async with funded(tmp_path) as d:
@@ -297,4 +283,6 @@ async def test_a_report_of_a_payout_that_was_never_sent_pauses_withdrawals_once(
         await d.terms(auto_limit="9")
         await d.terms(asset="USD")
         await repeat()
+        if known == "by its id":  # so it is not booked
+            await exctl(d.v, "funding", "release", "venue:restore")
         await d.reaches(await d.withdraw("1"), "completed")

@@ -4,6 +4,12 @@ import { amount, destination } from "./payments.js";
 
 const NOTE = { name: "note", label: "Reason, shown to the customer" };
 const REFERENCE = { name: "reference", label: "Reference at the bank or chain" };
+const LAST_PAID = {
+  name: "lastPaid",
+  label: "Newest payout at the bank or chain",
+  placeholder: "its payment id or reference, unless this is the first",
+  optional: true,
+};
 
 export function decisions(row, custodians, holder) {
   const { id, kind, state, asset, custodian } = row;
@@ -30,7 +36,7 @@ export function decisions(row, custodians, holder) {
   if (state === "review") return [step("Approve", { decision: "approve" }), reject];
   if (state === "approved") {
     const text = `${what} Claim it before you pay. Nobody else can then pay or cancel it.`;
-    return [isManual && action("Claim", { text, run: claim }), reject];
+    return [isManual && action("Claim", { text, fields: [LAST_PAID], run: claim }), reject];
   }
   if (state === "sending" || state === "unknown") {
     const sure = "Do this only if you are sure that it was not paid.";

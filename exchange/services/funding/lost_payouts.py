@@ -1,0 +1,112 @@
+"""Stops all payouts while a custodian has made one that the venue has not booked.
+
+The evidence is the payout's id, which no deposit can net out and no clock affects. An automatic
+custodian lists its newest ids before each hand-over; a bank's come from its statements and from
+the payer who claims a withdrawal.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Sequence
+
+from exchange.client import ClientError
+from exchange.errors import invalid
+from exchange.model.money.payments import WITHDRAWAL
+from exchange.model.store.namespaces import LOST_PAYOUTS, MARKS
+from exchange.model.venue.findings import some_of
+from exchange.services.funding.books import RETRY_S, Books
+from exchange.services.funding.fork_pause import ForkPause
+from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment
+from exchange.services.funding.schema import PAYMENTS
+from exchange.services.funding.stops import RESTORE
+
+UNLISTED = "unlisted/"
+"""In MARKS, before the name of a custodian that does not list its recent withdrawals."""
+
+
+class LostPayouts:
+    """`note`, `check_last_paid` and `update` run inside `Books.exclusively`."""
+
+    def __init__(self, books: Books, pause: ForkPause) -> None:
+        self._books, self._ctx, self._pause = books, books.ctx, pause
+
+    def in_force(self) -> list[str]:
+        """The ids that are neither booked nor released."""
+        return [key for key, record in self._ctx.records.items(LOST_PAYOUTS) if record.value]
+
+    async def unnoted(self, paid: Sequence[str]) -> list[str]:
+        """Those of a custodian's payouts that the venue has neither sent nor noted as lost."""
+        return [
+            x for x in await self._unsent(paid) if not self._ctx.records.version(LOST_PAYOUTS, x)
+        ]
+
+    async def note(self, custodian: str, paid: Sequence[str], asset: str) -> None:
+        """Pause withdrawals if some of these payouts are lost, and log a stop for each."""
+        if lost := await self.unnoted(paid):
+            await self._pause.on_unsent_payout(custodian, lost[0], asset)
+            for key in await self._unsent(lost):  # the pause makes the open ones `unknown`
+                await self._ctx.put_record(LOST_PAYOUTS, key, custodian.encode())
+            await self.update()
+
+    async def note_listing(self, custodian: str, *, is_listing: bool | None) -> None:
+        """Log for `exctl doctor` whether a custodian lists its recent withdrawals, if known."""
+        ctx, key = self._ctx, UNLISTED + custodian
+        is_marked = bool(ctx.records.version(MARKS, key))
+        if is_listing is False and not is_marked:
+            await ctx.put_record(MARKS, key, b"")
+        elif is_listing and is_marked:
+            await ctx.home.client.delete_record(MARKS, key)
+            await ctx.home.sync()
+
+    async def check_last_paid(self, claimed: Payment, last_paid: str) -> None:
+        """Take in the newest payout that a payer sees at the bank. Raises ClientFault."""
+        place = {"kind": WITHDRAWAL, "asset": claimed.asset, "custodian": claimed.custodian}
+        if re.fullmatch(r"W[0-9a-f]{24}", key := last_paid.capitalize()):
+            await self.note(claimed.custodian, [key], claimed.asset)
+        elif last_paid:
+            if not await self._books.where(reference=last_paid, **place):
+                raise invalid(
+                    "last_paid",
+                    f"no payout of {claimed.asset} has the reference {last_paid!r}; give the "
+                    "payment id that the bank's newest payout quotes. If the venue lacks that "
+                    "payout, pay nothing and pause withdrawals",
+                )
+        elif self._ctx.config.confirm_start:
+            paid = PAYMENTS.select().filter_by(state=COMPLETED, **place).limit(1)
+            if await self._books.store.rows(paid):
+                raise invalid(
+                    "last_paid",
+                    f"is required; give the payment id or reference of the newest payout of "
+                    f"{claimed.asset} as the bank shows it, so that a lost one is not paid again",
+                )
+
+    async def update(self) -> None:
+        """End the stops of the payouts that are booked by now, and raise or clear the alarm."""
+        ctx, stopped = self._ctx, self.in_force()
+        left = await self._unsent(stopped)
+        for key in sorted(set(stopped) - set(left)):
+            await ctx.home.client.delete_record(LOST_PAYOUTS, key)
+            await ctx.home.sync()
+        text = (
+            f"all payouts are stopped, since the venue has not booked the paid withdrawals "
+            f"{some_of(left)}. Have their custodian repeat its reports, or debit each with "
+            f"`exctl cash adjust` and run `exctl funding release {RESTORE}`"
+        )
+        ctx.alarm("lost-payouts", text if left else "")
+
+    async def keep_watching(self) -> None:
+        """Until cancelled."""
+        while True:
+            try:
+                if self.in_force() or "lost-payouts" in self._ctx.alarms:
+                    await self._books.exclusively(self.update)
+            except ClientError as error:
+                self._ctx.alarm("lost-payouts", f"a stop has not ended yet: {error.message}")
+            await asyncio.sleep(RETRY_S)
+
+    async def _unsent(self, keys: Sequence[str]) -> list[str]:
+        known = await self._books.where(PAYMENTS.c.id.in_(keys)) if keys else []
+        sent = {one.id for one in known if one.state not in NEVER_SENT}
+        return [key for key in keys if key not in sent]

@@ -1,0 +1,181 @@
+"""The venue resumes from a memory snapshot: nothing restarts, and no clock jumps.
+
+To the venue, that is a custodian with payouts of which it has no record.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+from cli.commands.accounts import cash
+from exchange.client import InvalidRequestError
+from exchange.services.funding.service import review
+from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.funding.rig import ANN, call, funded, incoming
+from tests.exchange.services.funding.test_disk_snapshots import alarms, reboot
+from tests.service_rig import refusal
+from tests.waiting import eventually
+
+pytestmark = pytest.mark.slow
+LOST, OLDER = "W" + "0" * 24, "W" + "1" * 24
+
+
+async def stopped_ids(d):
+    stops = (await d.staff("ListPayoutStops", target="venue:restore")).stops
+    return {word.strip(",") for x in stops for word in x.reason.split() if word.startswith("W")}
+
+
+async def approved(d, amount):
+    await d.review(key := await d.withdraw(amount, asset="USD"), "approve")
+    return key
+
+
+def findings(d):
+    return [x.problem for x in review(d.v.context("funding")) if x.check == "rollback"]
+
+
+@pytest.mark.parametrize("is_old_edition", [False, True])
+async def test_each_lost_payout_stops_payouts_until_it_is_booked_or_released(
+    tmp_path, is_old_edition
+):
+    settings = {"confirm_start": False, "reconcile": False} if is_old_edition else {}
+    async with funded(tmp_path, **settings) as d:
+        d.wallet.lists_recent = True
+        await d.report(incoming("a", "6"))
+        for lost in (OLDER, LOST):
+            d.wallet.orders[lost], d.wallet.states[lost] = {"amount": "1.9"}, "completed"
+        await d.reaches(key := await d.withdraw("2"), "review")
+        assert "BTC, USD are paused" in alarms(d)
+
+        await d.terms()  # staff reopen without having booked them
+        await d.review(key, "approve")
+        await eventually(lambda: is_noted(d, key, "checked its payments"))
+        assert (await stopped_ids(d), d.wallet.sends) == ({LOST, OLDER}, 0)
+
+        terms = {"account": "alice/ann", "asset": "BTC", "amount": "1.9", "fee": "0.1"}
+        await d.report({"type": "withdrawal", "id": LOST, "status": "completed", **terms})
+        await eventually(lambda: LOST not in alarms(d))
+        assert (await stopped_ids(d), d.wallet.sends) == ({OLDER}, 0)
+
+        await d.terms()
+        await d.admin.adjust_cash("alice", "ann", "BTC", "-2", reason=OLDER)
+        await exctl(d.v, "funding", "release", "venue:restore")
+        await d.reaches(key, "completed")
+        assert (await d.booked(), d.wallet.sends) == ("0", 1)
+
+
+async def is_noted(d, key, text):
+    return text in (await d.staff("ListWithdrawals", ids=[key])).payments[0].note
+
+
+async def test_a_claim_must_name_the_banks_newest_payout(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.wire("100")
+        first, second, third = [await approved(d, x) for x in ("10", "20", "70")]
+        await d.review(first, "claim", last_paid="")
+        await d.settle(first, "completed", reference="wire 1")
+        for given, problem in (("", "is required"), ("wire 7", "no payout of USD has the ref")):
+            with pytest.raises(InvalidRequestError, match=problem):
+                await d.review(second, "claim", last_paid=given)
+        await exctl(d.v, "funding", "claim", second, "--last-paid", "wire 1")
+
+        assert await refusal(d.review(third, "claim", last_paid=LOST.lower())) == "CONFLICT"
+        assert (await stopped_ids(d), "BTC, USD are paused" in alarms(d)) == ({LOST}, True)
+        assert await refusal(call(d.ann, "CancelWithdrawal", id=third)) == "CONFLICT"
+
+
+async def test_a_paid_withdrawal_that_was_refunded_is_debited_again(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.wire("100")
+        await call(d.ann, "CancelWithdrawal", id=(paid := await approved(d, "60")))
+        again = await approved(d, "100")
+        assert await refusal(d.review(again, "claim", last_paid=paid)) == "CONFLICT"
+        await d.settle(paid, "completed", reference="at the bank")
+        await d.settle(again, "failed")
+        await eventually(lambda: paid not in alarms(d))
+        assert (await d.booked("USD"), await stopped_ids(d)) == ("40", set())
+
+
+@pytest.mark.parametrize("is_returned", [False, True])
+async def test_a_statement_shows_a_lost_payout_that_a_lost_deposit_hides(tmp_path, is_returned):
+    async with funded(tmp_path, "clearing") as d:
+        await d.wire("100")
+        credit = {"amount": "60", "payment_id": LOST if is_returned else ""}
+        listed = [{"amount": "-60", "payment_id": LOST}, credit]
+        statement = [{"asset": "USD", "balance": "100", "transactions": listed}]
+        (row,) = (await d.staff("ReconcileCustody", statement=statement)).results
+        assert (row.difference, LOST in row.stop) == ("0", not is_returned)
+        if not is_returned:
+            assert await refusal(d.withdraw("100", asset="USD")) == "FAILED_PRECONDITION"
+            await exctl(d.v, "funding", "set", "USD", "--withdrawals-open")
+            key = await approved(d, "100")
+            assert await refusal(d.review(key, "claim")) == "FAILED_PRECONDITION"
+        else:
+            await d.review(await approved(d, "100"), "claim")
+
+
+async def test_an_older_edition_goes_on_while_its_custodian_is_silent(tmp_path):
+    async with funded(tmp_path, confirm_start=False) as d:
+        d.wallet.lists_recent = True
+        await d.report(incoming("a", "10"))
+        paid, unpaid = [await d.withdraw("4") for _ in range(2)]
+        d.wallet.is_down = True
+        await call(d.ann, "CancelWithdrawal", id=unpaid)
+        d.wallet.is_down, d.wallet.states[paid] = False, "completed"
+        assert await refusal(call(d.ann, "CancelWithdrawal", id=paid)) == "CONFLICT"
+        assert await d.booked() == "6"
+        assert ["manual or does not answer" in text for text in findings(d)] == [True]
+
+
+async def test_the_doctor_names_a_custodian_that_lists_no_recent_withdrawals(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "2"))
+        await d.reaches(await d.withdraw("1"), "completed")
+        assert "custodian vault does not list" in (await eventually(lambda: findings(d)))[0]
+        d.wallet.lists_recent = True
+        await d.reaches(await d.withdraw("1"), "completed")
+        await eventually(lambda: not findings(d))
+
+
+async def test_a_cash_adjustment_pays_nothing_out_during_a_hold(tmp_path, monkeypatch):
+    monkeypatch.setattr(cash, "warn", (warnings := []).append)
+    async with funded(tmp_path) as d:
+        await d.report(incoming("a", "3"))
+        await reboot(d, confirm_start=True)
+        adjust = "cash", "adjust", *ANN.values(), "BTC"
+        await exctl(d.v, *adjust, "1", "--reason", "a lost deposit")
+
+        async def is_warned():
+            await exctl(d.v, *adjust, "-0.001", "--reason", "payout")
+            return any("pay nothing out" in x and "from a snapshot" in x for x in warnings)
+
+        await eventually(is_warned)
+        key = await d.withdraw("3")
+        await eventually(lambda: is_noted(d, key, "after the venue's restart"))
+        assert d.wallet.sends == 0
+
+
+async def test_staff_settle_the_payments_of_a_custodian_that_is_gone(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.report(incoming("a", "20"))
+        d.wallet.received = 20
+        await d.staff("ReconcileCustody")
+        pending = await d.report(incoming("b", "1", status="pending"))
+        d.wallet.first_status = "pending"
+        paid, failed = [await d.withdraw("1") for _ in range(2)]
+        await eventually(lambda: len(d.wallet.orders) == 2)
+        d.wallet.is_down = True
+        by_hand, canceled = await d.withdraw("1"), await d.withdraw("4")
+        await reboot(d, confirm_start=True)
+        await reboot(d, confirm_start=True, custodians=[])
+
+        await d.settle(paid, "completed", reference="on the chain")
+        await d.settle(failed, "failed")
+        await d.settle(pending.id, "completed", reference="b")
+        assert await refusal(call(d.ann, "CancelWithdrawal", id=canceled)) == "FAILED_PRECONDITION"
+        await exctl(d.v, "funding", "release", "BTC:start")
+        await call(d.ann, "CancelWithdrawal", id=canceled)
+        await d.review(by_hand, "claim", last_paid=paid)
+        await d.settle(by_hand, "completed", reference="from the cold wallet")
+        assert await d.booked() == "19"  # 20 + 1 - 1 - 1
+        assert not (await d.staff("ListWithdrawals", states=["open"])).payments
