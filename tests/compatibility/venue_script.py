@@ -108,7 +108,7 @@ snapshot create
 """
 TAIL = """
 funding approve {claimed}
-funding claim {claimed}
+funding claim {claimed} --last-paid {paid}
 order submit --member alice --cl-ord-id p3 P-PERP buy 0.125 2000
 order submit --member bob --cl-ord-id b4 ABC sell 2 99.50
 order replace --member mm1 m1 --qty 60

@@ -35,9 +35,10 @@ class Shortfall(msgspec.Struct, frozen=True):
     """What a custodian lacked on a date. Once staff accept it, it stops nothing unless it grows.
 
     Attributes:
-        covered_by: describes a later statement without it, for a second person to confirm.
+        covered_by: describes a later statement without it, for staff to confirm.
         losses: all that staff had booked as lost at this custodian when `amount` was found.
         is_insolvent: the books agree again, but the asset's equity is negative.
+        stated: the balance of the statement that showed it; "" if that is not known.
     """
 
     amount: int = 0
@@ -46,6 +47,7 @@ class Shortfall(msgspec.Struct, frozen=True):
     covered_by: str = ""
     losses: int = 0
     is_insolvent: bool = False
+    stated: str = ""
 
     @property
     def is_covered(self) -> bool:

@@ -60,7 +60,7 @@ def deficit(records: Records, asset: str) -> Deficit | None:
 def remedy(key: str, found: Shortfall) -> str:
     """What ends a shortfall's stop once the books are right."""
     if found.covered_by:
-        return f"a second person approves `exctl funding release {key.partition('/')[0]}`"
+        return f"staff confirm the statement with `exctl funding release {key.partition('/')[0]}`"
     if found.is_insolvent:
         return "new capital covers the loss and is reconciled"
     if key.split("/")[1] == UNASSIGNED:
@@ -109,7 +109,7 @@ def deficit_stops(records: Records) -> Iterator[pb.PayoutStop]:
 
 
 def unapproved_statements(records: Records) -> list[pb.PayoutStop]:
-    """The shortfalls whose end awaits a second person, unless a deficit's stop includes them."""
+    """The shortfalls whose end awaits a release, unless a deficit's stop includes them."""
     stopped = {stop.target for stop in deficit_stops(records)}
     versions = {
         record.version

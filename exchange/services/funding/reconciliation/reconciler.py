@@ -471,6 +471,9 @@ class Reconciler:
         new = old = shortfall(ctx.records, key)
         if old and row.date and row.date < old.date:
             return
+        # Statements have no time of day, so another balance of that day may be the earlier one.
+        may_be_older = bool(old and date == old.date and old.stated not in {"", row.held})
+        needs_release = run.needs_approval or (may_be_older and ctx.config.check_solvency)
         # A surplus can be a deposit that is not reported yet, and that hides the shortfall.
         is_covered = row.result in {MATCHED, EXPLAINED} or (row.result == SURPLUS and run.by_staff)
         is_stopped = self._solvency.is_stopped(row.asset)
@@ -478,11 +481,13 @@ class Reconciler:
         is_in_force = self._solvency.is_on or (is_stopped and old and not old.is_accepted)
         if row.result == SHORTFALL:
             amount, is_accepted = -cash_amount(row.unexplained, "unexplained"), False
+            balance = row.held if row.source == STATEMENT else ""
             if old and amount <= (left := old.unbooked(losses)):
-                is_doubtful = row.in_flight or run.needs_approval  # it may only look smaller
+                is_doubtful = row.in_flight or needs_release  # it may only look smaller
                 amount, is_accepted = left if is_doubtful else amount, old.is_accepted
-            new = Shortfall(amount, date, is_accepted, losses=losses)
-        elif old and is_covered and run.needs_approval and is_in_force:
+                balance = old.stated if is_doubtful and may_be_older else balance
+            new = Shortfall(amount, date, is_accepted, losses=losses, stated=balance)
+        elif old and is_covered and needs_release and is_in_force:
             stated = f"a statement of {row.held} against books of {row.books} ({row.result})"
             new = msgspec.structs.replace(
                 old, is_accepted=False, covered_by=stated, is_insolvent=equity < 0
@@ -495,6 +500,11 @@ class Reconciler:
             lacked = f"{cash_text(old.amount)} {row.asset}" if old.amount else row.asset
             row.stop = "the stop has ended" if is_stopped or old.is_accepted else ""
             await ctx.notice(f"the shortfall of {lacked} at custodian {row.custodian} is over")
+        if old and may_be_older and (is_covered or row.result == SHORTFALL):
+            row.note = (
+                f"another statement of {date} had {old.stated} and a shortfall; check that this "
+                "one is the newer"
+            )
         if new != old:
             await ctx.put_record(SHORTFALLS, key, msgspec.json.encode(new))
 

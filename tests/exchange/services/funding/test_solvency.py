@@ -127,3 +127,27 @@ async def test_one_statement_ends_no_deficit_whose_shortfall_edition_0_4_release
         await d.admin.require_approval(["cash"])
         assert "until a second person" in (await stated(d, "10")).stop
         assert "a statement of 10" in await exctl(d.v, "funding", "stops")
+
+
+@pytest.mark.parametrize("check_solvency", [True, False])
+async def test_an_earlier_statement_of_the_day_ends_no_shortfall_unnoticed(
+    tmp_path, check_solvency
+):
+    async with funded(tmp_path, "clearing", check_solvency=check_solvency) as d:
+        await d.wire("100")
+        await d.review(key := await d.withdraw("10", asset="USD"), "approve")
+        today = (await d.staff("GetBalanceSheet")).date
+
+        async def state(balance):
+            statement = [{"asset": "USD", "balance": balance, "date": today}]
+            return (await d.staff("ReconcileCustody", statement=statement)).results[0]
+
+        assert (await state("40")).unexplained == "-60"
+        if check_solvency:
+            await state("99")
+            assert "lacks 60 USD" in (await d.staff("ListPayoutStops")).stops[0].reason
+        assert f"another statement of {today} had 40" in (await state("100")).note
+        if check_solvency:
+            assert await refusal(d.review(key, "claim")) == "FAILED_PRECONDITION"
+            await exctl(d.v, "funding", "release", "USD")
+        await d.review(key, "claim")
