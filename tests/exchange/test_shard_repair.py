@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 import socket
 from functools import partial
 
@@ -148,6 +149,56 @@ async def test_cash_is_conserved_when_a_shard_loses_a_move_there_and_back(tmp_pa
         assert await cash(rig, "bob") == [10, 0]
         assert await repair.settle(rig.operator(), only_safe=True) == []
         assert await cash(rig, "bob") == [10, 990]
+
+
+async def disk_snapshot(rig, name):
+    """Returns what takes the shard back to now, without a fork."""
+    data, copy = rig.path / name, rig.path / "snapshot"
+    await rig.stop_shard(name)
+    shutil.copytree(data, copy)
+    await rig.start_shard(name)
+
+    async def go_back():
+        await rig.stop_shard(name)
+        shutil.rmtree(data)
+        copy.rename(data)
+        await rig.start_shard(name)
+
+    return go_back
+
+
+async def test_an_export_that_a_disk_snapshot_lost_is_settled_with_cash_and_positions(tmp_path):
+    async with sharded(tmp_path) as rig:
+        await funded_book(rig)
+        go_back = await disk_snapshot(rig, "s1")
+        await rig.client("carol").submit_order("ABC", "sell", 9, "99")  # 6 to alice, 3 to bob
+        await rig.admin.move_symbol("ABC", "s2")
+        await go_back()
+        (problem,) = await repair.settle(rig.operator(), only_safe=True)
+        assert problem.text.startswith("ABC is on both s1 and s2")
+        assert phase(rig, "s1", "ABC") == Phase.HALTED
+        assert await repair.settle(rig.operator()) == []
+        held = {row.member: row.qty for row in await rig.operator().positions()}
+        assert (held, sum(await cash(rig, "bob"))) == ({"alice": 4, "carol": -4}, 1000)
+
+
+@pytest.mark.parametrize("is_back", [False, True])
+async def test_an_import_that_a_disk_snapshot_lost_is_settled_with_its_cash(tmp_path, is_back):
+    async with sharded(tmp_path) as rig:
+        await funded_book(rig)
+        go_back = await disk_snapshot(rig, "s2")
+        await rig.admin.move_symbol("ABC", "s2")
+        if is_back:
+            await rig.client("bob").cancel_order(orig_cl_ord_id="second")  # its 990 stay on s2
+            await rig.admin.move_symbol("ABC", "s1")
+        await go_back()
+        left = {one.what for one in await repair.settle(rig.operator(), only_safe=True)}
+        assert ("990 USD" if is_back else "ABC") in left
+        assert await cash(rig, "bob") == [10, 0]
+        assert await repair.settle(rig.operator()) == []
+        assert await cash(rig, "bob") == [10, 990]
+        held = {row.member: row.qty for row in await rig.operator().positions()}
+        assert held == {"alice": 4, "carol": -4}
 
 
 async def test_home_gets_its_lost_accounts_back_before_it_gives_out_their_ids(tmp_path):

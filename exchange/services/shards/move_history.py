@@ -31,10 +31,15 @@ class Taken(NamedTuple):
 
 
 class MoveHistory:
-    """Follows `Step.previous`. A version names one event for good, so what was read is kept."""
+    """Follows `Step.previous`. Only a return to a snapshot reuses versions, so reads are kept."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[str, int], Taken | None] = {}
+
+    def check(self, name: str, version: int, step: Step) -> None:
+        """Forget what was read if a shard's newest step contradicts it."""
+        if (known := self._known.get((name, version))) and known.step != step:
+            self._known.clear()
 
     async def steps(self, name: str, shard: AsyncClient, version: int) -> list[Taken]:
         """The steps from this version back, as far as the shard keeps their events."""

@@ -9,6 +9,7 @@ from contextlib import suppress
 import msgspec
 from msgspec.structs import replace
 
+from exchange.api.v1.cluster_service_pb2 import GetStatusRequest
 from exchange.client import AsyncClient
 from exchange.client.errors import NotFoundError, RefusedError
 from exchange.model.store.namespaces import HISTORIES, PROBLEMS
@@ -22,7 +23,8 @@ PASSES_MAX = 6
 """One repair can reveal or enable the next: a symbol, its place, its cash, a further transfer."""
 
 LOOK_S, QUIET_S = 1.0, 60.0
-"""Everything is checked at each look for QUIET_S after a fork, and otherwise once in that time."""
+"""Everything is checked at each look for QUIET_S after a fork, and otherwise once in that time
+and when a shard has restarted."""
 
 Choice = Callable[[Finding], Action | None]
 
@@ -33,6 +35,7 @@ class Watcher:
     def __init__(self, client: AsyncClient, alarm: Callable[[str, str], None]) -> None:
         self._client, self._alarm, self._history = client, alarm, MoveHistory()
         self._forks: dict[str, int] = {}
+        self._starts: list[tuple[int, int]] = []
         self._due = self._busy_until = 0.0
 
     async def look(self) -> None:
@@ -42,6 +45,8 @@ class Watcher:
         forks = await _forks(shards)
         if forks != self._forks:
             self._forks, self._busy_until = forks, now + QUIET_S
+        if (starts := await _starts(shards)) != self._starts:  # perhaps from a snapshot
+            self._starts, self._due = starts, now
         if shards and (now >= self._due or now < self._busy_until):
             left = await _repair(shards, self._history, lambda finding: finding.automatic)
             self._alarm("unsettled", alarm_text(next(iter(left.values()), None), len(left)))
@@ -86,6 +91,12 @@ async def _forks(shards: Shards) -> dict[str, int]:
     """The newest fork of each shard that has one."""
     found = {name: await shard.list_records(HISTORIES) for name, shard in shards.items()}
     return {name: rows[-1].version for name, rows in found.items() if rows}
+
+
+async def _starts(shards: Shards) -> list[tuple[int, int]]:
+    """When the node that answers for each shard last started, and last resumed."""
+    nodes = [(await shard.call(GetStatusRequest())).nodes[0] for shard in shards.values()]
+    return [(x.start_time.ToNanoseconds(), x.resume_time.ToNanoseconds()) for x in nodes]
 
 
 async def _check(shards: Shards, history: MoveHistory) -> list[Finding]:

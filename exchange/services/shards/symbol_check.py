@@ -41,19 +41,24 @@ class _State(NamedTuple):
 
 
 async def check_symbols(shards: Shards, history: MoveHistory, *, has_forked: bool) -> list[Finding]:
-    """What is wrong. A symbol that changes during the check is left for the next one."""
+    """What is wrong. A symbol that changes during the check is left for the next one.
+
+    Without a fork, as after a disk snapshot, only an operator starts a repair that books anything.
+    """
     before, states, findings = await _states(shards), await _states(shards), []
-    drifts = await read_all(next(iter(shards.values())), DRIFT, Drift) if has_forked else {}
+    drifts = await read_all(next(iter(shards.values())), DRIFT, Drift)
     for name, state in states.items():
         if state != before.get(name):
             continue
         symbol = _Symbol(shards, history, name, state)
         if found := await symbol.check():
-            findings.append(found if has_forked else found._replace(automatic=None))
-        elif has_forked and len(state.holders) == 1 and state.steps and not symbol.is_moving:
+            is_halt = len(state.holders) > 1
+            findings.append(found if has_forked or is_halt else found._replace(automatic=None))
+        elif len(state.holders) == 1 and state.steps and not symbol.is_moving:
             moves = await symbol.whole_moves()
             await symbol.store_drift(moves, drifts)
-            findings += await check_positions(shards, name, state.holders[0], moves)
+            left = await check_positions(shards, name, state.holders[0], moves)
+            findings += [one if has_forked else one._replace(automatic=None) for one in left]
     return findings
 
 
@@ -95,6 +100,8 @@ class _Symbol:
         return Finding(self._name, problem, automatic, settle)
 
     async def _taken(self) -> dict[str, list[Taken]]:
+        for name, step in self._state.steps.items():
+            self._history.check(name, step.version, step.value)
         return {
             name: await self._history.steps(name, self._shards[name], step.version)
             for name, step in self._state.steps.items()
