@@ -33,7 +33,6 @@ from exchange.rpc.access.permissions import (
     INVESTOR,
     MEMBER_ROLES,
     READ,
-    SERVICE,
     TRADER,
     UNCHECKED,
     UNCHECKED_TEXT,
@@ -186,7 +185,7 @@ class Identities:
                     raise invalid_token(f"{found.user} no longer has account {found.sub_account}")
                 account = found.sub_account
         scopes = found.scopes
-        if role != SERVICE and self._may_be_revoked(key):  # `identity` may run on a service's key
+        if self._may_be_revoked(key):
             if not operator:
                 raise invalid_token(f"{UNCHECKED_TEXT}; try again later")
             scopes = scopes & {READ} | {UNCHECKED}

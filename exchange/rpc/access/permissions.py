@@ -126,7 +126,10 @@ def require(principal: Principal, permission: Permission) -> None:
         return
     scope, roles = _grant(principal, permission)
     if _has_role(principal, roles) and UNCHECKED in principal.scopes:
-        raise denied(f"{UNCHECKED_TEXT}; until then, use an operator's token or certificate")
+        raise denied(
+            f"{UNCHECKED_TEXT}; until then, use an operator's token or certificate, or a key that "
+            "an operator creates now"
+        )
     if _has_role(principal, roles):
         raise denied(f"this needs an API key with the {scope!r} scope")
     if roles.isdisjoint(_STAFF) and not principal.member:

@@ -11,6 +11,7 @@ from exchange.api.v1 import surveillance_service_pb2 as surveillance
 from exchange.api.v1.identity_service_pb2_grpc import KycServiceStub
 from exchange.api.v1.surveillance_service_pb2_grpc import SurveillanceServiceStub
 from exchange.client.errors import ClientError, ignoring
+from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import COMPARED, KEYS, REVOCATIONS
 from exchange.services.clearing.books.tables import NOTICES
 from exchange.services.clearing.notices import Couriers
@@ -229,6 +230,30 @@ async def test_no_revoked_key_works_before_identity_has_run(tmp_path):
         assert await refusal(v.client(token=":".join(stolen)).portfolios()) == "INVALID_TOKEN"
         assert await v.client(token=":".join(kept)).portfolios()
         await admin.adjust_cash("bob", "bob", "USD", "1", reason="gift")
+
+
+async def test_a_revoked_service_key_changes_nothing_before_identity_has_run(tmp_path):
+    async with venue(tmp_path, "identity", secure=True) as v:
+        stolen, kept = [await v.user_token(name, "service") for name in ("old", "services")]
+        point = v.fork_point()
+        await v.admin.revoke_api_key(stolen.partition(":")[0])
+        await v.caught_up()
+        await v.host.stop()
+        await v.fork(point)
+        gift = "bob", "bob", "USD", "1"
+        for token in (stolen, kept):
+            with pytest.raises(ClientError, match="a key that an operator creates now"):
+                await v.client(token=token).adjust_cash(*gift, reason="gift")
+        on_key = {"cluster": {"token_file": "services.token"}}
+        (tmp_path / "services.token").write_text(kept)
+        with pytest.raises(OperatorFault, match="a key that an operator creates now"):
+            await v.start_services("identity", config=on_key | {"data_dir": "refused"})
+
+        new = await v.admin.create_api_key(user="services", scopes=("read", "operate"))
+        (tmp_path / "services.token").write_text(f"{new.key}:{new.secret}")
+        v.host = await v.start_services("identity", config=on_key)
+        assert await refusal(v.client(token=stolen).list_members()) == "INVALID_TOKEN"
+        await v.client(token=kept).adjust_cash(*gift, reason="gift")
 
 
 @pytest.mark.parametrize("restored", [["s1"], ["s1", "s2"]])
