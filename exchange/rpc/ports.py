@@ -265,9 +265,6 @@ class Core(StatusCore, Protocol):
     def refuse_commands(self) -> None:
         """Raise NotServing unless this node takes commands now."""
 
-    def mirror_is_current(self) -> None:
-        """The shard has what it missed during an outage."""
-
     async def submit(self, body: bytes, count: int, *, owner: int = 0, account: int = 0) -> Outcome:
         """Put `count` command records (concatenated in `body`) into one entry; wait for it.
 

@@ -7,14 +7,17 @@ import asyncio
 import pytest
 
 from exchange.api.v1.admin_service_pb2 import KillTarget
+from exchange.api.v1.margin_service_pb2 import Mark
 from exchange.client import RefusedError
 from exchange.client.calls import symbol_move
 from exchange.client.messages import AccountLimits, RunawayLimits
 from exchange.model.reject import RejectReason as R
+from exchange.model.units import PRICE_SCALE
 from exchange.model.versions.rules_version import RULES_10
 from exchange.node.market import copy_gate
 from exchange.node.market.active_rules import ActiveRules
 from tests.exchange.services.audit.rig import exctl
+from tests.service_rig import refusal
 from tests.shard_rig import sharded
 from tests.waiting import eventually
 
@@ -73,24 +76,89 @@ async def test_an_order_during_a_moves_pause_sends_the_symbol_back(tmp_path, mon
         assert (await alice.pinned("s1").get_order("a")).leaves_qty == 45
 
 
-@pytest.mark.parametrize("has_mirror", [True, False])
-async def test_a_returning_shard_waits_briefly_for_what_it_missed(
-    tmp_path, monkeypatch, has_mirror
+async def return_without_the_mirror(v):
+    """Lower Alice's limit while s2 is down. Returns her client of s2."""
+    await v.client("alice").submit_order("XYZ", "buy", 1, "25", cl_ord_id="rests")
+    await v.stop_mirror()
+    await v.stop_shard("s2")
+    home = v.operator(routed=False)
+    await home.set_account_limits("alice", "alice", AccountLimits(credit_limit="10"))
+    await v.start_shard("s2")
+    return v.shards["s2"].client("alice", routed=False)
+
+
+async def test_a_returning_shard_waits_for_what_it_missed(tmp_path, monkeypatch):
+    monkeypatch.setattr(copy_gate, "OUTAGE_NS", 0)
+    monkeypatch.setattr(copy_gate, "WAIT_S", 600)
+    async with sharded(tmp_path) as v:
+        alice = await return_without_the_mirror(v)
+        order = asyncio.create_task(alice.submit_order("XYZ", "buy", 1, "25"))
+        assert not (await asyncio.wait([order], timeout=0.1))[0]
+        v.start_mirror()
+        assert (await order).is_rejected
+
+
+async def test_only_an_operator_lets_a_returning_shard_trade_without_the_mirror(
+    tmp_path, monkeypatch
 ):
     monkeypatch.setattr(copy_gate, "OUTAGE_NS", 0)
-    monkeypatch.setattr(copy_gate, "WAIT_S", 600 if has_mirror else 0.3)
+    monkeypatch.setattr(copy_gate, "WAIT_S", 0)
     async with sharded(tmp_path) as v:
-        await v.stop_mirror()
-        await v.stop_shard("s2")
-        home = v.operator(routed=False)
-        await home.set_account_limits("alice", "alice", AccountLimits(credit_limit="10"))
+        alice, s2 = await return_without_the_mirror(v), v.shards["s2"]
+        monkeypatch.setattr(copy_gate, "OUTAGE_NS", 10**18)
+        await v.stop_shard("s2")  # a restart without a silence does not end the wait
         await v.start_shard("s2")
-        alice = v.shards["s2"].client("alice", routed=False)
-        order = asyncio.create_task(alice.submit_order("XYZ", "buy", 1, "25"))
-        assert not (await asyncio.wait([order], timeout=0.1))[0] or not has_mirror
-        if has_mirror:
-            v.start_mirror()
-        assert (await order).is_rejected == has_mirror
+        await v.stop_shard("s1")
+        assert await refusal(alice.submit_order("XYZ", "buy", 1, "25")) == "AWAITS_MIRROR"
+        assert not (await alice.cancel_order("rests")).is_rejected
+        command = s2.node.core.mirror_alarm().split("`")[1].split()[1:]
+        await exctl(s2, *command, "--yes")
+        assert not (await alice.submit_order("XYZ", "buy", 1, "25")).is_rejected
+
+
+async def test_no_price_changes_between_an_export_and_its_import(tmp_path, monkeypatch):
+    async with sharded(tmp_path) as v:
+        alice, bob, copy = v.client("alice"), v.client("bob"), symbol_move.update_parcel
+        await v.admin.set_account_limits("alice", "alice", AccountLimits(credit_limit="9000"))
+        await bob.submit_order("ABC", "sell", 45, "100")
+        await alice.submit_order("ABC", "buy", 45, "100")
+        mark, refusals = Mark(symbol="ABC", mark_price="101"), []
+
+        async def reprice_first(*parcel):
+            for shard in [] if refusals else v.shards.values():
+                call = shard.operator(routed=False).set_marks([mark], 10**11)
+                refusals.append(await refusal(call))
+            await copy(*parcel)
+
+        monkeypatch.setattr(symbol_move, "update_parcel", reprice_first)
+        await v.admin.move_symbol("ABC", "s2")  # 4,500 is exactly the share
+        (held,) = await alice.pinned("s2").portfolios()
+        assert (len(refusals), held.holdings[0].mark_px) == (2, 100 * PRICE_SCALE)
+
+
+async def test_an_account_that_a_return_leaves_above_its_share_can_only_reduce(
+    tmp_path, monkeypatch
+):
+    async with sharded(tmp_path) as v:
+        alice, copy = v.client("alice"), symbol_move.update_parcel
+        await exctl(v, "instrument", "add", "DEF", "--tick", "0.01", "--shard", "s1")
+        await exctl(v, "session", "open", "DEF")
+        await v.admin.set_account_limits("alice", "alice", AccountLimits(credit_limit="10000"))
+        await alice.submit_order("ABC", "buy", 45, "100", cl_ord_id="returns")
+
+        async def use_both_shares(*parcel):
+            for symbol in ("DEF", "XYZ"):
+                outcome = await alice.submit_order(symbol, "buy", 180, "25", cl_ord_id=symbol)
+                assert not outcome.is_rejected
+            await copy(*parcel)
+
+        monkeypatch.setattr(symbol_move, "update_parcel", use_both_shares)
+        with pytest.raises(RefusedError, match="would use 9000"):
+            await v.admin.move_symbol("ABC", "s2")
+        for symbol, price in (("ABC", "100"), ("DEF", "25")):
+            assert "1/2 of the limit" in str(await alice.submit_order(symbol, "buy", 1, price))
+        assert not (await alice.cancel_order("returns")).is_rejected
+        assert not (await alice.submit_order("ABC", "buy", 5, "100")).is_rejected
 
 
 async def test_a_trip_at_one_shards_share_stops_all_until_it_is_released(tmp_path):

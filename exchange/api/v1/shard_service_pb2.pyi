@@ -133,14 +133,12 @@ class ReadSharedStateResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., seq: _Optional[int] = ..., state: _Optional[_Union[SharedState, _Mapping]] = ..., risk_changed: _Optional[bool] = ..., needs_full_copy: _Optional[bool] = ...) -> None: ...
 
 class CopySharedStateRequest(_message.Message):
-    __slots__ = ("shard", "state", "is_complete")
+    __slots__ = ("shard", "state")
     SHARD_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
-    IS_COMPLETE_FIELD_NUMBER: _ClassVar[int]
     shard: str
     state: SharedState
-    is_complete: bool
-    def __init__(self, shard: _Optional[str] = ..., state: _Optional[_Union[SharedState, _Mapping]] = ..., is_complete: _Optional[bool] = ...) -> None: ...
+    def __init__(self, shard: _Optional[str] = ..., state: _Optional[_Union[SharedState, _Mapping]] = ...) -> None: ...
 
 class CopySharedStateResponse(_message.Message):
     __slots__ = ("header",)

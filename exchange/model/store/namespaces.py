@@ -68,6 +68,8 @@ CONTROLS = _add("shard.control", "node", REFUSED, DISK_FULL_PUT)
 COPIED = _add("shard.copied", "mirror", CLOSED, DISK_FULL_PUT)
 COMPARED = _add("shard.compared", "mirror", REFUSED, DISK_FULL_PUT)
 """On the home shard, by shard: the newest fork of home since which their accounts were compared."""
+STALE = _add("shard.stale", "node", OPAQUE, DISK_FULL_DELETE)
+"""On a shard that returns from an outage: members can only cancel until the mirror deletes it."""
 TAKING_BACK = _add("shard.taking-back", "mirror", STOPS)
 """On the home shard, while it gets lost accounts back from a shard: how many it had kept."""
 OUTBOX = _add("shard.outbox", "shards", REFUSED, IN_CUT)

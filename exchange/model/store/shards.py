@@ -13,6 +13,7 @@ ROWS_MAX = 200
 HALTS = "halt/"
 """In CONTROLS: with an asset class, or 0 for the market, the key of its last halt or resume."""
 SELF_KEY, HOME_KEY = "name", "home"
+STALE_KEY = "mirror"
 HALTED_KEY = "halted"
 """In SELF: the time of the last halted start, in nanoseconds. No older resume is replayed."""
 

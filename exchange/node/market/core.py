@@ -459,10 +459,9 @@ class MarketCore:
         """Raise NotServing unless this node takes commands now."""
         self.leadership.refuse_commands()
 
-    def mirror_is_current(self) -> None:
-        """The shard has what it missed during an outage."""
-        self._gates.copy.open()
-        self._review()
+    def mirror_alarm(self) -> str:
+        """Why this shard still waits for what it missed during an outage, or ""."""
+        return self._gates.copy.alarm()
 
     def refuse_reads(self) -> None:
         """Raise NotServing when what could be read here may be overtaken without a sign."""
@@ -527,7 +526,6 @@ class MarketCore:
         if not last:
             commands += self.rules.opening()
         else:
-            self._gates.copy.lead_after(self._clock.now_ns() - self._engine.now_ns)
             is_kept = last >= self._log.first_index
             logged = (
                 decode_entry_head(self._log.read(last)).epoch if is_kept else self._engine.epoch
@@ -538,6 +536,8 @@ class MarketCore:
             if self.directory.shards.own and any(isinstance(one, Halt) for one in commands):
                 now = b"%d" % time.time_ns()
                 commands.append(PutRecord(ANY_VERSION, SELF, HALTED_KEY, now, f"halt-{epoch}", ""))
+            silence_ns = self._clock.now_ns() - self._engine.now_ns
+            commands += self._gates.copy.commands_after(silence_ns, epoch)
         records = [encode_command(command) for command in commands]
         return Submission(
             b"".join(records), len(records), lambda _: self.leadership.opened(epoch), nothing
@@ -561,6 +561,8 @@ class MarketCore:
         self.events_digest = applied.events_digest
         if applied.batch.kinds & _RECORD.mask:
             self._follow_fairness()
+            if self._gates.copy.follow():
+                self._review()
         if self.on_batch:
             for one in run:
                 self.on_batch(one.batch)

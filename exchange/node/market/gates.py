@@ -64,6 +64,7 @@ class Gates:
                 history.refuse_when_behind()
 
         self.copy = copy = CopyGate(directory)
+        copy.follow()
         self._all = (
             Gate("no lease", leadership.refuses_commands, lambda *_: leadership.refuse_commands()),
             Gate("the mirror has yet to copy", copy.is_closed, copy.admit),

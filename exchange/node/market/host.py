@@ -462,6 +462,7 @@ class MarketHost:
                 unreadable = self.core.directory.records.unreadable
                 self.alarms.set("unreadable", alarm_text(unreadable))
                 self.alarms.set("shards", self.core.directory.shards.alarm())
+                self.alarms.set("mirror", self.core.mirror_alarm())
                 if self._server is not None:
                     self._server.look_at_files(self.alarms.set)
             except OSError as error:  # writes still succeed, into files that nobody finds again

@@ -28,9 +28,10 @@ from exchange.model.store.namespaces import (
     HISTORIES,
     POLICIES,
     SHARED_NAMESPACES,
+    STALE,
     TAKING_BACK,
 )
-from exchange.model.store.shards import MIRROR, ROWS_MAX, Control, Progress
+from exchange.model.store.shards import MIRROR, ROWS_MAX, STALE_KEY, Control, Progress
 from exchange.model.venue.editions import EDITIONS, edition_under
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import RULES_10
@@ -116,6 +117,7 @@ class Copier:
         self._epochs = 0, 0
         self._lacks_space = False
         self._revocations = Revocations()
+        self._stale: Record | None = None
         self._outdated_rules = 0
         """The shard's rules version, while that keeps it from the venue's edition."""
 
@@ -141,6 +143,7 @@ class Copier:
 
     async def _follow(self, seq: int) -> None:
         while True:
+            await self._end_wait()
             await self._report(Progress(seq))
             self._alarm(self._name, "")
             request = pb.ReadSharedStateRequest(after_seq=seq)
@@ -166,6 +169,7 @@ class Copier:
         """Compare everything; returns the sequence number from which to follow."""
         home, shard, refusals = self._home, self._shard, _Refusals()
         epoch = await self._send()  # it may be down, or another cluster
+        self._stale = await shard.get_record(STALE, STALE_KEY)
         if self._reported and self._reported.problem and not self._lacks_space:
             await self._report(Progress())
         status = await home.shard_status()
@@ -189,10 +193,16 @@ class Copier:
             await self._copy_stops(refusals)
         refusals.raise_first()
         self._lacks_space = False
-        if await self._controls.update(self._client.shard_directory.home, self._name):
-            request = pb.CopySharedStateRequest(shard=self._name, is_complete=True)
-            await shard.api(ShardServiceStub).CopySharedState(request)
         return seq
+
+    async def _end_wait(self) -> None:
+        """After a full copy, let a returning shard trade once it also has the newest controls."""
+        names = self._client.shard_directory.home, self._name
+        if self._stale and await self._controls.update(*names):
+            with ignoring("UNKNOWN_RECORD"):  # an operator was faster
+                version = self._stale.version
+                await self._shard.delete_record(STALE, STALE_KEY, expected_version=version)
+            self._stale = None
 
     async def _fit_edition(self, records: Iterable[Record]) -> None:
         """Lower the edition among the records to one that all nodes of the shard know."""

@@ -37,7 +37,7 @@ WRITTEN_ON_A_FULL_DISK = """runtime.consumer runtime.lease fix.scope ouch.sessio
 shard.copied shard.compared auth.inherited_stops web.countdown algos.breaches kafka.sink
 funding.removal auth.change identity.revocations"""
 DELETED_ON_A_FULL_DISK = """auth.key auth.session auth.user auth.invitation web.listen_key
-runtime.consumer runtime.lease web.countdown auth.change"""
+runtime.consumer runtime.lease web.countdown auth.change shard.stale"""
 STOPPED_ON_A_FULL_DISK = """auth.key auth.session auth.user kyc.status funding.asset algos.parents
 funding.mark"""
 USES_RECORDS = r"store\.namespaces|\b(put|get|delete|list|write)_record|records\.\w+\([\"A-Z]"

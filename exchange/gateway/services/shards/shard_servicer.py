@@ -192,8 +192,6 @@ class ShardServicer:
                 f"the controls of account {account.member}/{account.name} need rules version "
                 f"{RULES_11}; run `exctl cluster upgrade --shard {self._shards.own}`",
             )
-        if request.is_complete:
-            self._core.mirror_is_current()
         return pb.CopySharedStateResponse(header=response_header(self._core))
 
     def _add_row(self, state: pb.SharedState, change: Change) -> None:
