@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.api.v1.risk_service_pb2 import AccountLimits
-from exchange.client import ClientError, RefusedError
+from exchange.client import ClientError, RefusedError, UnavailableError
 from exchange.services.funding import customer_desk
 from exchange.services.identity.schema import LOGINS
 from tests.customer_rig import enrolled
@@ -181,9 +181,8 @@ async def test_withdrawals_and_reconciliation_need_every_shard(tmp_path):
         views = [d.v.context(name).shards[1] for name in ("funding", "clearing")]
         await eventually(lambda: all(one.is_down for one in views))
         hasty = d.v.client(token=token, timeout=3)  # a client retries an outage until its deadline
-        with pytest.raises(ClientError):
-            await d.withdraw("10", hasty, asset="USD", **ANN)
-        with pytest.raises(ClientError):
+        assert await refusal(d.withdraw("10", hasty, asset="USD", **ANN)) == "AWAITS_SHARD"
+        with pytest.raises(UnavailableError, match="shard s2 is unavailable"):
             await call(hasty, "ReviewPayment", id=key, decision="claim")
         (only,) = (await d.staff("ListWithdrawals")).payments
         assert only.state == "approved"
