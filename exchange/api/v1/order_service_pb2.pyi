@@ -310,12 +310,14 @@ class GetOrderRequest(_message.Message):
     def __init__(self, order_id: _Optional[int] = ..., cl_ord_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., id_scope: _Optional[int] = ..., symbol: _Optional[str] = ...) -> None: ...
 
 class GetOrderResponse(_message.Message):
-    __slots__ = ("header", "order")
+    __slots__ = ("header", "order", "refuses_reused_ids")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     ORDER_FIELD_NUMBER: _ClassVar[int]
+    REFUSES_REUSED_IDS_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     order: _common_pb2.Order
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., order: _Optional[_Union[_common_pb2.Order, _Mapping]] = ...) -> None: ...
+    refuses_reused_ids: bool
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., order: _Optional[_Union[_common_pb2.Order, _Mapping]] = ..., refuses_reused_ids: _Optional[bool] = ...) -> None: ...
 
 class ListOrdersRequest(_message.Message):
     __slots__ = ("page_size", "page_token", "symbol", "live_only", "member", "account")

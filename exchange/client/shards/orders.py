@@ -74,8 +74,13 @@ class OrderRouting(ShardDelivery):
         found = await self._search(request)
         order = found[1][0].order
         is_own = order.id_scope == request.id_scope
-        if len(directory.shards) == 1 or (order.leaves_qty and is_own and request.symbol):
+        is_strict = found[1][0].refuses_reused_ids and not request.symbol
+        if len(directory.shards) == 1 or (order.leaves_qty and is_own and not is_strict):
             return found
+        is_only_sent = (
+            directory.of_order(request.cl_ord_id) == found[0]
+            and request.cl_ord_id not in directory.reused
+        )
 
         async def ask(name: str) -> list[tuple[str, Sent]]:
             try:
@@ -84,9 +89,13 @@ class OrderRouting(ShardDelivery):
             except NotFoundError:
                 return []
             except (UnavailableError, TimeoutError):
-                if is_own or request.account or not (order.leaves_qty and order.id_scope):
+                if is_strict and not is_only_sent:
+                    needed = "symbol"
+                elif is_own or request.account or not (order.leaves_qty and order.id_scope):
                     return []
-                text = f"shard {name} does not answer; name the order's account or its order id"
+                else:
+                    needed = "account"
+                text = f"shard {name} does not answer; name the order's {needed} or its order id"
                 raise UnavailableError(Fault("UNAVAILABLE", "NOT_REACHED", text)) from None
 
         def rank(one: tuple[str, Sent]) -> tuple[bool, bool, bool]:
@@ -100,8 +109,11 @@ class OrderRouting(ShardDelivery):
             answers = [x for x in answers if x is found or x[1][0].order.id_scope != order.id_scope]
         best = [one for one in answers if rank(one) == min(map(rank, answers))]
         live = [x[1][0].order for x in best if x[1][0].order.leaves_qty]
+        if is_strict and not is_only_sent:  # the caller may mean one that has just finished
+            peers = (x[1][0].order for x in answers if rank(x)[:2] == rank(best[0])[:2])
+            live = [one for one in peers if one.order_id]
         if len(set(map(identity, live))) > 1:
-            symbols = " or ".join(sorted(one.symbol for one in live))
+            symbols = " or ".join(sorted({one.symbol for one in live}))
             text = f"{reused_id_text(request.cl_ord_id)}: {symbols}"
             raise RefusedError(Fault("FAILED_PRECONDITION", AMBIGUOUS, text))
         _require_symbol(request, best[0][1][0].order)
@@ -144,7 +156,7 @@ class OrderRouting(ShardDelivery):
     async def shard_of_change(self, change: orders.CancelOrder | orders.ReplaceOrder) -> str:
         """The shard of the order that a cancel or replace names; home if there is none.
 
-        Raises RefusedError if several shards have an open order that it could mean.
+        Raises RefusedError if it could mean orders on several shards.
         """
         directory = self.shard_directory
         if change.order_id:
@@ -155,7 +167,9 @@ class OrderRouting(ShardDelivery):
         if name and not (change.account or is_reused or is_elsewhere):
             return name
         with suppress(NotFoundError, InvalidRequestError):
-            return (await self.locate_order(query))[0]
+            located, (answer, _) = await self.locate_order(query)
+            is_last_sent = not (change.account or change.symbol or answer.refuses_reused_ids)
+            return name if name and is_last_sent else located
         if change.symbol and is_reused:  # the order may still be on its way
             return directory.owner(change.symbol)
         if change.symbol:  # an order in another symbol answers with ORDER_MISMATCH

@@ -94,7 +94,10 @@ DEFAULTS: Final = {
         _since("0.5"), "`hold_unsettled` is turned on when a venue first charges interest on loans"
     ),
     "await_mirror": Default(
-        _since("0.5"), "a returning shard waits up to 5 s for the limits and halts that it missed"
+        _since("0.5"), "a returning shard waits for the limits and halts that it missed"
+    ),
+    "refuse_reused_ids": Default(
+        _since("0.5"), "a client order id that may name orders on two shards needs the symbol"
     ),
     "guard_new_shards": Default(
         _since("0.5"), "a new shard is refused while an account is above its new credit share"

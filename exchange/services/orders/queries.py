@@ -40,6 +40,7 @@ class Scope(NamedTuple):
     member_id: int = 0
     accounts: Sequence[int] = ()
     listings: Sequence[int] = ()
+    refuses_reused_ids: bool = False
 
     def has(self, row: Row) -> bool:
         """Whether an order is inside it."""
@@ -256,7 +257,7 @@ def _by_use(
         found = records.rows(db, (one.key for one in uses if one.id_scope == id_scope)).values()
         inside = [row for row in found if scope.covers(row.listing)]
         live = {shard_number(row.id): row for row in inside if row.record.order.leaves_qty}
-        if len({row.first_order_id for row in live.values()}) > 1:
+        if scope.refuses_reused_ids and len({row.first_order_id for row in live.values()}) > 1:
             raise ClientFault("AMBIGUOUS_CL_ORD_ID", reused_id_text(request.cl_ord_id))
         return max(inside, key=lambda row: (row.ts_ns, row.place), default=None)
 

@@ -12,6 +12,7 @@ import sqlalchemy as sa
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.errors import NotServing, invalid
 from exchange.model.store.shards import shard_number
+from exchange.model.venue.editions import default_of
 from exchange.rpc.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.translate import page_token as tokens
@@ -181,7 +182,8 @@ class OrderHistoryServicer:
             accounts = [named_account(directory, member_id, request.account).account_id]
         elif listings and member_id and len(directory.account_ids(member_id)) <= RANGES_MAX:
             accounts = list(directory.account_ids(member_id))
-        return Scope(member_id, accounts, listings)
+        refuses = bool(default_of(directory.edition, "refuse_reused_ids"))
+        return Scope(member_id, accounts, listings, refuses)
 
     async def _listings(self, symbol: str, down: list[str] | None = None) -> list[int]:
         """Catch up with the shards that matter for a symbol ("" = all); returns its listings."""

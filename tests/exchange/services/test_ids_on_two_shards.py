@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.client import RefusedError, cancel_order, new_order
+from exchange.client import RefusedError, UnavailableError, cancel_order, new_order
+from exchange.client.shards import orders as routing
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.test_order_life import WEB
 from tests.exchange.services.test_sharded import ABC, XYZ, both, trader
@@ -40,6 +41,49 @@ async def test_the_client_needs_the_symbol(tmp_path, is_sender):
         assert [(x.symbol, x.leaves_qty) for x in await alice.list_orders(live_only=True)] == [
             ("XYZ", 4)
         ]
+
+
+async def test_an_id_of_a_finished_order_does_not_reach_the_other(tmp_path):
+    async with both(tmp_path) as v:
+        await reuse(alice := v.client("alice"))
+        await v.client("bob").submit_order("ABC", "sell", 5, "99")
+        for client in (alice, v.client("alice")):
+            with pytest.raises(RefusedError, match=f"{FIX_IT}: ABC or XYZ"):
+                await client.cancel_order("1")
+        assert await open_symbols(alice) == ["XYZ"]
+
+
+async def test_a_client_that_sent_one_of_the_two_reaches_only_that(tmp_path):
+    async with both(tmp_path) as v:
+        one, other = v.client("alice"), v.client("alice")
+        await one.submit_order("ABC", "buy", 5, "99", cl_ord_id="1")
+        await other.submit_order("XYZ", "buy", 5, "24", cl_ord_id="1")
+        assert [(await one.cancel_order("1")).is_rejected for _ in range(2)] == [False, True]
+        assert await open_symbols(one) == ["XYZ"]
+
+
+async def test_while_a_shard_is_silent_an_id_needs_the_symbol(tmp_path, monkeypatch):
+    async with both(tmp_path) as v:
+        await reuse(sender := v.client("alice"))
+        await sender.submit_order("ABC", "buy", 5, "98", cl_ord_id="2")
+        await (alice := v.client("alice")).shards()
+        await v.stop_shard("s2")
+        monkeypatch.setattr(routing, "EARLIER_S", 0.05)
+        with pytest.raises(UnavailableError, match="s2 does not answer; name the order's symbol"):
+            await alice.cancel_order("1")
+        assert not (await alice.cancel_order("1", symbol="ABC")).is_rejected
+        assert (await sender.get_order("2")).leaves_qty == 5
+
+
+async def test_an_older_edition_picks_an_order_as_release_0_4_did(tmp_path):
+    async with both(tmp_path, edition="0.4") as v:
+        await reuse(alice := v.client("alice"))
+        assert not (await alice.cancel_order("1")).is_rejected
+        assert await open_symbols(alice) == ["ABC"]
+        await reuse(alice, "2")
+        for _ in range(2):
+            assert not (await v.client("alice").cancel_order("2")).is_rejected
+        assert await open_symbols(alice) == ["ABC"]
 
 
 async def test_a_session_refuses_only_the_ambiguous_command(tmp_path):

@@ -22,6 +22,7 @@ from exchange.gateway.services.orders.order_scan import (
 from exchange.gateway.services.orders.position_scan import positions_after
 from exchange.model.orders.terms import NO_TERMS
 from exchange.model.units import NS_PER_S
+from exchange.model.venue.editions import default_of
 from exchange.rpc.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -72,7 +73,11 @@ class OrderQueries:
             raise ClientFault("UNKNOWN_ORDER", text)
         if not call.knows_price_scales:
             refuse_scaled(self._core.directory, order.symbol)
-        return pb.GetOrderResponse(header=response_header(self._core), order=order)
+        directory = self._core.directory
+        refuses = bool(directory.shards.own and default_of(directory.edition, "refuse_reused_ids"))
+        return pb.GetOrderResponse(
+            header=response_header(self._core), order=order, refuses_reused_ids=refuses
+        )
 
     async def ListOrders(self, request: pb.ListOrdersRequest, call: Call) -> pb.ListOrdersResponse:
         """Orders by order_id, page by page."""

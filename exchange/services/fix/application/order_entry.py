@@ -20,6 +20,7 @@ from exchange.fix.tags import Tag
 from exchange.link.commands import AnyCommand, PlainOrder, PlainReplace
 from exchange.link.conversions import compact_replace, order_message
 from exchange.model.market.instrument import Instrument
+from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.fix.application import commands, trading_sessions
 from exchange.services.fix.application.conversions import conversion, converted
@@ -214,6 +215,8 @@ class OrderEntry(Desk):
         if (known := live.get(name)) is None:
             return
         symbol, ctx = self.naming.symbol(message), self.peer.ctx
+        if not (symbol or default_of(ctx.directory.edition, "refuse_reused_ids")):
+            return
         if symbol and ctx.shard_of(symbol) is ctx.shard_of(self.naming.symbol({55: known.symbol})):
             return
         with suppress(RefusalError, UnavailableError):  # the cached order is all that is known
