@@ -122,7 +122,7 @@ async def test_fix_goes_on_while_a_shard_is_down(tmp_path, down, lost, kept):
         await fix.logon()
         assert f"shard {down} is unavailable" in (await fix.ask(lost + "a", "150=8"))[58]
         await fix.ask(kept + "b", "150=0")
-        await fix.ask("35=H|11=b|55=@|54=1", "150=I|39=0")
+        await fix.ask(f"35=H|11=b|55={'ABC' if kept == ABC else 'XYZ'}|54=1", "150=I|39=0")
         assert f"not confirmed by {down}" in (await fix.ask("35=q|11=all|530=7", "35=r|531=0"))[58]
         await fix.expect("150=4|11=b")
         await bring_up(v, down, "fix")
