@@ -195,7 +195,8 @@ async def test_a_statement_is_compared_with_the_end_of_its_day(tmp_path):
         assert "manual lacks 11 USD" in alarms(d)["shortfall"]
         await run("USD,680,", code=5)
         await d.settle(key, "completed", reference="paid without a claim")
-        assert "the stop has ended" in await run("USD,695,")
+        assert "check that this one is the newer" in await run("USD,695,")
+        await exctl(d.v, "funding", "release", "USD")
         assert not alarms(d)
         assert "matched" in await exctl(d.v, "funding", "reconciliations")
 
@@ -242,7 +243,7 @@ async def test_one_persons_statement_ends_no_stop_that_needs_two(tmp_path):
         assert (await stated(d, "20.0004379014963")).result == "matched"
         assert (await stated(d, "20.0004379014962")).result == "shortfall"
         for balance in ("200", "20.0004379014964"):
-            assert "until a second person" in (await stated(d, balance)).stop
+            assert "until staff confirm" in (await stated(d, balance)).stop
         await waits(d, key := await d.withdraw("0.6"))
         await exctl(d.v, "funding", "release", "BTC", code=1)
         (held,) = (await d.admin.list_approvals()).approvals

@@ -79,7 +79,7 @@ async def test_a_shortfall_only_warns_while_equity_covers_it(tmp_path):
 
         await stated(d, "1049985", custodian="vault")
         await d.admin.require_approval(["cash"])
-        assert "a second person" in (await stated(d, "1050000", custodian="vault")).stop
+        assert "staff confirm" in (await stated(d, "1050000", custodian="vault")).stop
         assert "lacked 15 BTC" in alarms(d)["shortfall"]
         await d.review(await approved(d, "100"), "claim")
         (stop,) = (await d.staff("ListPayoutStops")).stops
@@ -125,7 +125,7 @@ async def test_one_statement_ends_no_deficit_whose_shortfall_edition_0_4_release
         released = json.loads(ctx.records.get(SHORTFALLS, key).value) | {"is_accepted": True}
         await ctx.put_record(SHORTFALLS, key, json.dumps(released).encode())
         await d.admin.require_approval(["cash"])
-        assert "until a second person" in (await stated(d, "10")).stop
+        assert "until staff confirm" in (await stated(d, "10")).stop
         assert "a statement of 10" in await exctl(d.v, "funding", "stops")
 
 
