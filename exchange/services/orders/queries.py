@@ -40,7 +40,6 @@ class Scope(NamedTuple):
     member_id: int = 0
     accounts: Sequence[int] = ()
     listings: Sequence[int] = ()
-    refuses_reused_ids: bool = False
 
     def has(self, row: Row) -> bool:
         """Whether an order is inside it."""
@@ -74,13 +73,18 @@ class Scope(NamedTuple):
 
 
 def get_order(
-    db: sa.Connection, messages: Messages, scope: Scope, request: pb.GetOrderRecordRequest
+    db: sa.Connection,
+    messages: Messages,
+    scope: Scope,
+    request: pb.GetOrderRecordRequest,
+    *,
+    is_strict: bool = False,
 ) -> pb.OrderRecord:
-    """An order with all its ids. Raises ClientFault."""
+    """An order with all its ids. Raises ClientFault. `is_strict` is `refuse_reused_ids`."""
     if request.order_id:
         rows = _by_order_id(db, scope, request.order_id)
     else:
-        rows = _by_client_id(db, scope, request)
+        rows = _by_client_id(db, scope, request, is_strict=is_strict)
     if not rows:
         since = horizon(db, UNFILLED, EXECUTED)
         kept = f"; orders entered before {show_moment(since)} may have been deleted" * bool(since)
@@ -236,19 +240,27 @@ def _by_order_id(db: sa.Connection, scope: Scope, order_id: int) -> list[Row]:
     return []
 
 
-def _by_client_id(db: sa.Connection, scope: Scope, request: pb.GetOrderRecordRequest) -> list[Row]:
+def _by_client_id(
+    db: sa.Connection, scope: Scope, request: pb.GetOrderRecordRequest, *, is_strict: bool
+) -> list[Row]:
     """Recent uses of the id come first, so that finding them never waits for cold storage."""
     uses = names.find(db, scope.member_id, request.cl_ord_id)
     if cold_of(db):
         old = OldPlaces(db)
-        if rows := _by_use(db, scope, request, [one for one in uses if one.place not in old]):
+        recent = [one for one in uses if one.place not in old]
+        if rows := _by_use(db, scope, request, recent, is_strict=is_strict):
             return rows
         uses += names.find(db, scope.member_id, request.cl_ord_id, moved=True)
-    return _by_use(db, scope, request, uses)
+    return _by_use(db, scope, request, uses, is_strict=is_strict)
 
 
 def _by_use(
-    db: sa.Connection, scope: Scope, request: pb.GetOrderRecordRequest, uses: list[names.Name]
+    db: sa.Connection,
+    scope: Scope,
+    request: pb.GetOrderRecordRequest,
+    uses: list[names.Name],
+    *,
+    is_strict: bool,
 ) -> list[Row]:
     """The engine's rule (R10.3): the own id scope, then the member's, then the only other one."""
     uses = [one for one in uses if not scope.accounts or one.account_id in scope.accounts]
@@ -257,7 +269,7 @@ def _by_use(
         found = records.rows(db, (one.key for one in uses if one.id_scope == id_scope)).values()
         inside = [row for row in found if scope.covers(row.listing)]
         live = {shard_number(row.id): row for row in inside if row.record.order.leaves_qty}
-        if scope.refuses_reused_ids and len({row.first_order_id for row in live.values()}) > 1:
+        if is_strict and len({row.first_order_id for row in live.values()}) > 1:
             raise ClientFault("AMBIGUOUS_CL_ORD_ID", reused_id_text(request.cl_ord_id))
         return max(inside, key=lambda row: (row.ts_ns, row.place), default=None)
 

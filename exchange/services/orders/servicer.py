@@ -65,8 +65,9 @@ class OrderHistoryServicer:
         else:
             listings = await self._listings(request.symbol)
         scope = self._scope(request, call, listings, needs_member=not order_id)
+        strict = bool(default_of(self._ctx.directory.edition, "refuse_reused_ids"))
         record = await self._read(
-            call, lambda db: queries.get_order(db, self._messages, scope, request)
+            call, lambda db: queries.get_order(db, self._messages, scope, request, is_strict=strict)
         )
         return pb.GetOrderRecordResponse(record=record)
 
@@ -182,8 +183,7 @@ class OrderHistoryServicer:
             accounts = [named_account(directory, member_id, request.account).account_id]
         elif listings and member_id and len(directory.account_ids(member_id)) <= RANGES_MAX:
             accounts = list(directory.account_ids(member_id))
-        refuses = bool(default_of(directory.edition, "refuse_reused_ids"))
-        return Scope(member_id, accounts, listings, refuses)
+        return Scope(member_id, accounts, listings)
 
     async def _listings(self, symbol: str, down: list[str] | None = None) -> list[int]:
         """Catch up with the shards that matter for a symbol ("" = all); returns its listings."""

@@ -77,6 +77,8 @@ async def test_a_shortfall_only_warns_while_equity_covers_it(tmp_path):
         await stated(d, "1049984", custodian="vault")  # equity on its way out covers nothing
         assert await refusal(d.review(await approved(d, "100"), "claim")) == "FAILED_PRECONDITION"
 
+        await stated(d, "1050000", custodian="vault")
+        await exctl(d.v, "funding", "release", "BTC")
         await stated(d, "1049985", custodian="vault")
         await d.admin.require_approval(["cash"])
         assert "staff confirm" in (await stated(d, "1050000", custodian="vault")).stop
