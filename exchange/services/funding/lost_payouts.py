@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Sequence
+from difflib import get_close_matches
 
 from exchange.client import ClientError
 from exchange.errors import invalid
@@ -24,6 +25,9 @@ from exchange.services.funding.stops import RESTORE
 
 UNLISTED = "unlisted/"
 """In MARKS, before the name of a custodian that does not list its recent withdrawals."""
+RECENT_MAX = 1000
+TYPO_SIMILARITY = 0.8
+"""Of 25 characters, 20 agree. Two random ids have about 10 in common."""
 
 
 class LostPayouts:
@@ -64,6 +68,7 @@ class LostPayouts:
         """Take in the newest payout that a payer sees at the bank. Raises ClientFault."""
         place = {"kind": WITHDRAWAL, "asset": claimed.asset, "custodian": claimed.custodian}
         if re.fullmatch(r"W[0-9a-f]{24}", key := last_paid.capitalize()):
+            await self._refuse_typo(key, place)
             await self.note(claimed.custodian, [key], claimed.asset)
         elif last_paid:
             if not await self._books.where(reference=last_paid, **place):
@@ -81,6 +86,14 @@ class LostPayouts:
                     f"is required; give the payment id or reference of the newest payout of "
                     f"{claimed.asset} as the bank shows it, so that a lost one is not paid again",
                 )
+
+    async def _refuse_typo(self, key: str, place: dict[str, str]) -> None:
+        """Ids are random, so one that is nearly a recent one is mistyped, and not lost."""
+        newest = PAYMENTS.select().filter_by(**place).order_by(PAYMENTS.c.number.desc())
+        recent = [row.id for row in await self._books.store.rows(newest.limit(RECENT_MAX))]
+        close = get_close_matches(key, recent, n=1, cutoff=TYPO_SIMILARITY)
+        if close and close != [key]:
+            raise invalid("last_paid", f"no payout has the id {key}; did you mean {close[0]}?")
 
     async def update(self) -> None:
         """End the stops of the payouts that are booked by now, and raise or clear the alarm."""

@@ -74,7 +74,12 @@ async def test_a_claim_must_name_the_banks_newest_payout(tmp_path):
         first, second, third = [await approved(d, x) for x in ("10", "20", "70")]
         await d.review(first, "claim", last_paid="")
         await d.settle(first, "completed", reference="wire 1")
-        for given, problem in (("", "is required"), ("wire 7", "no payout of USD has the ref")):
+        mistyped = first[:-1] + ("1" if first.endswith("0") else "0")
+        for given, problem in (
+            ("", "is required"),
+            ("wire 7", "no payout of USD has the ref"),
+            (mistyped, f"did you mean {first}"),
+        ):
             with pytest.raises(InvalidRequestError, match=problem):
                 await d.review(second, "claim", last_paid=given)
         await exctl(d.v, "funding", "claim", second, "--last-paid", "wire 1")
