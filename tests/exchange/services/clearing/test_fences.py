@@ -224,7 +224,9 @@ async def test_the_hold_for_an_action_of_today_does_not_date_from_midnight(desk)
 
 
 async def test_interest_that_the_engine_has_refused_keeps_its_fence(desk):
-    await desk.configure(interest={"USD": {"debit_bp": 900}}, default_cycle="immediate")
+    await desk.configure(
+        interest={"USD": {"debit_bp": 900}}, default_cycle="immediate", hold_unsettled=False
+    )
     await account(desk, "bob", "margin", "100000")
     await desk.trade("bob mm1 2000 ABC 100")
     await refuse_until(desk, "declare_owed", 10)
@@ -290,7 +292,9 @@ async def test_a_commission_counts_from_the_order_on(desk):
 
 
 async def test_interest_on_a_loan_counts_from_each_midnight_on(desk):
-    await desk.configure(interest={"USD": {"debit_bp": 900}}, default_cycle="immediate")
+    await desk.configure(
+        interest={"USD": {"debit_bp": 900}}, default_cycle="immediate", hold_unsettled=False
+    )
     await account(desk, "bob", "margin", "100000")
     await desk.trade("bob mm1 2000 ABC 100")
     await desk.venue.stop("clearing")

@@ -94,7 +94,9 @@ async def test_a_resting_buy_gives_way_to_a_strike_that_is_partly_in_transit(tmp
 
 async def test_interest_is_owed_and_paid_on_the_shard_of_the_loan(tmp_path):
     async with two_shards(tmp_path) as desk:
-        await desk.configure(interest={"USD": {"debit_bp": 900}}, default_cycle="immediate")
+        await desk.configure(
+            interest={"USD": {"debit_bp": 900}}, default_cycle="immediate", hold_unsettled=False
+        )
         await desk.open_account("bob", "margin", 0, 100_000)
         await desk.trade("bob mm1 8000 XYZ 25")
         await desk.at(11)
