@@ -5,7 +5,7 @@ Only reads and commands with an idempotency key are retried (R10), and never inv
 | status                                     | repeated | then may have taken effect |
 |--------------------------------------------|----------|----------------------------|
 | UNAVAILABLE STOPPING, NOT_LEADER, JOINING, |          |                            |
-|   AWAITS_SHARD,                            |          |                            |
+|   SHARD_UNAVAILABLE,                       |          |                            |
 |   NODE_FENCED, NO_LEASE, SINGLE_COPY_PAUSED | yes      | no: it was not admitted    |
 | RESOURCE_EXHAUSTED                         | yes      | no: it was not admitted    |
 | UNAVAILABLE, DEADLINE_EXCEEDED, CANCELLED  | yes      | yes                        |
@@ -51,7 +51,7 @@ NOT_ADMITTED_REASONS = frozenset(
         "NODE_FENCED",
         "NO_LEASE",
         "SINGLE_COPY_PAUSED",
-        "AWAITS_SHARD",
+        "SHARD_UNAVAILABLE",
     }
 )
 HOPELESS_REASONS = frozenset(

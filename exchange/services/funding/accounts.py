@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import time
-from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
-from exchange.client import UnavailableError
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
 from exchange.rpc.access.account_stops import require_no_default
@@ -19,7 +17,7 @@ from exchange.rpc.access.sub_accounts import main_account
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.rpc.translate.named import named_member
 from exchange.services.funding.payment import Payment, digest
-from exchange.services.runtime import Context, Principal, Shard
+from exchange.services.runtime import Context, Principal
 
 
 class PayoutsWait(ClientFault):
@@ -123,7 +121,7 @@ async def withdrawable(ctx: Context[Any], payment: Payment) -> dict[str, int]:
     free = {}
     for shard in ctx.shards:
         if shard.is_down:
-            raise awaits_shard(shard)
+            raise shard.outage()
         (held,) = await shard.client.portfolios(payment.member, account=payment.account)
         debts = [row.currency for row in held.balances if row.HasField("call_deadline")]
         if held.limits.account_type != ACCOUNT_TYPE_MARGIN:
@@ -161,11 +159,6 @@ async def bring_home(ctx: Context[Any], payment: Payment, free: dict[str, int]) 
                 reason=f"for withdrawal {payment.id}",
                 request_id=digest(payment.id, payment.asset, payment.amount, shard.name),
             )
-
-
-def awaits_shard(shard: Shard) -> UnavailableError:
-    """The error for a request that has done nothing, and needs a shard that is down."""
-    return UnavailableError(replace(shard.outage().fault, reason="AWAITS_SHARD"))
 
 
 def refused(message: str) -> ClientFault:

@@ -12,7 +12,7 @@ from exchange.feeds.refdata.shard_map import debited
 from exchange.model.enums import InstrumentStatus
 from exchange.model.store.namespaces import DRIFT, RECEIVED
 from exchange.model.store.shard_moves import Drift, Total, units_of
-from exchange.services.funding.accounts import PayoutsWait, awaits_shard
+from exchange.services.funding.accounts import PayoutsWait
 from exchange.services.runtime import Context
 
 
@@ -38,7 +38,7 @@ class ShardSurplus:
             return
         for shard in ctx.shards[1:]:  # after a rollback, the copy is stale for a moment
             if await shard.if_up(shard.has_lost(shard.directory_position)) is not False:
-                raise awaits_shard(shard)
+                raise shard.outage()
         if (loads := [shard.loads for shard in ctx.shards]) != self._loads:
             self._loads, self._covered = loads, {}
         (credited, versions), doubled = self._credited(), self._doubled()

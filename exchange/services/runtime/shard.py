@@ -194,7 +194,7 @@ class Shard(Clients):
         await self._reference.settled()
 
     def outage(self) -> UnavailableError:
-        """The error for a request that needs this shard while it is down."""
+        """The error for a request that needs this shard while it is down, and has done nothing."""
         message = f"shard {self.name} is unavailable; see `exctl shard list`"
         return UnavailableError(Fault("UNAVAILABLE", "SHARD_UNAVAILABLE", message))
 

@@ -181,7 +181,7 @@ async def test_withdrawals_and_reconciliation_need_every_shard(tmp_path):
         views = [d.v.context(name).shards[1] for name in ("funding", "clearing")]
         await eventually(lambda: all(one.is_down for one in views))
         hasty = d.v.client(token=token, timeout=3)  # a client retries an outage until its deadline
-        assert await refusal(d.withdraw("10", hasty, asset="USD", **ANN)) == "AWAITS_SHARD"
+        assert await refusal(d.withdraw("10", hasty, asset="USD", **ANN)) == "SHARD_UNAVAILABLE"
         with pytest.raises(UnavailableError, match="shard s2 is unavailable"):
             await call(hasty, "ReviewPayment", id=key, decision="claim")
         (only,) = (await d.staff("ListWithdrawals")).payments
