@@ -38,8 +38,10 @@ def follow(books: Books, event: Event) -> None:
         if event.operator != SHARD_OPERATOR:  # a move to another shard keeps the cost
             books.future_costs.add(position, event.qty * value)
     elif event.qty:
+        if event.instrument_id in books.unread_futures:  # only open positions get such an event
+            books.future_costs.drop(*(x for x in books.future_costs if x[1] == event.instrument_id))
+            books.unread_futures.drop(event.instrument_id)
         books.future_costs.add(position, event.qty * value - books.future_costs.get(position, 0))
-        books.unread_futures.drop(event.instrument_id)
     else:
         books.future_costs.add(position, event.amount)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+from contextlib import asynccontextmanager
 from datetime import timedelta
 from unittest import mock
 
@@ -12,6 +13,7 @@ import sqlalchemy as sa
 from exchange.model.units import DAY_NS
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.sender import Sender
+from exchange.services.runtime.state.rebuild_request import rebuild_service
 from tests.exchange.services.clearing.rig import january, lines
 from tests.exchange.services.clearing.test_accounting import bad_debt_on
 from tests.exchange.services.clearing.test_default_outage import (
@@ -34,6 +36,7 @@ from tests.exchange.services.clearing.test_outage import restart
 from tests.exchange.services.clearing.test_risk import post
 from tests.exchange.services.perpetuals.rig import fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index, set_terms
+from tests.waiting import eventually
 
 slow = pytest.mark.slow
 FEBRUARY = january(31) + timedelta(days=1)
@@ -174,8 +177,9 @@ async def test_books_of_an_older_release_learn_the_costs(desk):
     assert await desk.entries("default") == ["bob 300", "capital -300"]
 
 
-@slow
-async def test_an_older_backup_catches_up_with_a_default_after_a_settlement(desk):
+@asynccontextmanager
+async def since_an_older_backup(desk):
+    """Bob has bought 100 at 51 before the backup. Clearing ends stopped, with that database."""
     await desk.add("F", "future", "50")
     await post(desk, "", "500", "capital")
     await desk.trade("bob alice 100 F 51")
@@ -183,13 +187,44 @@ async def test_an_older_backup_catches_up_with_a_default_after_a_settlement(desk
     await desk.venue.stop("clearing")
     shutil.copytree(own := desk.path / "services/clearing", desk.path / "backup")
     await restart(desk)
-    await settle_at(desk, 49)
-    await desk.do("DeclareDefault", prices=["F=48"], **BOB)
+    yield
     await desk.venue.stop("clearing")
     shutil.rmtree(own)
     shutil.copytree(desk.path / "backup", own)
     as_of_release_0_4(desk)
+
+
+@slow
+async def test_an_older_backup_catches_up_with_a_default_after_a_settlement(desk):
+    async with since_an_older_backup(desk):
+        await settle_at(desk, 49)
+        await desk.do("DeclareDefault", prices=["F=48"], **BOB)
     await restart(desk)
+    assert await desk.entries("default") == ["bob 300", "capital -300"]
+
+
+async def test_an_older_backup_keeps_no_cost_of_a_position_that_was_closed(desk):
+    async with since_an_older_backup(desk):
+        await desk.trade("mm2 bob 100 F 51")
+        await settle_at(desk, 50)
+        await desk.trade("bob mm2 100 F 50")
+        await desk.do("DeclareDefault", prices=["F=48"], **BOB)
+    await restart(desk)
+    assert await desk.entries("default") == ["bob 200", "capital -200"]
+
+
+@slow
+async def test_an_older_backup_needs_a_rebuild_for_a_default_before_a_settlement(desk):
+    async with since_an_older_backup(desk):
+        await desk.do("DeclareDefault", prices=["F=48"], **BOB)
+    await desk.venue.restart("clearing")
+    runner = desk.venue.host.runners["clearing"]
+    await eventually(lambda: runner.error)
+    assert "lacks the cost of F" in str(runner.error)
+    assert "exctl service rebuild clearing" in str(runner.error)
+
+    await rebuild_service(desk.admin, "clearing", lambda *_: None)
+    runner.error = None
     assert await desk.entries("default") == ["bob 300", "capital -300"]
 
 
