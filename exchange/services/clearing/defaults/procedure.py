@@ -111,7 +111,7 @@ def declare(books: Books, request: pb.ClearingDefault) -> Plan:
 
 def _change_since_check(books: Books, member: int, case: DefaultCase) -> str:
     """Why a checked declaration can no longer take effect at once; "" if it can."""
-    if not underway.is_level(books):
+    if not underway.is_level(books, member):
         return underway.NOT_LEVEL
     if member not in books.head.fenced_members:
         return "its fence was lifted meanwhile; try again"

@@ -15,6 +15,8 @@ _MOVE_POSITIONS = frozenset({"exercise", "retire", "port_balances", "hand_over_p
 """The books learn from the engine what these commands change."""
 _NEED_SUCCESSOR = frozenset({"check_successor", "hand_over_perpetuals", "spread_margin"})
 _RUNNING = frozenset({"transfer", "pools", "port", "gather", "cover"})
+_PORTING = frozenset({"pools", "port", "gather"})
+"""A default leaves `gather` once its customers and their users have moved."""
 
 
 def can_fence(books: Books) -> bool:
@@ -23,15 +25,28 @@ def can_fence(books: Books) -> bool:
     return all(books.has_rules_12(shard) for shard in shards)
 
 
-def is_level(books: Books) -> bool:
-    """Whether the books know every position as it will be after the queued commands."""
+def is_level(books: Books, defaulter: int) -> bool:
+    """Whether the books know every position as it will be after the queued commands.
+
+    A new `defaulter` must also have the customers of the defaults in which it is the successor.
+    """
     queued = {effect.action for effect in books.effects.values() if not effect.error}
     refused = {x.arguments.get("instrument") for x in books.effects.values() if x.error}
     stuck = {effect.reason for effect in books.effects.values() if effect.error}
     for member, case in books.default_cases.items():
         if case.margins_ahead and stuck.isdisjoint(reasons_of(books, member)):
             return False
+        if _is_porting_to(books, member, defaulter):
+            return False
     return not (queued & _MOVE_POSITIONS or ex_date_holds.awaiting_engine(books) - refused)
+
+
+def _is_porting_to(books: Books, member: int, successor: int) -> bool:
+    """A command that a fence has refused is sent again by itself; others wait for staff."""
+    (step, account), own = books.defaulted[member], reasons_of(books, member)
+    if step not in _PORTING or books.market.accounts[account].member_id != successor:
+        return False
+    return not any(x.error and not x.was_fenced and x.reason in own for x in books.effects.values())
 
 
 def still_needed(fence: DefaultFence, books: Books) -> DefaultFence:

@@ -44,7 +44,7 @@ async def prepare(keeper: Bookkeeper, request: pb.ClearingDefault, found: Previe
     with ignoring("ALREADY_ENGAGED"):
         await client.engage_kill_switch(kill_target("member", member=name), stop_reason(name))
     await stop_payouts(keeper, name)
-    await _becomes_level(keeper)  # else the books refuse the declaration
+    await _becomes_level(keeper, member)  # else the books refuse the declaration
     found = await preview(keeper, name, request)
     if why := found.answer.shortfall or await _obstacle(keeper, request, found):
         raise not_declared(name, why)
@@ -70,15 +70,16 @@ async def _obstacle(keeper: Bookkeeper, request: pb.ClearingDefault, found: Prev
             f"its {len(check.investor_accounts):,} accounts with an investor and "
             f"{len(check.margins):,} perpetuals are more than a record holds"
         )
-    return "" if await _becomes_level(keeper) else underway.NOT_LEVEL
+    return "" if await _becomes_level(keeper, member) else underway.NOT_LEVEL
 
 
-async def _becomes_level(keeper: Bookkeeper) -> bool:
+async def _becomes_level(keeper: Bookkeeper, member: int) -> bool:
+    is_level = partial(underway.is_level, defaulter=member)
     for _ in range(LEVEL_ROUNDS):
-        if await keeper.look(underway.is_level):
+        if await keeper.look(is_level):
             return True
         await keeper.acted()
-    return await keeper.look(underway.is_level)
+    return await keeper.look(is_level)
 
 
 async def _check(keeper: Bookkeeper, member: int, found: Preview) -> pb.ClearingDefaultCheck:

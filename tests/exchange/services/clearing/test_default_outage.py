@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from contextlib import asynccontextmanager
 from datetime import timedelta
 from unittest import mock
@@ -275,6 +276,33 @@ async def test_a_default_is_refused_while_an_expiry_is_queued(desk, monkeypatch)
         await at(desk, 9, 17)
         await desk.refused("not stopped, as the engine has yet to apply", "DeclareDefault", **BOB)
     await assert_untouched(desk)
+
+
+@pytest.mark.parametrize(
+    "waiting", ["transfer", pytest.param("move_users", marks=pytest.mark.slow)]
+)
+async def test_a_successor_cannot_default_before_it_has_the_customers(desk, monkeypatch, waiting):
+    monkeypatch.setattr("exchange.services.clearing.bookkeeper.ROUND_WAIT_S", 0.01)
+    monkeypatch.setattr("exchange.services.clearing.agent.RETRY_S", 0.01)
+    await exposed(desk)
+    await account(desk, "ann", "50", independent=True)
+    second = {"member": "mm1", "successor": "alice", "prices": ["S=70"]}
+    send, is_held_up = vars(Agent)["_send"], asyncio.Event()
+
+    async def until_then(self, key, effect):
+        if effect.action == waiting:
+            is_held_up.set()
+            raise UNREACHED
+        return await send(self, key, effect)
+
+    with mock.patch.object(Agent, "_send", until_then):
+        await desk.call("DeclareDefault", **AT_70)
+        await is_held_up.wait()
+        await desk.refused("not stopped, as the engine has yet to", "DeclareDefault", **second)
+    await desk.idle()
+    await desk.do("DeclareDefault", **second)
+    assert await holds(desk, "alice", "ann") == {"USD": 50}
+    assert not (await desk.call("GetClearingStatus")).waits
 
 
 async def test_a_fence_that_fits_no_record_is_refused(desk, monkeypatch):
