@@ -143,10 +143,27 @@ def count_trade(books: Books, trade: TradeRow, sign: int) -> None:
             books.volumes.add((member, books.head.date), sign * volume)
 
 
-def collect_commissions(books: Books, only: Collection[int] | None = None) -> None:
-    """Move accrued commissions, or those of `only` some accounts, to their brokers."""
-    owing = _owing(books, only)
-    deficits = _deficits(books, chain.from_iterable(owing.values()))
+def collect_commissions(books: Books) -> None:
+    """Move accrued commissions to their brokers, as far as the accounts can pay."""
+    owing = _owing(books)
+    _pay_brokers(books, owing, _deficits(books, chain.from_iterable(owing.values())))
+    _release_accruals(books)
+
+
+def collect_for_defaulter(books: Books, member: int) -> None:
+    """Collect a member's commissions for the last time.
+
+    It answers for its accounts' deficits, so margin accounts pay in full. What a cash account
+    lacks is waived, because that account is emptied.
+    """
+    owing = _owing(books, set(books.market.accounts_of[member]))
+    _pay_brokers(books, owing, {})
+    for currency, accounts in owing.items():
+        books.accruals.drop(*(("commission", account, currency) for account in accounts))
+    _release_accruals(books)
+
+
+def _pay_brokers(books: Books, owing: dict[str, list[int]], deficits: Deficits) -> None:
     for currency, accounts in owing.items():
         means = {account: _means(books, account, currency) for account in accounts}
         owed = {x: _take(books, x, currency, means[x], deficits) for x in accounts}
@@ -157,10 +174,9 @@ def collect_commissions(books: Books, only: Collection[int] | None = None) -> No
         _debit(books, books.book("commission", books.head.date, debits, House.TREASURY), means)
         payments = [Leg(account, currency, amount) for account, amount in earned.items()]
         books.post("brokerage", books.head.date, payments, House.TREASURY)
-    _release_accruals(books)
 
 
-def _owing(books: Books, only: Collection[int] | None) -> dict[str, list[int]]:
+def _owing(books: Books, only: Collection[int] | None = None) -> dict[str, list[int]]:
     """The accounts that have accrued commissions, by currency."""
     found: defaultdict[str, list[int]] = defaultdict(list)
     for _, account, currency in sorted(key for key in books.accruals if key[0] == "commission"):
@@ -190,7 +206,9 @@ def _take(
     root, rate = books.market.rate(currency, through_money=True)
     if amount < 0 and rate and (deficit := deficits.get((account, root))):
         step = books.minor_unit(currency)
-        amount = min(amount + ceil(deficit / rate / step) * step, 0)
+        unpaid = min(ceil(deficit / rate / step) * step, -amount)
+        deficits[account, root] = max(deficit - unpaid * rate, Fraction(0))  # for other currencies
+        amount += unpaid
     books.accruals.add(key, -amount)
     return amount
 

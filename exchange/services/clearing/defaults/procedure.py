@@ -297,7 +297,7 @@ def _take_over(books: Books, member: int) -> None:
     """Decide who pays what at the prices of this moment. Customers stay in their accounts."""
     books.price_waits.drop(("default", member))
     prices.fix(books, member)
-    charges.collect_commissions(books, set(books.market.accounts_of[member]))
+    charges.collect_for_defaulter(books, member)
     futures.book_ahead(books, member)
     porting.note_unvalued(books, member)
     perpetuals.hand_over(books, member)

@@ -178,7 +178,7 @@ class _Trial:
             unfit_for_cash(books, successor),
         )
         if self._case.is_fenced:
-            charges.collect_commissions(books, set(books.market.accounts_of[member]))
+            charges.collect_for_defaulter(books, member)
         porting.note_unvalued(books, member)
         close_out(books, member)
         for shard in self._shards:

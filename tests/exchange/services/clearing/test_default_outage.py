@@ -388,6 +388,34 @@ async def test_a_ported_customers_commission_reaches_its_broker(desk):
     assert await holds(desk, "bob") == {"USD": 10}
 
 
+async def test_a_customers_commission_is_paid_at_the_prices_of_the_default(desk):
+    """The market's 80 leaves Ann no equity, but the stated 100 leaves her 100."""
+    await desk.configure(commissions={"bob": {"bp": 100}})
+    await desk.add("S", "equity", "100")
+    await account(desk, "ann", "110", independent=True)
+    await desk.trade("bob alice 10 S 100", "ann")
+    await desk.trade("mm2 alice 1 S 80")
+    await set_type(desk, "MARGIN", "bob", "ann")
+    await desk.do("DeclareDefault", prices=["S=100"], **BOB)
+    assert await holds(desk, "mm1", "ann") == {"S": 10, "USD": -900}
+    assert await holds(desk, "bob") == {"USD": 10}
+    assert not await desk.admin.amounts_owed()
+
+
+@pytest.mark.slow
+async def test_a_commission_that_a_customer_cannot_pay_ends_with_the_default(desk):
+    await desk.configure(commissions={"bob": {"minimum": 10}})
+    await account(desk, "ann", "210", independent=True)
+    await set_type(desk, "CASH", "bob", "ann")
+    for _ in range(2):
+        await order(desk, "alice", "sell 1 ABC 100")
+    await order(desk, "bob", "buy 2 ABC 100", account="ann")
+    await desk.do("DeclareDefault", prices=["ABC=100"], **BOB)
+    assert await holds(desk, "mm1", "ann") == {"ABC": 2}
+    assert await holds(desk, "bob") == {"USD": 10}
+    assert not await desk.admin.amounts_owed()
+
+
 async def test_a_recovery_in_an_outage_repays_the_others_on_its_day(desk):
     await desk.configure(default_cycle="T+0", interest={"USD": {"debit_bp": 3600}})
     await exposed(desk)

@@ -438,6 +438,19 @@ async def test_a_margin_account_pays_its_broker_no_more_than_its_equity(desk):
     assert (await holds(desk, "alice"), await owed(desk)) == ({"USD": 200}, ["alice -40"])
 
 
+async def test_a_deficit_lowers_the_commissions_of_all_currencies_once(desk):
+    await desk.add("EURUSD", "crypto", "1", base_asset="EUR")
+    await desk.add("E", "equity", "100", currency="EUR")
+    await client_account(desk, "120", minimum=80)
+    await desk.admin.set_account_limits("alice", "client", AccountLimits())
+    for symbol in ("ABC", "E"):
+        await desk.trade(f"alice mm1 1 {symbol} 100", "client")
+    limits = AccountLimits(account_type="ACCOUNT_TYPE_MARGIN")
+    await desk.admin.set_account_limits("alice", "client", limits)
+    await desk.do("RunSettlement")
+    assert await holds(desk, "alice") == {"EUR": 40, "USD": 80}
+
+
 async def test_orders_accrue_their_minimum_again_at_a_midnight_within_the_trading_day(desk):
     await desk.configure(zone="America/New_York")
     await client_account(desk, "2000", minimum=7, per="order")
