@@ -153,7 +153,10 @@ class Bookkeeper:
         async def reach(shard: Shard) -> None:
             await self._reach(shard.number, await shard.hurry())
 
-        await asyncio.gather(*(shard.if_up(reach(shard)) for shard in self.ctx.shards))
+        async def reach_if_up(shard: Shard) -> None:  # a cancelled task never starts `reach`
+            await shard.if_up(reach(shard))
+
+        await asyncio.gather(*map(reach_if_up, self.ctx.shards))
 
     @contextmanager
     def round(self) -> Iterator[None]:
