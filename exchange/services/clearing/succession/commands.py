@@ -10,6 +10,7 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.api.v1.asset_service_pb2 import TransferLeg
 from exchange.api.v1.perpetual_service_pb2 import MARGIN_MODE_ISOLATED
 from exchange.model.enums import AssetClass
+from exchange.model.money.risk import AccountType
 from exchange.model.money.transfer import LEGS_MAX
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.clearing.amounts import text
@@ -17,7 +18,7 @@ from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.records import Effect, Leg
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.requests import fingerprint
-from exchange.services.clearing.shortfalls import cover_debits
+from exchange.services.clearing.shortfalls import cover_debits, cover_overdraft
 from exchange.services.clearing.succession import access, fence
 from exchange.services.clearing.succession.account_view import (
     AccountView,
@@ -76,10 +77,15 @@ class DefaultCommands:
             self._outcome.cash[unit] = str(amount)
 
     async def spread_margin(self, account: int) -> None:
-        """Bring an account's cash to the shards where it lacks initial margin."""
+        """Bring an account's cash to the shards where it lacks initial margin, or is overdrawn."""
+        is_cash = self._market.account_types.get(account) == AccountType.CASH
         for shard in self._ctx.shards:
             view = await read(shard, self._market, account)
             for row in view.portfolio.balances:
+                if is_cash:
+                    balance = account, row.currency
+                    await cover_overdraft(self._ctx, self._market, shard, balance, self._reason)
+                    continue
                 needed, cash = units(row.initial_margin), max(view.cash().get(row.currency, 0), 0)
                 if needed and (lack := needed - units(row.equity)) > 0:
                     debit = Leg(account, row.currency, -cash - lack)

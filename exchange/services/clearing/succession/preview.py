@@ -50,6 +50,7 @@ NO_LOSS = "there is no loss"
 
 
 class _OnShard(NamedTuple):
+    number: int
     views: dict[int, AccountView]
     terms: dict[str, PerpetualTerms]
     orders: list[Order]
@@ -86,7 +87,8 @@ async def preview(
     for shard in () if down else keeper.ctx.shards:
         views = {key: await account_view.read(shard, market, key) for key in (successor, *others)}
         orders = await shard.client.list_orders(live_only=True, member=firm, account=name)
-        shards.append(_OnShard(views, await account_view.perpetual_terms(shard, market), orders))
+        terms = await account_view.perpetual_terms(shard, market)
+        shards.append(_OnShard(shard.number, views, terms, orders))
 
     def run(books: Books) -> Preview:
         copy = Books(books.history.db, {}, books.shards)
@@ -180,16 +182,20 @@ class _Trial:
         if self._case.is_fenced:
             charges.collect_for_defaulter(books, member)
         porting.note_unvalued(books, member)
+        sold = (books.market.security(unit) for _, unit in parties.holdings(books, self._own))
+        paid_on = {books.shard_of(one.instrument_id) for one in sold if one}
         close_out(books, member)
         for shard in self._shards:
             self._book_futures(shard)
         waterfall = Waterfall(books, member)
         waterfall.use_own_money()
-        after = lacking(books, limits, orders, self._costs)
+        held = self._held_apart(paid_on) if limits.account_type == AccountType.CASH else {}
+        after = lacking(books, limits, orders, self._costs, held)
         for unit in +self._margins:  # no account can borrow the margin of perpetuals
             after["cash", unit] = max(after["cash", unit], -books.free_total(successor, unit))
         for what, unit in sorted(after - before):
-            self._faults.append(f"lacks {text(after[what, unit])} {unit} of {what}")
+            why = f" (another shard has {text(held[unit])} {unit} on hold)" if unit in held else ""
+            self._faults.append(f"lacks {text(after[what, unit])} {unit} of {what}{why}")
         unfit = unfit_for_cash(books, successor) - unfit
         if unfit and limits.account_type == AccountType.CASH:
             self._faults.append(f"needs a margin account for {some_of(unfit)}")
@@ -213,6 +219,17 @@ class _Trial:
         answer.notes.extend(withdrawals.customer_notes(books, member)[:SUMMARY_LINES])
         if not (waterfall.shares or waterfall.missing):
             answer.notes.append(NO_LOSS)
+
+    def _held_apart(self, paid_on: set[int]) -> dict[str, int]:
+        """The successor's cash that a withdrawal hold keeps from the shards where it has to pay."""
+        books, found = self._books, Counter[str]()
+        for shard in (one for one in self._shards if paid_on - {one.number}):
+            for unit, cash in shard.views[self._successor].cash().items():
+                key = self._successor, unit
+                unsettled = books.pending.get(key, 0) if books.rules.hold_unsettled else 0
+                manual = books.holds_on(shard.number).get(key, (0, 0))[1]
+                found[unit] += max(min(cash, max(unsettled, manual)), 0)
+        return +found
 
     def describe(self) -> pb.PreviewDefaultResponse:
         books, member, answer, market = self._books, self._member, self._answer, self._books.market

@@ -21,11 +21,17 @@ from exchange.services.clearing.defaults.parties import holdings
 
 
 def lacking(
-    books: Books, limits: AccountLimits, orders: Sequence[Order], costs: Mapping[int, int]
+    books: Books,
+    limits: AccountLimits,
+    orders: Sequence[Order],
+    costs: Mapping[int, int],
+    unusable: Mapping[str, int] | None = None,
 ) -> Counter[tuple[str, str]]:
     """By what is lacking and currency, over all shards. `costs` are those of its futures."""
     account, found = limits.account_id, Counter[tuple[str, str]]()
     state = _state(books, limits, orders, costs)
+    for currency, amount in (unusable or {}).items():
+        state.risk.add_cash(account, currency, -amount)
     listed = (state.listings[key].instrument for key in state.positions.get(account, ()))
     for currency in {*state.risk.currencies(account), *(one.currency for one in listed)}:
         whole, root = collateral(state, account, currency), root_of(state, currency)

@@ -18,7 +18,7 @@ from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.fields import refused
 from exchange.services.clearing.sender import Sender
 from exchange.services.clearing.succession import fence
-from tests.exchange.services.clearing.rig import january, open_desk
+from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.exchange.services.clearing.test_defaults import (
     AT_70,
     BOB,
@@ -27,6 +27,7 @@ from tests.exchange.services.clearing.test_defaults import (
     assert_rebuilds,
     debts,
     exposed,
+    on_shards,
     set_type,
 )
 from tests.exchange.services.clearing.test_fences import at, holds, order, waits_for
@@ -414,6 +415,24 @@ async def test_a_commission_that_a_customer_cannot_pay_ends_with_the_default(des
     assert await holds(desk, "mm1", "ann") == {"ABC": 2}
     assert await holds(desk, "bob") == {"USD": 10}
     assert not await desk.admin.amounts_owed()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("anywhere", [sharded], indirect=True)
+@pytest.mark.parametrize("is_held", [False, True])
+async def test_a_cash_successor_pays_from_another_shard_unless_that_is_held(anywhere, is_held):  # noqa: F811
+    desk = anywhere
+    await desk.configure(hold_unsettled=is_held)
+    await exposed(desk)
+    await desk.go(12)
+    await desk.shares("mm1", "ABC", 700)
+    await desk.trade("mm2 mm1 700 ABC 100")
+    await set_type(desk, "CASH")
+    if is_held:
+        await desk.refused("lacks 70000 USD of cash.*70000 USD on hold", "DeclareDefault", **AT_70)
+        await desk.cash("mm1", "70000")
+    await desk.do("DeclareDefault", **AT_70)
+    assert lines(await on_shards(desk, "mm1"), "cash") == ["70000"] * is_held
 
 
 async def test_a_recovery_in_an_outage_repays_the_others_on_its_day(desk):
