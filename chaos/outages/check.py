@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 from functools import partial
-from itertools import combinations
+from itertools import product
 from typing import NamedTuple
 
 from chaos.outages.deployment import services_for
@@ -40,8 +40,8 @@ class Verdict(NamedTuple):
 def check(steps: list[Step], options: Options) -> Verdict:
     """Check one schedule.
 
-    A request that lost its answer may take effect when it was sent or when it was retried, so the
-    calm venue gets to try both.
+    A request that lost its answer may take effect at any time until its retry, so the calm venue
+    gets to try each time that can matter.
     """
     services = services_for(steps)
     options.trace("== with outages")
@@ -50,13 +50,13 @@ def check(steps: list[Step], options: Options) -> Verdict:
         return Verdict(disturbed.findings, disturbed)
     retried = [n for n, one in disturbed.answers.items() if one.retried_at and not one.refusal]
     verdicts = []
-    for count in range(len(retried) + 1):
-        for late in combinations(retried, count):
-            options.trace("== calm")
-            calm = _run(_calm_steps(steps, disturbed, late), services, options)
-            verdicts.append(compare(disturbed, calm))
-            if not verdicts[-1].findings:
-                return verdicts[-1]
+    for times in product(*(_possible_times(disturbed, number) for number in retried)):
+        options.trace("== calm")
+        moved = dict(zip(retried, times, strict=True))
+        calm = _run(_calm_steps(steps, disturbed, moved), services, options)
+        verdicts.append(compare(disturbed, calm))
+        if not verdicts[-1].findings:
+            return verdicts[-1]
     return min(verdicts, key=lambda verdict: len(verdict.findings))
 
 
@@ -69,13 +69,26 @@ def _is_stuck(result: Result) -> bool:
     return any(finding.kind == "stuck" for finding in result.findings)
 
 
-def _calm_steps(steps: list[Step], disturbed: Result, late: tuple[int, ...]) -> list[Step]:
+def _possible_times(disturbed: Result, number: int) -> list[datetime]:
+    """When a request was sent and retried, and just after its account's other requests between."""
+    answer = disturbed.answers[number]
+    sent, retried_at = answer.step, answer.retried_at or answer.step.at
+    others = (one.step for one in disturbed.answers.values() if not one.refusal)
+    between = [
+        step.at + timedelta(seconds=1)
+        for step in others
+        if step.args[:1] == sent.args[:1] and sent.at < step.at < retried_at
+    ]
+    return [sent.at, retried_at, *between]
+
+
+def _calm_steps(steps: list[Step], disturbed: Result, moved: dict[int, datetime]) -> list[Step]:
     """The accepted requests under their step numbers. At every other step, time only passes."""
     calm = [Step(step.at, "wait") for step in steps]
     for number, answer in disturbed.answers.items():
-        if answer.retried_at and number in late:
+        if (at := moved.get(number, answer.step.at)) != answer.step.at:
             calm.append(calm[number])
-            calm[number] = answer.step._replace(at=answer.retried_at)
+            calm[number] = answer.step._replace(at=at)
         elif not answer.refusal or answer.step.at > RECOVERED:
             calm[number] = answer.step
     return calm
