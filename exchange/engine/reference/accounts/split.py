@@ -24,17 +24,16 @@ option, whose strike it divides next. Other contracts are changed by their multi
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 from math import gcd
 
 import msgspec
 
 from exchange.engine.reference.auctions.call_end import final_price
-from exchange.engine.reference.book.late_trades import LateMinute, average_price
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.instrument_changes import note_change
+from exchange.engine.reference.control.price_bands import convert_session
 from exchange.engine.reference.control.record_store import write_record
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
@@ -232,18 +231,6 @@ def _price_after(listing: Listing, command: SplitInstrument, price: int) -> int:
 def _kept(listing: Listing, command: SplitInstrument, price: int) -> int:
     """A price that is remembered beside the last one; it may have been far away from that."""
     return min(_price_after(listing, command, price), PRICE_MAX)
-
-
-def convert_session(state: State, listing: Listing, convert: Callable[[int], int]) -> None:
-    """Convert the prices that bands and the closing price come from; `convert` keeps 0."""
-    session = listing.session
-    price = convert(average_price(session.late, 1))
-    session.late.clear()
-    if price:
-        session.late.append(LateMinute(0, state.last_trade_id + 1, 1, price))
-    session.trail.clear()
-    session.dynamic_base = convert(session.dynamic_base)
-    session.auction_close = convert(session.auction_close)
 
 
 def _split_volume(state: State, out: Emitter, command: SplitInstrument) -> None:

@@ -8,7 +8,7 @@ from exchange.engine.reference.control.deliverables import link_extras
 from exchange.engine.reference.control.matching_state import OptionState
 from exchange.engine.reference.control.phase import close_listings
 from exchange.engine.reference.control.phase_change import BY_ENGINE
-from exchange.engine.reference.control.price_bands import restart_band
+from exchange.engine.reference.control.price_bands import convert_session, restart_band
 from exchange.engine.reference.control.schedule import drop_schedule
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
@@ -22,7 +22,7 @@ from exchange.model.enums import AssetClass, CancelReason, OrderFlag, PegType, P
 from exchange.model.market.auction_event import ScheduleChanged
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import PositionAdjusted
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_12
 
 
 def terms_fault(state: State, instrument: Instrument, former: Instrument | None) -> str:
@@ -108,6 +108,7 @@ def _follow_prices(state: State, out: Emitter, listing: Listing, former: Instrum
     )
     if is_adjusted:
         listing.option_state = OptionState(number)
+        _replace_traded_prices(state, listing)
     is_repriced = instrument.reference_price != former.reference_price and not listing.perpetual
     if is_adjusted or is_repriced or not listing.is_active:
         listing.option_state.kept_quote = 0
@@ -115,6 +116,14 @@ def _follow_prices(state: State, out: Emitter, listing: Listing, former: Instrum
         named = instrument.reference_price if is_repriced else 0
         restart_guard(state, out, listing, named or mark_of(listing))
     restart_band(listing)
+
+
+def _replace_traded_prices(state: State, option: Listing) -> None:
+    """R14.2: the trades so far were in another contract, so the reference price stands for them."""
+    reference = option.instrument.reference_price
+    if state.rules_version >= RULES_12 and option.underlying and option.last_price and reference:
+        option.last_price = reference
+        convert_session(state, option, lambda price: price and reference)
 
 
 def schedule_expiry(state: State, instrument: Instrument) -> None:

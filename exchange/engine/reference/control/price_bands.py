@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from exchange.engine.reference.book.followers import keep_limit, restate_at_band
+from exchange.engine.reference.book.late_trades import LateMinute, average_price
 from exchange.engine.reference.control.bands import interrupt
 from exchange.engine.reference.control.matching_state import BandSample
 from exchange.engine.reference.control.timers import TimerKind, later
@@ -145,3 +148,15 @@ def _pause(state: State, out: Emitter, listing: Listing) -> None:
     interrupt(state, out, listing, (price, band.reference_price), "limit state")
     if state.rules_version >= RULES_12:
         seen.pause_price, seen.collar_price, seen.widenings = price, band.reference_price, 0
+
+
+def convert_session(state: State, listing: Listing, convert: Callable[[int], int]) -> None:
+    """Convert the prices that bands and the closing price come from; `convert` keeps 0."""
+    session = listing.session
+    price = convert(average_price(session.late, 1))
+    session.late.clear()
+    if price:
+        session.late.append(LateMinute(0, state.last_trade_id + 1, 1, price))
+    session.trail.clear()
+    session.dynamic_base = convert(session.dynamic_base)
+    session.auction_close = convert(session.auction_close)

@@ -118,6 +118,9 @@ def change_terms(books: Books, option: Instrument, terms: Terms, lost: Fraction)
     if is_known and books.has_fences(option) and not is_strike_gone:  # a strike can pay for it
         fixing.pay_at_settlement(books, option, lost)
         lost = Fraction(0)
+    if lost and terms.mark and books.has_fences(option):  # the contract is worth that much less
+        left = (own_price(books, option) * before - lost * 10**option.price_decimals) / size
+        terms = terms._replace(mark=max(min(terms.mark, left), Fraction(option.tick_size)))
     _equalise(books, option, per_unit := lost * ONE / 10**option.qty_decimals)
     if per_unit and size == before:  # otherwise the earlier trades become final
         key = option.instrument_id, books.head.last_trade
@@ -170,7 +173,8 @@ def lower_strike(books: Books, option: Instrument, dividend: int) -> bool:
     if strike < 1 or not books.has_risk_model(option):
         return False
     underlying = books.market.instruments[option.option.underlying_id]
-    terms = Terms(underlying, option.contract_multiplier, strike, Fraction(0))
+    mark = own_price(books, option) if books.has_fences(option) else 0
+    terms = Terms(underlying, option.contract_multiplier, strike, Fraction(mark))
     fixing.follow_adjustment(books, option, underlying, (terms.size, strike), Fraction(0))
     _send(books, option, terms)
     return True

@@ -12,6 +12,7 @@ from unittest import mock
 import pytest
 
 from exchange.client import ClientError
+from exchange.client.messages import Instrument
 from exchange.model.reject import RejectReason as R
 from exchange.services.clearing.sender import Sender
 from tests.exchange.services.clearing.rig import open_desk
@@ -101,6 +102,36 @@ async def test_what_is_deferred_follows_a_holder_to_its_successor(desk):
     await desk.do("DeclareDefault", member="mm1", successor="mm2")
     await desk.go(12)
     assert await desk.balances("mm2") == {"C": "1", "USD": "1001"}
+
+
+@pytest.mark.parametrize(
+    ("kind", "more", "price"),
+    [
+        ("margin", {"amount": "30"}, "56"),  # 142 shares at 14
+        ("cash", {"amount": "30"}, "69.99"),  # 100 shares at 0.01
+        pytest.param("margin", {"amount": "10"}, "80", marks=slow),  # 100 shares at 10
+    ],
+)
+async def test_an_adjustment_after_a_trade_of_the_day_changes_no_equity(desk, kind, more, price):
+    async def equities():
+        portfolios = [(await desk.admin.portfolios(member))[0] for member in ("alice", "bob")]
+        return [Decimal(one.balances[0].equity) for one in portfolios]
+
+    await desk.option("C", "20")
+    await desk.admin.update_instrument(
+        Instrument(symbol="C", reference_price=80 * 10**9), ["reference_price"]
+    )
+    await account(desk, "alice", "margin", "10000")
+    await account(desk, "bob", kind, "2200")
+    if kind == "cash":
+        await desk.shares("bob", "ABC", 100)
+    await desk.client("bob").submit_order("C", "sell", 1, "80")
+    await desk.client("alice").submit_order("C", "buy", 1, "80")
+    before = await equities()
+    await desk.announce("ABC", "special_dividend", 9, pay_date="2040-01-12", **more)
+    assert await equities() == before
+    await desk.admin.close_session()
+    assert (await desk.admin.get_instrument("C")).reference_price == Decimal(price) * 10**9
 
 
 async def test_rights_above_the_strike_are_passed_on(desk):

@@ -5,6 +5,7 @@
 
 #include "auctions/call_end.hpp"
 #include "control/instrument_changes.hpp"
+#include "control/price_bands.hpp"
 #include "control/record_store.hpp"
 #include "control/scope.hpp"
 #include "risk/pre_trade.hpp"
@@ -145,18 +146,6 @@ inline void split_margin(State& s, Emitter& out, Listing& l, const SplitInstrume
   }
   s.put_margin_terms(terms);
   out.emit(MarginTermsChanged{terms});
-}
-
-// Converts the prices that bands and the closing price come from; `convert` keeps 0.
-template <class Convert>
-void convert_session(State& s, Listing& l, Convert convert) {
-  std::deque<LateMinute>& late = l.session.late;
-  int64_t average = convert(average_price(late, 1));
-  late.clear();
-  if (average) late.push_back({0, s.head.last_trade_id + 1, 1, static_cast<u128>(average)});
-  l.session.trail.clear();
-  l.session.dynamic_base = convert(l.session.dynamic_base);
-  l.session.auction_close = convert(l.session.auction_close);
 }
 
 // R20.1: after a split by hand, the options wait until clearing has adjusted their terms.

@@ -71,6 +71,14 @@ inline void convert_positions(State& s, Emitter& out, const Listing& l, const Wh
   }
 }
 
+// R14.2: the trades so far were in another contract, so the reference price stands for them.
+[[gnu::cold]] inline void replace_traded_prices(State& s, Listing& option) {
+  int64_t reference = option.instrument.reference_price;
+  if (s.rules_version < kRules12 || !option.underlying || !option.last_price || !reference) return;
+  option.last_price = reference;
+  convert_session(s, option, [&](int64_t price) { return price ? reference : 0; });
+}
+
 // Forgets the prices that new terms or a new reference price have made stale.
 inline void follow_prices(State& s, Emitter& out, Listing& l, const Instrument& former) {
   const Instrument& i = l.instrument;
@@ -78,7 +86,10 @@ inline void follow_prices(State& s, Emitter& out, Listing& l, const Instrument& 
   s.link_option(l);
   link_extras(s);
   bool is_adjusted = i.option != former.option || i.contract_multiplier != former.contract_multiplier;
-  if (is_adjusted) l.option_state = plain_option_state(l.id());
+  if (is_adjusted) {
+    l.option_state = plain_option_state(l.id());
+    replace_traded_prices(s, l);
+  }
   if (is_adjusted || (i.reference_price != former.reference_price && !l.perpetual) || l.is_retired()) {
     l.option_state.kept_quote = 0;
     expire_supplied(s, out, l);

@@ -143,4 +143,16 @@ inline void pause_at_limit(State& s, Emitter& out, Listing& l) {
   if (due_ns) s.timers.insert({due_ns, TimerKind::PRICE_BAND, l.id()});
 }
 
+// Converts the prices that bands and the closing price come from; `convert` keeps 0.
+template <class Convert>
+void convert_session(State& s, Listing& l, Convert convert) {
+  std::deque<LateMinute>& late = l.session.late;
+  int64_t average = convert(average_price(late, 1));
+  late.clear();
+  if (average) late.push_back({0, s.head.last_trade_id + 1, 1, static_cast<u128>(average)});
+  l.session.trail.clear();
+  l.session.dynamic_base = convert(l.session.dynamic_base);
+  l.session.auction_close = convert(l.session.auction_close);
+}
+
 }  // namespace lockstep
