@@ -96,13 +96,28 @@ def checked_outcome(request: pb.SettlePaymentRequest) -> tuple[str, str, str]:
 async def _claim(payouts: Payouts, one: Payment, last_paid: str, step: dict[str, Any]) -> Payment:
     """Customers read the same refusals as notes, so only staff are pointed to the stops."""
     if one.state == APPROVED:
-        await payouts.lost.check_last_paid(one, last_paid)
+        is_lost = await payouts.lost.check_last_paid(one, last_paid)
         one = await payouts.books.get(one.id)
+        if is_lost:
+            raise _lost_payout(one, last_paid.capitalize())
     try:
         return await payouts.hand_over(one, **step)
     except PayoutsWait as fault:
         hint = "`exctl funding stops` and `exctl status` say why"
         raise ClientFault(fault.reason, f"{fault.message}; {hint}") from fault
+
+
+def _lost_payout(claimed: Payment, paid: str) -> ClientFault:
+    why = f"do not pay {claimed.id}: the venue has no record of sending {paid}"
+    steps = "follow the alarms in `exctl status`"
+    if claimed.state != UNKNOWN:
+        return refused(f"{why}, so all payouts are stopped; {steps}")
+    return ClientFault(
+        "CONFLICT",
+        f"{why}, so it has paused all withdrawals and made the open ones unknown. Look each of "
+        f"`exctl withdrawal list --state unknown` up at the bank, run `exctl funding settle ID` "
+        f"with completed or unsent, and {steps}",
+    )
 
 
 async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) -> Payment:
@@ -133,7 +148,9 @@ async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) ->
             f"`exctl cluster upgrade`, or have {one.custodian} report the money as a deposit",
         )
     if one.state not in {SENDING, UNKNOWN} and not (is_stated or is_reverted):
-        raise one.conflict("only one that is sending or unknown can be settled")
+        is_returned = (one.state, outcome) == (COMPLETED, FAILED)
+        remedy = "; if the money came back, enter it as a deposit" if is_returned else ""
+        raise one.conflict(f"only one that is sending or unknown can be settled{remedy}")
     if outcome == COMPLETED:
         return await payouts.apply(Outcome(one.id, "completed", reference), **step)
     if outcome == UNSENT:

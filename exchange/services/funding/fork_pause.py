@@ -24,6 +24,12 @@ from exchange.services.runtime import Shard
 
 FORKS, DEFERRED, DONE = "forks", "forks/", b"paused"
 NAMED_MAX = 20
+BY_HAND = (
+    "debit what was paid plus the fee with `exctl cash adjust`, and run "
+    "`exctl ledger move custody:NAME custody:unassigned ASSET PAID` and "
+    "`exctl ledger move house:other custody:unassigned ASSET FEE`"
+)
+"""How staff book a payout that the venue has no record of."""
 
 
 class Forks(msgspec.Struct, frozen=True):
@@ -115,9 +121,9 @@ class ForkPause:
         text = (
             f"withdrawals of {_named(waiting)} are paused: a restore, promotion or disk snapshot "
             "may have put money that was paid out back into balances. "
-            "Have each custodian repeat its reports, "
-            "compare `exctl withdrawal list` and `exctl deposit list` with the bank's statement, "
-            "and book missing manual withdrawals with `exctl cash adjust`. With shards, run "
+            "Have each custodian repeat its reports, and "
+            "compare `exctl withdrawal list` and `exctl deposit list` with the bank's statement. "
+            f"For a missing manual withdrawal, {BY_HAND}. With shards, run "
             "`exctl shard settle`. Then run `exctl funding set ASSET --withdrawals-open` for each"
         )
         self._ctx.alarm("reconcile", text if waiting else "")

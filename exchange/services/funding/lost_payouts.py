@@ -18,7 +18,7 @@ from exchange.model.money.payments import WITHDRAWAL
 from exchange.model.store.namespaces import LOST_PAYOUTS, MARKS
 from exchange.model.venue.findings import some_of
 from exchange.services.funding.books import RETRY_S, Books
-from exchange.services.funding.fork_pause import ForkPause
+from exchange.services.funding.fork_pause import BY_HAND, ForkPause
 from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment
 from exchange.services.funding.schema import PAYMENTS
 from exchange.services.funding.stops import RESTORE
@@ -64,13 +64,27 @@ class LostPayouts:
             await ctx.home.client.delete_record(MARKS, key)
             await ctx.home.sync()
 
-    async def check_last_paid(self, claimed: Payment, last_paid: str) -> None:
-        """Take in the newest payout that a payer sees at the bank. Raises ClientFault."""
+    async def check_last_paid(self, claimed: Payment, last_paid: str) -> bool:
+        """Take in the newest payout that a payer sees at the bank. True if that is newly lost.
+
+        Raises ClientFault. The claim's own id is most likely pasted twice, so it stops nothing.
+        Any other unsent id does: an approved one is just what a lost claim leaves behind.
+        """
         place = {"kind": WITHDRAWAL, "asset": claimed.asset, "custodian": claimed.custodian}
         if re.fullmatch(r"W[0-9a-f]{24}", key := last_paid.capitalize()):
+            if key == claimed.id:
+                raise invalid(
+                    "last_paid",
+                    f"is the withdrawal that you claim; give the bank's newest payout. If the bank "
+                    f"really shows {key} as paid, do not pay it: import the bank's transactions "
+                    f"with `exctl funding reconcile FILE --transactions`, then run "
+                    f"`exctl funding settle {key} completed --reference REFERENCE`",
+                )
             await self._refuse_typo(key, place)
-            await self.note(claimed.custodian, [key], claimed.asset)
-        elif last_paid:
+            lost = await self.unnoted([key])
+            await self.note(claimed.custodian, lost, claimed.asset)
+            return bool(lost)
+        if last_paid:
             if not await self._books.where(reference=last_paid, **place):
                 raise invalid(
                     "last_paid",
@@ -86,6 +100,7 @@ class LostPayouts:
                     f"is required; give the payment id or reference of the newest payout of "
                     f"{claimed.asset} as the bank shows it, so that a lost one is not paid again",
                 )
+        return False
 
     async def _refuse_typo(self, key: str, place: dict[str, str]) -> None:
         """Ids are random, so one that is nearly a recent one is mistyped, and not lost."""
@@ -104,8 +119,9 @@ class LostPayouts:
             await ctx.home.sync()
         text = (
             f"all payouts are stopped, since the venue has not booked the paid withdrawals "
-            f"{some_of(left)}. Have their custodian repeat its reports, or debit each with "
-            f"`exctl cash adjust` and run `exctl funding release {RESTORE}`"
+            f"{some_of(left)}. Settle as completed those that `exctl withdrawal list` has. For the "
+            f"others, have their custodian repeat its reports, or {BY_HAND}, and then "
+            f"`exctl funding release {RESTORE}`"
         )
         ctx.alarm("lost-payouts", text if left else "")
 

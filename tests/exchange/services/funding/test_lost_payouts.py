@@ -5,12 +5,17 @@ To the venue, that is a custodian with payouts of which it has no record.
 
 from __future__ import annotations
 
+import re
+import shlex
+from pathlib import Path
+
 import pytest
 
 from cli.commands.accounts import cash
-from exchange.client import InvalidRequestError
+from exchange.client import InvalidRequestError, RefusedError
 from exchange.services.funding.service import review
 from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.clearing.ledger_checks import sheet_of
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
 from tests.exchange.services.funding.test_disk_snapshots import alarms, reboot
 from tests.service_rig import refusal
@@ -18,6 +23,7 @@ from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 LOST, OLDER = "W" + "0" * 24, "W" + "1" * 24
+MANUAL = Path(__file__).parents[4] / "docs/back-office/reconciliation.md"
 
 
 async def stopped_ids(d):
@@ -84,9 +90,63 @@ async def test_a_claim_must_name_the_banks_newest_payout(tmp_path):
                 await d.review(second, "claim", last_paid=given)
         await exctl(d.v, "funding", "claim", second, "--last-paid", "wire 1")
 
-        assert await refusal(d.review(third, "claim", last_paid=LOST.lower())) == "CONFLICT"
+        advice = f"do not pay {third}: .* {LOST}, so it has paused all .* completed or unsent"
+        with pytest.raises(RefusedError, match=advice) as refused:
+            await d.review(third, "claim", last_paid=LOST.lower())
+        assert refused.value.reason == "CONFLICT"
         assert (await stopped_ids(d), "BTC, USD are paused" in alarms(d)) == ({LOST}, True)
         assert await refusal(call(d.ann, "CancelWithdrawal", id=third)) == "CONFLICT"
+
+
+async def test_a_claim_that_names_itself_stops_nothing(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.wire("100")
+        first, *batch = [await approved(d, x) for x in ("10", "20", "30")]
+        with pytest.raises(InvalidRequestError, match=f"shows {first} as paid, do not pay it"):
+            await d.review(first, "claim", last_paid=first.lower())
+        for key in batch:  # none is paid yet
+            await d.review(key, "claim", last_paid="")
+
+        listed = [{"amount": "-10", "payment_id": first}]  # the bank has paid it after all
+        statement = [{"asset": "USD", "balance": "90", "transactions": listed}]
+        await d.staff("ReconcileCustody", statement=statement)
+        await d.settle(first, "completed", reference="wire 1")
+        with pytest.raises(RefusedError, match="came back, enter it as a deposit"):
+            await d.settle(first, "failed")
+        assert await d.booked("USD") == "40"
+
+
+async def test_the_manuals_booking_of_a_lost_payout_matches_the_next_statement(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.wire("100")
+        key = await approved(d, "10")
+        assert await refusal(d.review(key, "claim", last_paid=LOST)) == "CONFLICT"
+        assert alarms(d).count("ledger move custody:NAME custody:unassigned") == 2
+        await d.settle(key, "unsent")
+        second = d.v.client(token=await d.v.user_token("bea", "admin"))
+
+        section = MANUAL.read_text().partition("### Booking a payout by hand")[2]
+        for line in re.findall("^exctl (.*)", section.partition("\n## ")[0], re.MULTILINE):
+            words = shlex.split(line.replace("alice alice", "alice ann"))
+            await exctl(d.v, *words, code=int("move" in words))  # it waits for approval
+            for held in (await call(second, "ListApprovals")).approvals:
+                await call(second, "DecideApproval", id=held.id, approve=True)
+
+        async def has_fee():
+            return "house:other" in (await sheet_of(d.admin, "USD"))[0]
+
+        await eventually(has_fee)
+        statement = [{"asset": "USD", "balance": "30"}]
+        rows = (await d.staff("ReconcileCustody", statement=statement)).results
+        assert [(row.custodian, row.result) for row in rows] == [("manual", "matched")]
+        assert (await sheet_of(d.admin, "USD"))[0] == {
+            "custody:manual": "30",  # 100 - 70
+            "owed:balances": "15",  # 100 - 10 - 75
+            "owed:withdrawals": "10",
+            "house:other": "5",
+        }
+        await d.review(key, "approve")
+        await d.review(key, "claim")
 
 
 async def test_a_paid_withdrawal_that_was_refunded_is_debited_again(tmp_path):
