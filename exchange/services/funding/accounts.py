@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
@@ -9,6 +10,8 @@ from typing import Any, NamedTuple
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
+from exchange.model.money.clearing_holds import HELD_THROUGH, number_in
+from exchange.model.store.namespaces import CLEARING_PROGRESS
 from exchange.rpc.access.account_stops import require_no_default
 from exchange.rpc.access.credential_rule import change_key, last_change
 from exchange.rpc.access.kyc_status import BLOCKING, find_account, kyc_status
@@ -18,6 +21,8 @@ from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.rpc.translate.named import named_member
 from exchange.services.funding.payment import Payment, digest
 from exchange.services.runtime import Context, Principal
+
+CLEARING_WAIT_S, CLEARING_POLL_S = 3.0, 0.02
 
 
 class PayoutsWait(ClientFault):
@@ -109,6 +114,20 @@ def require_no_hold(ctx: Context[Any], name: str) -> None:
 def venue_accounts(ctx: Context[Any]) -> set[int]:
     """The venue's own accounts, with the insurance funds of all shards."""
     return own_accounts(*(shard.directory for shard in ctx.shards))
+
+
+async def await_clearing(ctx: Context[Any]) -> None:
+    """Give clearing a moment to see the trades so far. Until then R12.4 keeps the proceeds."""
+    deadline = time.monotonic() + CLEARING_WAIT_S
+    for shard in ctx.shards:
+        records = shard.directory.records
+        if shard.is_down or not records.get(CLEARING_PROGRESS, HELD_THROUGH):
+            continue
+        last_trade_id = (await shard.client.capacity()).last_trade_id
+        while record := records.get(CLEARING_PROGRESS, HELD_THROUGH):
+            if number_in(record.value) >= last_trade_id or time.monotonic() > deadline:
+                break
+            await asyncio.sleep(CLEARING_POLL_S)
 
 
 async def withdrawable(ctx: Context[Any], payment: Payment) -> dict[str, int]:

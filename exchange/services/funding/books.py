@@ -25,6 +25,7 @@ from exchange.api.v1.asset_service_pb2 import BookPaymentRequest, TransferLeg
 from exchange.client import ClientError
 from exchange.errors import ClientFault
 from exchange.model.money.payments import REFUND, REVERSAL, WITHDRAWAL
+from exchange.model.reject import TEXT, RejectReason
 from exchange.model.store.namespaces import MARKS, POSTINGS, REMOVALS
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.rpc.translate.money import cash_text
@@ -64,6 +65,14 @@ WENT_BACK = (
     "the funding database went back in time. Payments are recovered from the log, without the "
     "addresses, references and notes that it lost. Add recent allow-list entries again"
 )
+
+
+def clearing_refusal(message: str) -> str:
+    """The reason of a debit that the engine refused until clearing catches up; else ""."""
+    if message.startswith(TEXT[RejectReason.AWAITS_CLEARING]):
+        return RejectReason.AWAITS_CLEARING.name
+    is_explained = message.startswith(f"{TEXT[RejectReason.INSUFFICIENT_BALANCE]}: clearing ")
+    return RejectReason.INSUFFICIENT_BALANCE.name if is_explained else ""
 
 
 class Books:
@@ -255,7 +264,9 @@ class Books:
             if error.reason not in {"INSUFFICIENT_BALANCE", "AWAITS_CLEARING"}:
                 raise
             # Final: the engine repeats a refusal to any retry that is still on its way.
-            is_short = error.reason == "INSUFFICIENT_BALANCE"
+            is_short = error.reason == "INSUFFICIENT_BALANCE" and not clearing_refusal(
+                error.message
+            )
             note = "the funds were no longer available" if is_short else error.message
             await self.change(payment, state=FAILED, note=note)
         await self.catch_up()

@@ -15,7 +15,6 @@ from exchange.api.v1.support_service_pb2 import AddCustomerNoteRequest
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
-from exchange.model.reject import TEXT, RejectReason
 from exchange.model.store.namespaces import SESSIONS
 from exchange.model.units import DAY_NS
 from exchange.rpc.access.account_stops import require_no_stop
@@ -23,6 +22,7 @@ from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound
 from exchange.services.funding.accounts import (
+    await_clearing,
     bring_home,
     credential_hold,
     named_owner,
@@ -35,6 +35,7 @@ from exchange.services.funding.accounts import (
     withdrawable,
 )
 from exchange.services.funding.addresses import check_address
+from exchange.services.funding.books import clearing_refusal
 from exchange.services.funding.config import MANUAL, SANDBOX
 from exchange.services.funding.custody import Address
 from exchange.services.funding.payment import (
@@ -130,12 +131,14 @@ class CustomerDesk:
         if request.max_fee and new.fee > cash_bound(request.max_fee, "max_fee"):
             raise invalid("max_fee", f"the fee is now {terms.text(new.fee)}")
         await self._admit(new, terms)
+        await await_clearing(self._ctx)
         free = await withdrawable(self._ctx, new)
         if new.amount > (most := sum(free.values())):
             message = f"cannot withdraw {terms.text(new.amount)}: {terms.text(most)} is available"
             if held := await on_hold(self._ctx, new):
                 message += (
-                    f", and {terms.text(held)} is on hold, as for sales that have not settled"
+                    f", and {terms.text(held)} is on hold, as for sales that have not settled; "
+                    "those are free after the close of their settlement date"
                 )
             raise ClientFault("INSUFFICIENT_BALANCE", message, field="amount")
         await self._require_listed(new, terms, caller)
@@ -161,11 +164,11 @@ class CustomerDesk:
         return self._created(await books.exclusively(create), call)
 
     def _created(self, payment: Payment, call: Call) -> pb.CreateWithdrawalResponse:
-        """A fence refuses the debit, and that is an error as for any other request (R20.4)."""
-        shown, reason = self._done(payment, call), RejectReason.AWAITS_CLEARING
-        if payment.state == FAILED and payment.note.startswith(TEXT[reason]):
+        """A debit that must wait for clearing is an error, as for any request (R12.4, R20.4)."""
+        shown = self._done(payment, call)
+        if payment.state == FAILED and (reason := clearing_refusal(payment.note)):
             advice = f"withdrawal {payment.id} has failed, so ask again with a new request_id"
-            raise ClientFault(reason.name, f"{payment.note}; {advice}")
+            raise ClientFault(reason, f"{payment.note}; {advice}")
         return pb.CreateWithdrawalResponse(payment=shown)
 
     async def CancelDeposit(self, request: Any, call: Call) -> pb.CancelDepositResponse:
