@@ -80,6 +80,16 @@ def test_a_shard_that_is_down_is_named_and_loses_nothing(venue):
     assert "new" in exctl("order", "show", "--member", "bob", "b").stdout
 
 
+def test_a_further_shard_starts_alone_while_the_home_shard_is_down(own_venue):
+    home, s2 = (own_venue.data / "shards" / name for name in ("s1", "s2"))
+    endpoint = running(s2).endpoint
+    for shard in (s2, home):
+        assert exchange("down", "--data", str(shard)).returncode == 0
+    started = up(s2, "--single", "--port", endpoint.rpartition(":")[2])
+    assert started.returncode == 0, started.stderr
+    assert running(s2).endpoint == endpoint
+
+
 def test_a_shard_whose_directory_is_gone_is_restored_and_not_made_again(own_venue, tmp_path):
     venue = own_venue
     exctl, home = Exctl(venue.endpoint), venue.data / "shards" / "s1"

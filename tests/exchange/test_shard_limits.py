@@ -108,6 +108,7 @@ async def test_only_an_operator_lets_a_returning_shard_trade_without_the_mirror(
         monkeypatch.setattr(copy_gate, "OUTAGE_NS", 10**18)
         await v.stop_shard("s2")  # a restart without a silence does not end the wait
         await v.start_shard("s2")
+        assert "shard s2: members can only cancel" in await exctl(v, "shard", "list", code=5)
         await v.stop_shard("s1")
         assert await refusal(alice.submit_order("XYZ", "buy", 1, "25")) == "AWAITS_MIRROR"
         assert not (await alice.cancel_order("rests")).is_rejected

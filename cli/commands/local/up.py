@@ -143,6 +143,7 @@ def up_command(
         if code == exit_codes.OK:
             _report_started(data, shards, single=single)
         sys.exit(code)
+    from cli.local.shard_files import venue_of
     from cli.local.up_cluster import run_cluster
     from cli.local.up_shards import run_shards
     from cli.local.up_single import run_single
@@ -160,7 +161,8 @@ def up_command(
         click.echo("demo: starting the nodes", err=True)
         backdate()
         edition = edition or NEWEST_EDITION
-    demo_seed, bare = seed if demo else None, no_demo_setup or bool(paper)
+    is_shard = venue_of(data) is not None  # its venue sets it up, which needs the home shard
+    demo_seed, bare = seed if demo else None, no_demo_setup or bool(paper) or is_shard
     sys.exit(run(data, port, demo_seed=demo_seed, bare=bare, log=detached_log, edition=edition))
 
 

@@ -71,6 +71,8 @@ async def _survey(client: AsyncClient) -> list[dict[str, Any]]:
             view = client.pinned(row.name)
             listed = {one.symbol for one in await view.list_instruments()}
             symbols = [one for one in listed if client.shard_directory.owner(one) == row.name]
+            if row.number and await _awaits_mirror(view):
+                state, problem = "behind", "members can only cancel until the mirror has updated it"
         except ClientError as error:
             state, problem = "down", error.message
         return {
@@ -90,6 +92,17 @@ async def _survey(client: AsyncClient) -> list[dict[str, Any]]:
             if row["name"] in behind:
                 row["state"], row["problem"] = "behind", behind[row["name"]]
     return rows
+
+
+async def _awaits_mirror(view: AsyncClient) -> bool:
+    from exchange.client import PermissionDeniedError
+    from exchange.model.store.namespaces import STALE
+    from exchange.model.store.shards import STALE_KEY
+
+    try:
+        return await view.get_record(STALE, STALE_KEY) is not None
+    except PermissionDeniedError:  # listing shards needs no permission to read records
+        return False
 
 
 def _some(symbols: list[str]) -> str:

@@ -67,7 +67,7 @@ class CopyGate:
         if not member_id or lowers_risk(body):
             return
         if self._is_overdue():
-            message = f"{WAITING}, and takes only cancels until the venue's home shard is reached"
+            message = f"{WAITING}, and takes only cancels until the home shard and the mirror run"
             raise Overloaded("AWAITS_MIRROR", message, retry_after_ms=5000)
         raise NotServing("JOINING", f"{WAITING}; retry shortly")
 
