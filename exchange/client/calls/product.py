@@ -90,7 +90,7 @@ class ProductCalls(PlainCalls):
                 if error.fault.code != "UNIMPLEMENTED":
                     raise
                 return self  # not a node: this is the service's own port, or a replay
-        return self.redirected(self._product_endpoints)
+        return self.redirected(self._product_endpoints, "marketdata")
 
     async def _has_shards(self) -> bool:
         if not self._runs_per_shard("marketdata"):

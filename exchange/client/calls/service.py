@@ -98,7 +98,7 @@ class ServiceCalls(ShardRouting):
             copies = [one for one in await self.services() if one.name == name]
             serving = [one for one in copies if one.state == "running" and "grpc" in one.endpoints]
             if serving:
-                return self.redirected([one.endpoints["grpc"] for one in serving])
+                return self.redirected([one.endpoints["grpc"] for one in serving], name)
             if loop.time() >= deadline:
                 message = (
                     f"the {name} service is {copies[0].state} and serves no API; see `exctl status`"
@@ -156,7 +156,7 @@ class ServiceCalls(ShardRouting):
         if (shard, name) not in known:
             known[shard, name] = (await self.via(shard).service_client(name)).endpoints
         try:
-            return await getattr(self.redirected(known[shard, name]).api(stub), rpc)(request)
+            return await getattr(self.redirected(known[shard, name], name).api(stub), rpc)(request)
         except UnavailableError:
             known.pop((shard, name), None)
             raise

@@ -165,6 +165,7 @@ class Caller:
         self._is_open = True
         self._turns, self._cancel_turns = _turns(), _turns()
         self._is_view = False
+        self._service_name = ""
         self._waits_for_room = True
         self._use(route)
         self._set_units(units)
@@ -218,10 +219,10 @@ class Caller:
         view.timeout_s, view._waits_for_room = timeout_s, False
         return view
 
-    def redirected(self, endpoints: Sequence[str]) -> Self:
-        """A view that calls other servers, such as the copies of a service."""
+    def redirected(self, endpoints: Sequence[str], service: str = "") -> Self:
+        """A view that calls other servers, such as the copies of `service`."""
         view = self.with_routing(routed=False)
-        view.endpoints = parse_endpoints(endpoints)
+        view.endpoints, view._service_name = parse_endpoints(endpoints), service
         view._use(self._root.to(view.endpoints))
         return view
 
@@ -239,7 +240,7 @@ class Caller:
     def on_cluster(self, endpoints: Sequence[str], routing: str, *, primary: bool = False) -> Self:
         """A view that calls the nodes of another cluster, and sends `routing` as ROUTING_KEY."""
         view = copy.copy(self)
-        view.endpoints = tuple(endpoints)
+        view.endpoints, view._service_name = tuple(endpoints), ""
         view.is_routed, view._routing = False, routing
         service = ORDER_SERVICE if primary else self._health_service
         view._use(self._root.to(view.endpoints, service))
@@ -432,7 +433,8 @@ class Caller:
             raise attempts.give_up(self._not_reached(str(reason))) from None
 
     def _not_reached(self, why: str) -> Fault:
-        message = f"no exchange serves at {', '.join(self.endpoints)}: {why}"
+        what = f"{self._service_name} service" if self._service_name else "exchange"
+        message = f"no {what} serves at {', '.join(self.endpoints)}: {why}"
         return Fault("UNAVAILABLE", "NOT_REACHED", message)
 
 
