@@ -7,7 +7,6 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from exchange.engine.reference.accounts.split import (
-    convert_session,
     judge_split,
     refuse_ended,
     split_holdings,
@@ -16,7 +15,7 @@ from exchange.engine.reference.book.followers import is_market_stop
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.stop_index import waits_for_rise
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
-from exchange.engine.reference.control.price_bands import restart_band
+from exchange.engine.reference.control.price_bands import convert_session, restart_band
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
