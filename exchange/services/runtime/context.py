@@ -224,8 +224,12 @@ class Context(Clients, Generic[C]):
 
     async def sync(self) -> None:
         """Wait until directory and records have caught up with every shard that is up."""
+
+        async def sync_if_up(shard: Shard) -> None:  # a cancelled task never starts `shard.sync`
+            await shard.if_up(shard.sync())
+
         if self.is_sharded:
-            await asyncio.gather(*(shard.if_up(shard.sync()) for shard in self.shards))
+            await asyncio.gather(*map(sync_if_up, self.shards))
         else:
             await self.home.sync()
 
