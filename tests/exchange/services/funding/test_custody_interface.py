@@ -19,6 +19,7 @@ from exchange.services.funding.addresses import check_address
 from exchange.services.funding.custody import CustodyUnavailable, HttpCustodian
 from exchange.services.funding.payment import Payment
 from exchange.services.runtime.outbound.webhooks import Signer
+from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, SECRET, funded, incoming, signed
 from tests.service_rig import refusal
 from tests.waiting import eventually
@@ -111,6 +112,8 @@ async def test_send_is_not_repeated_during_a_pause_or_shortfall(tmp_path, cause)
             else:
                 stated = {"asset": "BTC", "balance": "1" if is_on else "10"}
                 await d.staff("ReconcileCustody", statement=[stated])
+                if not is_on:  # another balance of the same day needs a release
+                    await exctl(d.v, "funding", "release", "BTC")
 
         await d.report(incoming("a", "10"))
         key = await d.withdraw_into_outage("2")
