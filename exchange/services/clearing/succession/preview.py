@@ -189,7 +189,8 @@ class _Trial:
             self._book_futures(shard)
         waterfall = Waterfall(books, member)
         waterfall.use_own_money()
-        held = self._held_apart(paid_on) if limits.account_type == AccountType.CASH else {}
+        is_checked = limits.account_type in {AccountType.CASH, AccountType.MARGIN}
+        held = self._held_apart(paid_on) if is_checked else {}
         after = lacking(books, limits, orders, self._costs, held)
         for unit in +self._margins:  # no account can borrow the margin of perpetuals
             after["cash", unit] = max(after["cash", unit], -books.free_total(successor, unit))

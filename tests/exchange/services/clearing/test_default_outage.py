@@ -435,6 +435,20 @@ async def test_a_cash_successor_pays_from_another_shard_unless_that_is_held(anyw
     assert lines(await on_shards(desk, "mm1"), "cash") == ["70000"] * is_held
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("anywhere", [sharded], indirect=True)
+async def test_cash_on_hold_on_another_shard_is_no_margin_for_a_close_out(anywhere):  # noqa: F811
+    desk = anywhere
+    await desk.configure(hold_unsettled=True)
+    await exposed(desk)
+    await desk.go(12)
+    await desk.shares("mm1", "ABC", 700)
+    await desk.trade("mm2 mm1 700 ABC 100")
+    await set_type(desk, "MARGIN")
+    # 1,000 shares at 70 are worth 100 each, so they bring 30,000 of their margin of 50,000.
+    await desk.refused("lacks 20000 USD of .*70000 USD on hold", "DeclareDefault", **AT_70)
+
+
 async def test_a_recovery_in_an_outage_repays_the_others_on_its_day(desk):
     await desk.configure(default_cycle="T+0", interest={"USD": {"debit_bp": 3600}})
     await exposed(desk)
