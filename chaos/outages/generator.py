@@ -18,6 +18,9 @@ REQUEST_GAP = timedelta(minutes=37, seconds=7)
 MARGIN_CHECK = timedelta(seconds=2)
 """Timers fire only at a step, and margin is checked a second after a fence is lifted."""
 
+GUARD_STEPS = 60
+"""A guard price follows a gap by 1 % a second, but only once across a jump of the clock."""
+
 REQUESTS_BY_DAY = {-1: 3, 0: 9, 1: 4}
 """By the distance from the day after the eventful night. On other days the market stays closed."""
 
@@ -50,6 +53,7 @@ def generate(seed: int, features: list[str], failures: Sequence[str] = FAILURES)
 
 
 def _trading_day(week: Week, day: str, request_count: int) -> None:
+    has_moved = any(move_day == day for move_day, _, _ in week.moves)
     for move_day, symbol, move in week.moves:
         if move_day == day:
             week.prices[symbol] = move(week.prices[symbol])
@@ -60,6 +64,9 @@ def _trading_day(week: Week, day: str, request_count: int) -> None:
         week.add(at, "bid", f"maker-{symbol}", symbol, price, 100_000)
         week.add(at, "offer", f"maker-{symbol}", symbol, price + SPREAD, 100_000)
         week.add(at, "sell", f"taker-{symbol}", symbol, price, 2000)
+    if has_moved and {"protection", "liquidations"} <= set(week.features):
+        for second in range(1, GUARD_STEPS + 1):
+            week.add(at + timedelta(seconds=second), "wait")
     for slot in sorted(week.rng.sample(range(1, 11), request_count)):
         week.rng.choice(week.requests)(at + slot * REQUEST_GAP)
     week.add(moment(day, "16:00"), "close")
