@@ -324,7 +324,7 @@ async def instrument_block(fix, trade, admin):
     await fix.ask("35=c|320=b|321=0|55=NOPE", "35=d|323=6")
     put, share = [await admin.get_instrument(fix.symbol + end) for end in ("-P1", ".PR")]
     await admin.put_record(DELIVERABLES, str(put.instrument_id), b"%d 2500" % share.instrument_id)
-    text = (await fix.ask("35=x|320=s|559=0|55=@-P1", "35=y|55=@-P1"))[58]
+    text = (await fix.ask("35=c|320=s|321=0|55=@-P1", "35=d|55=@-P1"))[58]
     assert text.endswith(f"also delivers 25 {share.symbol}")
     fix.send("35=c|320=c|321=3|55=@|167=OPT")
     for name in ("C1", "C2", "P1"):
