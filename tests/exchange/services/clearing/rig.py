@@ -59,6 +59,10 @@ class Desk(Clearing):
     async def configure(self, **rules):
         await self.do("SetClearingRules", rules_json=json.dumps(rules))
 
+    async def whole_round(self):
+        """Unlike `idle`, this also waits for the records that clearing writes for the engine."""
+        await self.configure()
+
     async def announce(self, symbol, kind, ex, **terms):
         action = {"symbol": symbol, "kind": kind, "ex_date": f"2040-01-{ex:02}", **terms}
         return await self.do("AnnounceCorporateAction", action=action)

@@ -332,7 +332,7 @@ async def test_a_margin_account_cannot_withdraw_what_it_has_to_pay(desk):
     await desk.bond(january(12, 0).replace(month=4))
     await account(desk, "bob", "margin", "2000")
     await desk.shares("bob", "XYZ", 1000)
-    await desk.idle()
+    await desk.whole_round()
     await desk.venue.stop("clearing")
     await desk.trade("bob mm1 1 BND 100")
     assert await refusal(desk.cash("bob", "-970")) == "INSUFFICIENT_BALANCE"
@@ -344,7 +344,7 @@ async def test_a_margin_account_cannot_withdraw_what_it_has_to_pay(desk):
 async def test_the_reserve_for_accrued_interest_liquidates_nobody(desk):
     await desk.bond(january(8, 0).replace(month=7))
     await account(desk, "bob", "margin", "5310")
-    await desk.idle()
+    await desk.whole_round()
     await desk.venue.stop("clearing")
     await desk.trade("bob mm1 10 BND 100")
     await order(desk, "mm2", "buy 100 BND 64")
