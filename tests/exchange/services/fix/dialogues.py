@@ -324,11 +324,10 @@ async def instrument_block(fix, trade, admin):
     await fix.ask("35=c|320=b|321=0|55=NOPE", "35=d|323=6")
     put, share = [await admin.get_instrument(fix.symbol + end) for end in ("-P1", ".PR")]
     await admin.put_record(DELIVERABLES, str(put.instrument_id), b"%d 2500" % share.instrument_id)
-    text = (await fix.ask("35=c|320=s|321=0|55=@-P1", "35=d|55=@-P1"))[58]
-    assert text.endswith(f"also delivers 25 {share.symbol}")
     fix.send("35=c|320=c|321=3|55=@|167=OPT")
     for name in ("C1", "C2", "P1"):
-        await fix.expect(f"35=d|320=c|55=@-{name}")
+        definition = await fix.expect(f"35=d|320=c|55=@-{name}")
+    assert definition[58].endswith(f"also delivers 25 {share.symbol}")
     fix.send(f"35=i|117=q|296=1|302=s|311=@|304=1|295=1|299=e|{call}|{day}|132=3|134=1")
     assert {(await fix.expect("49=LOCKSTEP"))[35] for _ in range(2)} == {"8", "b"}
     await fix.ask("35=V|262=a|263=0|264=0|267=1|269=0|146=1|55=@|65=PR", "35=W|55=@.PR|271=10")
