@@ -25,6 +25,9 @@ from exchange.client import ClientError, OutcomeUnknownError
 
 STEP_S = 60.0
 """A venue that needs longer for one step is stuck."""
+CATCH_UP_S = 1.0
+"""The clock can jump while clearing is in a round. It then has this long to catch up."""
+ADVICE_TO_WAIT = ("try again when clearing has applied it", "try again when it has caught up")
 
 
 async def play(steps: list[Step], services: list[str], venue: Venue) -> Result:
@@ -52,6 +55,7 @@ class _Player:
         self._requests = Requests(self._admin, deployment.anonymous, self._bank)
         self._unanswered: dict[int, Step] = {}
         self._failures: dict[str, Step] = {}
+        self._sent_again: set[int] = set()
 
     async def play(self, steps: list[Step]) -> None:
         waits = [Step(at, "wait") for at in due_times(steps)]
@@ -84,7 +88,8 @@ class _Player:
 
     async def _request(self, number: int, step: Step, retried_at: datetime | None = None) -> None:
         service = SERVED_BY.get(step.verb, "")
-        self._requests.key = f"step-{number}"
+        is_repeat = number in self._sent_again
+        self._requests.key = f"again-{number}" if is_repeat else f"step-{number}"
         is_in_outage = not all(map(self._deployment.is_up, self._deployment.services))
         refusal = ""
         try:
@@ -103,6 +108,11 @@ class _Player:
         except (Refused, ClientError) as error:
             refusal = str(error)
             self._trace(f"    refused: {refusal}")
+            if refusal.endswith(ADVICE_TO_WAIT) and not (is_in_outage or is_repeat):
+                self._sent_again.add(number)
+                await asyncio.sleep(CATCH_UP_S)
+                await self._request(number, step, retried_at)
+                return
             await self._deployment.tick()  # as the calm venue does instead of this request
         self._result.answers[number] = Answer(step, refusal, retried_at, is_in_outage)
 
