@@ -63,5 +63,7 @@ class DeliverableMarket(FencedMarket):
             (replace(listed, status=InstrumentStatus.RETIRED.value), "status"),
             (replace(listed, base_asset="SUB"), "base_asset"),
         )
-        update = UpdateInstrument(changed, *self.by_clearing(), mask_of([field]))
+        fields = [field, *self.pick([], ["reference_price"])]
+        by = self.pick(self.by_clearing, self.by_clearing, self.by)()
+        update = UpdateInstrument(changed, *by, mask_of(fields))
         return [self.pick(*[update] * 4, Halt(share, 0, 0, *self.by(), "why"))]

@@ -65,9 +65,15 @@ def outdated_orders(state: State, instrument: Instrument, former: Instrument) ->
 
 
 def apply_terms(
-    state: State, out: Emitter, listing: Listing, former: Instrument, operator: str
+    state: State,
+    out: Emitter,
+    listing: Listing,
+    former: Instrument,
+    operator: str,
+    *,
+    has_price: bool = False,
 ) -> None:
-    """Follow an update, which the listing already shows."""
+    """Follow an update, which the listing already shows. It `has_price` for its new terms."""
     instrument, instrument_id = listing.instrument, former.instrument_id
     state.asset_links = None
     del state.instrument_ids[former.symbol]
@@ -75,7 +81,7 @@ def apply_terms(
     state.timers.discard(former.expiry_ts_ns, TimerKind.EXPIRY, instrument_id)
     schedule_expiry(state, instrument)
     if state.rules_version >= RULES_10:
-        _follow_prices(state, out, listing, former)
+        _follow_prices(state, out, listing, former, has_price=has_price)
     for order in outdated_orders(state, instrument, former):
         is_off = _is_off_tick(instrument, order)
         cancel(
@@ -95,7 +101,9 @@ def apply_terms(
         _convert_positions(state, out, instrument, (operator, "converted to a spot pair"))
 
 
-def _follow_prices(state: State, out: Emitter, listing: Listing, former: Instrument) -> None:
+def _follow_prices(
+    state: State, out: Emitter, listing: Listing, former: Instrument, *, has_price: bool
+) -> None:
     """Forget the prices that new terms or a new reference price have made stale."""
     instrument, number = listing.instrument, former.instrument_id
     if bool(instrument.option.underlying_id) != bool(former.option.underlying_id):
@@ -108,6 +116,7 @@ def _follow_prices(state: State, out: Emitter, listing: Listing, former: Instrum
     )
     if is_adjusted:
         listing.option_state = OptionState(number)
+    if is_adjusted and has_price:
         _replace_traded_prices(state, listing)
     is_repriced = instrument.reference_price != former.reference_price and not listing.perpetual
     if is_adjusted or is_repriced or not listing.is_active:

@@ -66,6 +66,7 @@ from exchange.model.enums import (
     is_number_of,
 )
 from exchange.model.event import AccountChanged, InstrumentChanged, MemberChanged
+from exchange.model.market.fences import CLEARING_PREFIX
 from exchange.model.market.instrument import (
     ALL_FIELDS,
     BASIC_FIELDS,
@@ -222,6 +223,11 @@ def _names_price(listing: Listing, command: UpdateInstrument) -> bool:
     return bool(is_named and price)
 
 
+def _is_priced_by_clearing(command: UpdateInstrument) -> bool:
+    """R14.2: clearing means the price that it sends, also if that equals the former one."""
+    return bool(command.mask & _REFERENCE_PRICE) and command.request_id.startswith(CLEARING_PREFIX)
+
+
 def _take_stated_price(state: State, out: Emitter, listing: Listing, withheld_price: int) -> None:
     """R19.5: an operator's price needs no check, and releases a settlement that was withheld."""
     if state.rules_version >= RULES_11 and listing.is_active and not listing.perpetual:
@@ -265,7 +271,8 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
         listing.session.dynamic_base = 0
     out.emit(InstrumentChanged(0, instrument))
     note_change(state, out, instrument.instrument_id)
-    apply_terms(state, out, listing, former, command.operator)
+    has_price = is_stated or _is_priced_by_clearing(command)
+    apply_terms(state, out, listing, former, command.operator, has_price=has_price)
     if is_stated:
         _take_stated_price(state, out, listing, withheld)
     if not converts:

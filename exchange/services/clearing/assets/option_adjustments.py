@@ -173,8 +173,7 @@ def lower_strike(books: Books, option: Instrument, dividend: int) -> bool:
     if strike < 1 or not books.has_risk_model(option):
         return False
     underlying = books.market.instruments[option.option.underlying_id]
-    mark = own_price(books, option) if books.has_fences(option) else 0
-    terms = Terms(underlying, option.contract_multiplier, strike, Fraction(mark))
+    terms = Terms(underlying, option.contract_multiplier, strike, Fraction(0))  # its price stays
     fixing.follow_adjustment(books, option, underlying, (terms.size, strike), Fraction(0))
     _send(books, option, terms)
     return True

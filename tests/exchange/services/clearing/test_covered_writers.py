@@ -134,6 +134,49 @@ async def test_an_adjustment_after_a_trade_of_the_day_changes_no_equity(desk, ki
     assert (await desk.admin.get_instrument("C")).reference_price == Decimal(price) * 10**9
 
 
+async def traded_above_its_reference(desk):
+    await desk.option("C", "110")  # its reference price is 3
+    await account(desk, "alice", "margin", "100000")
+    await account(desk, "bob", "margin", "200000")
+    await desk.trade("alice bob 100 C 6")
+
+
+async def prices_of_c(desk):
+    """In the engine, and in clearing."""
+    (portfolio,) = await desk.admin.portfolios("bob")
+    preview = await desk.call("PreviewDefault", member="bob", successor="mm1")
+    (holding,) = portfolio.holdings
+    return holding.mark_px / 10**9, preview.prices[0]
+
+
+@pytest.mark.parametrize(("reference", "price"), [(3, 6), pytest.param(5, 5, marks=slow)])
+async def test_new_terms_by_hand_change_the_price_only_with_a_new_one(desk, reference, price):
+    await traded_above_its_reference(desk)
+    terms = (await desk.admin.get_instrument("C")).option
+    terms.strike_price += 10**7
+    changed = Instrument(symbol="C", option=terms, reference_price=reference * 10**9)
+    fields = ["option", "reference_price"]
+    await desk.admin.update_instrument(changed, fields, confirm_far_price=True)
+    assert await prices_of_c(desk) == (price, f"C={price}")
+
+
+@slow
+async def test_a_split_restates_the_price_to_what_was_the_reference(desk):
+    await traded_above_its_reference(desk)
+    await desk.announce("ABC", "split", 9, ratio="2:1")
+    assert await prices_of_c(desk) == (3, "C=3")
+
+
+@slow
+async def test_a_bust_takes_back_a_price_from_before_a_special_dividend(desk):
+    await traded_above_its_reference(desk)
+    await desk.announce("ABC", "special_dividend", 9, pay_date="2040-01-12", amount="1")
+    await desk.admin.bust_trade(1, "error")
+    await desk.idle()
+    await desk.shares("bob", "C", 1, "3")
+    assert await prices_of_c(desk) == (3, "C=3")
+
+
 async def test_rights_above_the_strike_are_passed_on(desk):
     await covered_call(desk, "20", "400")
     await desk.option("R", "20", contract_multiplier=1)

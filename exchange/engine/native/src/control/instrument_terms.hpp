@@ -80,16 +80,14 @@ inline void convert_positions(State& s, Emitter& out, const Listing& l, const Wh
 }
 
 // Forgets the prices that new terms or a new reference price have made stale.
-inline void follow_prices(State& s, Emitter& out, Listing& l, const Instrument& former) {
+inline void follow_prices(State& s, Emitter& out, Listing& l, const Instrument& former, bool has_price) {
   const Instrument& i = l.instrument;
   if (!i.option.underlying_id != !former.option.underlying_id) s.link_options();
   s.link_option(l);
   link_extras(s);
   bool is_adjusted = i.option != former.option || i.contract_multiplier != former.contract_multiplier;
-  if (is_adjusted) {
-    l.option_state = plain_option_state(l.id());
-    replace_traded_prices(s, l);
-  }
+  if (is_adjusted) l.option_state = plain_option_state(l.id());
+  if (is_adjusted && has_price) replace_traded_prices(s, l);
   if (is_adjusted || (i.reference_price != former.reference_price && !l.perpetual) || l.is_retired()) {
     l.option_state.kept_quote = 0;
     expire_supplied(s, out, l);
@@ -98,12 +96,13 @@ inline void follow_prices(State& s, Emitter& out, Listing& l, const Instrument& 
   restart_band(l);
 }
 
-// Follows an update, which the listing already shows.
-inline void apply_terms(State& s, Emitter& out, Listing& l, const Instrument& former, std::string_view by) {
+// Follows an update, which the listing already shows. It `has_price` for its new terms.
+inline void apply_terms(State& s, Emitter& out, Listing& l, const Instrument& former, std::string_view by,
+                        bool has_price) {
   const Instrument& i = l.instrument;
   s.timers.erase({former.expiry_ts_ns, TimerKind::EXPIRY, l.id()});
   schedule_expiry(s, i);
-  if (s.rules_version >= kRules10) follow_prices(s, out, l, former);
+  if (s.rules_version >= kRules10) follow_prices(s, out, l, former, has_price);
   for (Order* o : outdated_orders(s, i, former))
     cancel(s, out, o, is_off_tick(i, o) ? CancelReason::TICK_SIZE_CHANGED_ : CancelReason::REDUCE_ONLY_POSITION_);
   if (i.tick_size != former.tick_size) {

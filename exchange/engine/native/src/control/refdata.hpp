@@ -91,6 +91,10 @@ inline bool names_price(const Listing& l, const UpdateInstrument& c) {
   int64_t price = c.instrument.reference_price;
   return price && (c.mask == kReferencePrice || (c.mask & kReferencePrice && price != l.instrument.reference_price));
 }
+// R14.2: clearing means the price that it sends, also if that equals the former one.
+inline bool is_priced_by_clearing(const UpdateInstrument& c) {
+  return c.mask & kReferencePrice && c.request_id.starts_with(kClearingPrefix);
+}
 inline bool is_after_trading(const Listing& l) { return l.phase == Phase::POST_CLOSE_ || l.phase == Phase::CLOSED_; }
 // R6.6: a reference price that is set after the trading of the day is its closing price.
 inline bool names_closing_price(const Listing& l, const UpdateInstrument& c) {
@@ -179,7 +183,7 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   s.put_instrument(l, now);
   out.emit(InstrumentChanged{0, l->instrument});
   note_change(s, out, l->id());
-  apply_terms(s, out, *l, former, c.operator_);
+  apply_terms(s, out, *l, former, c.operator_, is_stated || is_priced_by_clearing(c));
   if (is_stated) take_stated_price(s, out, *l, withheld);
   if (!is_converted) take_back(*l, aside);
   if (is_closing_price) publish_closing_price(out, *l);
