@@ -29,6 +29,11 @@ class AccountView(NamedTuple):
         rows = self.portfolio.balances
         return {x.currency: n for x in rows if (n := units(x.cash) - units(x.in_perpetuals))}
 
+    def immovable_margin(self, currency: str) -> int:
+        """The equity above the initial margin that cannot be withdrawn."""
+        (row,) = (x for x in self.portfolio.balances if x.currency == currency)
+        return units(row.equity) - units(row.initial_margin) - units(row.withdrawable)
+
     def settings(self, symbol: str) -> perp.PerpetualPosition:
         """In a perpetual; empty if it has the defaults."""
         found = (one for one in self.pools.positions if one.symbol == symbol)

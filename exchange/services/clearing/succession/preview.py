@@ -190,7 +190,7 @@ class _Trial:
         waterfall = Waterfall(books, member)
         waterfall.use_own_money()
         is_checked = limits.account_type in {AccountType.CASH, AccountType.MARGIN}
-        held = self._held_apart(paid_on) if is_checked else {}
+        held = self._held_apart(paid_on, limits.account_type) if is_checked else {}
         after = lacking(books, limits, orders, self._costs, held)
         for unit in +self._margins:  # no account can borrow the margin of perpetuals
             after["cash", unit] = max(after["cash", unit], -books.free_total(successor, unit))
@@ -221,15 +221,22 @@ class _Trial:
         if not (waterfall.shares or waterfall.missing):
             answer.notes.append(NO_LOSS)
 
-    def _held_apart(self, paid_on: set[int]) -> dict[str, int]:
-        """The successor's cash that a withdrawal hold keeps from the shards where it has to pay."""
+    def _held_apart(self, paid_on: set[int], account_type: int) -> dict[str, int]:
+        """The successor's cash that a withdrawal hold keeps from the shards where it has to pay.
+
+        Held cash still serves as margin on its own shard, so only the rest of it is of no use.
+        """
         books, found = self._books, Counter[str]()
         for shard in (one for one in self._shards if paid_on - {one.number}):
-            for unit, cash in shard.views[self._successor].cash().items():
+            view = shard.views[self._successor]
+            for unit, cash in view.cash().items():
                 key = self._successor, unit
                 unsettled = books.pending.get(key, 0) if books.rules.hold_unsettled else 0
                 manual = books.holds_on(shard.number).get(key, (0, 0))[1]
-                found[unit] += max(min(cash, max(unsettled, manual)), 0)
+                held = min(cash, max(unsettled, manual))
+                if account_type == AccountType.MARGIN:
+                    held = min(held, view.immovable_margin(unit))
+                found[unit] += max(held, 0)
         return +found
 
     def describe(self) -> pb.PreviewDefaultResponse:

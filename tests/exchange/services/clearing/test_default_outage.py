@@ -449,6 +449,24 @@ async def test_cash_on_hold_on_another_shard_is_no_margin_for_a_close_out(anywhe
     await desk.refused("lacks 20000 USD of .*70000 USD on hold", "DeclareDefault", **AT_70)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("anywhere", [sharded], indirect=True)
+async def test_cash_on_hold_is_still_margin_on_its_own_shard(anywhere):  # noqa: F811
+    desk = anywhere
+    await desk.configure(hold_unsettled=True)
+    await exposed(desk)
+    await desk.go(12)
+    await desk.cash("mm1", "60000")
+    await set_type(desk, "MARGIN")
+    await desk.trade("mm2 mm1 700 ABC 100")  # the short needs 35,000, and the close-out 20,000
+    await desk.whole_round()
+    await desk.do("DeclareDefault", **AT_70)
+    assert lines(await on_shards(desk, "mm1"), "equity initial_margin") == [
+        "40000 35000",
+        "50000 50000",
+    ]
+
+
 async def test_a_recovery_in_an_outage_repays_the_others_on_its_day(desk):
     await desk.configure(default_cycle="T+0", interest={"USD": {"debit_bp": 3600}})
     await exposed(desk)
