@@ -124,16 +124,17 @@ def _compare_answers(actual: Answer, expected: Answer) -> list[Finding]:
 def _late_liquidation(disturbed: Result, calm: Result) -> datetime | None:
     """When the calm venue liquidated during an outage, if that is the first difference.
 
-    Its trade moves the price, so other accounts' liquidations of the same step can differ too.
+    Its trade moves the price, so other liquidations of that instrument can differ in that step.
     """
     missing = set(calm.forced_trades) - set(disturbed.forced_trades)
     extra = set(disturbed.forced_trades) - set(calm.forced_trades)
     if not missing:
         return None
     first = min(missing).at
-    put_off = {trade.account_id for trade in missing if trade.at == first}
-    put_off -= {trade.account_id for trade in extra if trade.at == first}
-    if not put_off or any(trade.at < first for trade in extra):
+    early = [trade for trade in extra if trade.at <= first]
+    liquidated = {trade.account_id for trade in early}
+    put_off = {x.instrument_id for x in missing if x.at == first and x.account_id not in liquidated}
+    if not put_off or any(x.at < first or x.instrument_id not in put_off for x in early):
         return None
     outages = [one for one in disturbed.outages if one.service == "clearing"]
     is_in_outage = any(one.began <= first <= one.ended + CALL_GRACE for one in outages)
