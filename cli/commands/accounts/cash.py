@@ -81,8 +81,6 @@ def adjust(
     traded = {code for row in listed for code in (row.currency, row.base_asset)}
     if currency not in traded:
         warn(f"warning: no instrument is quoted in {currency}{suggestion(currency, traded)}")
-    if amount < 0:
-        _warn_of_payment_alarms(app)
     told = _book(
         app,
         (member, account, currency, -amount),
@@ -91,6 +89,8 @@ def adjust(
         ),
     )
     app.output.record(told, {"account": f"{member}/{account}", **_change(app, currency, amount)})
+    if amount < 0:
+        app.run(_warn_of_payment_alarms)
 
 
 @cash.command("deliver", cls=Verb, context_settings={"ignore_unknown_options": True})
@@ -219,9 +219,15 @@ def hold(
     app.output.record(told, {"account": f"{member}/{account}", f"{asset} held": amount})
 
 
-def _warn_of_payment_alarms(app: App) -> None:
-    """A debit is never held, since it also books a lost payout. But staff may pay by hand on it."""
-    services = app.run(lambda client: client.services())
+async def _warn_of_payment_alarms(client: AsyncClient) -> None:
+    """No stop holds a debit, but staff may pay by hand on it. The debit is booked by now."""
+    from exchange.client import ClientError
+
+    try:
+        services = await client.services()
+    except ClientError as error:
+        warn(f"warning: the debit is booked, but funding's alarms are unknown: {error.message}")
+        return
     for alarm in sorted({text for one in services if one.name == "funding" for text in one.alarms}):
         warn(f"warning: pay nothing out for this debit while funding has an alarm: {alarm}")
 
