@@ -109,8 +109,9 @@ _add_decision("reject", "Reject a payment. A withdrawal is refunded.", ' --note 
 @click.option("--last-paid", default="", help="Id or reference of the bank's newest payout.")
 @note_option
 @request_id_option
+@yes_option
 @with_app
-def claim(app: App, /, **given: Any) -> None:
+def claim(app: App, /, *, yes: bool, **given: Any) -> None:
     """Take an approved withdrawal to pay it by hand. Pay only if this succeeds.
 
     Copy --last-paid from the bank, not from the venue. If the venue has lost that payout, as after
@@ -120,6 +121,12 @@ def claim(app: App, /, **given: Any) -> None:
     Example:
       exctl funding claim ID --last-paid W5d41402abc4b2a76b9719d91
     """
+    if given["last_paid"].strip().lower() == given["id"].lower():
+        impact = (
+            "--last-paid names the withdrawal that you claim. Confirm only if the bank really "
+            "shows it as paid: that stops all payouts."
+        )
+        confirm(impact, "paid", yes=yes)
     show(app, app.call("ReviewPayment", decision="claim", **given).payment)
 
 
@@ -143,6 +150,27 @@ def settle(app: App, /, **given: Any) -> None:
       exctl funding settle ID completed --reference "wire 4711"
     """
     show(app, app.call("SettlePayment", **given).payment)
+
+
+@funding.command("book-lost", cls=Verb)
+@click.argument("member")
+@click.argument("account")
+@click.argument("asset", type=CODE)
+@click.argument("net_amount", metavar="PAID", type=NUMBER)
+@click.option("--id", default="", help="The payment id that the payout quotes.")
+@click.option("--fee", type=NUMBER, help="Debited besides PAID. Default: the asset's fee.")
+@request_id_option
+@with_app
+def book_lost(app: App, /, **given: Any) -> None:
+    """Book a paid withdrawal that the venue has lost, as in a restore.
+
+    PAID is the amount that the bank shows. The debit may overdraw the account.
+
+    \b
+    Example:
+      exctl funding book-lost alice alice USD 70 --id W5d41402abc4b2a76b9719d91
+    """
+    show(app, app.call("BookLostWithdrawal", **given).payment)
 
 
 @funding.command("reconcile", cls=Verb)

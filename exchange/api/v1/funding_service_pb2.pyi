@@ -426,6 +426,30 @@ class SettlePaymentResponse(_message.Message):
     payment: Payment
     def __init__(self, payment: _Optional[_Union[Payment, _Mapping]] = ...) -> None: ...
 
+class BookLostWithdrawalRequest(_message.Message):
+    __slots__ = ("request_id", "id", "member", "account", "asset", "net_amount", "fee")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    ASSET_FIELD_NUMBER: _ClassVar[int]
+    NET_AMOUNT_FIELD_NUMBER: _ClassVar[int]
+    FEE_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    id: str
+    member: str
+    account: str
+    asset: str
+    net_amount: str
+    fee: str
+    def __init__(self, request_id: _Optional[str] = ..., id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., net_amount: _Optional[str] = ..., fee: _Optional[str] = ...) -> None: ...
+
+class BookLostWithdrawalResponse(_message.Message):
+    __slots__ = ("payment",)
+    PAYMENT_FIELD_NUMBER: _ClassVar[int]
+    payment: Payment
+    def __init__(self, payment: _Optional[_Union[Payment, _Mapping]] = ...) -> None: ...
+
 class ApplyCustodyReportRequest(_message.Message):
     __slots__ = ("custodian", "id", "timestamp", "signature", "body")
     CUSTODIAN_FIELD_NUMBER: _ClassVar[int]

@@ -105,6 +105,11 @@ class FundingServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentResponse.FromString,
                 _registered_method=True)
+        self.BookLostWithdrawal = channel.unary_unary(
+                '/exchange.api.v1.FundingService/BookLostWithdrawal',
+                request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.BookLostWithdrawalRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.BookLostWithdrawalResponse.FromString,
+                _registered_method=True)
         self.ReconcileCustody = channel.unary_unary(
                 '/exchange.api.v1.FundingService/ReconcileCustody',
                 request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ReconcileCustodyRequest.SerializeToString,
@@ -254,6 +259,13 @@ class FundingServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def BookLostWithdrawal(self, request, context):
+        """Books a paid withdrawal that the venue has lost, as in a restore. It may overdraw the account.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ReconcileCustody(self, request, context):
         """Compares the general ledger with the custodians' balances. Needs the clearing service.
         """
@@ -389,6 +401,11 @@ def add_FundingServiceServicer_to_server(servicer, server):
                     servicer.SettlePayment,
                     request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentResponse.SerializeToString,
+            ),
+            'BookLostWithdrawal': grpc.unary_unary_rpc_method_handler(
+                    servicer.BookLostWithdrawal,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.BookLostWithdrawalRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.BookLostWithdrawalResponse.SerializeToString,
             ),
             'ReconcileCustody': grpc.unary_unary_rpc_method_handler(
                     servicer.ReconcileCustody,
@@ -815,6 +832,33 @@ class FundingService:
             '/exchange.api.v1.FundingService/SettlePayment',
             exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_funding__service__pb2.SettlePaymentResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def BookLostWithdrawal(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.FundingService/BookLostWithdrawal',
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.BookLostWithdrawalRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.BookLostWithdrawalResponse.FromString,
             options,
             channel_credentials,
             insecure,

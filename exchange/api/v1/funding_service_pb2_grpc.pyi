@@ -61,6 +61,8 @@ class FundingServiceStub:
     """Approves or rejects a payment in review, or claims a withdrawal in order to pay it by hand."""
     SettlePayment: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.SettlePaymentRequest, _funding_service_pb2.SettlePaymentResponse]
     """Records what the bank or wallet did with a payment."""
+    BookLostWithdrawal: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.BookLostWithdrawalRequest, _funding_service_pb2.BookLostWithdrawalResponse]
+    """Books a paid withdrawal that the venue has lost, as in a restore. It may overdraw the account."""
     ReconcileCustody: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ReconcileCustodyRequest, _funding_service_pb2.ReconcileCustodyResponse]
     """Compares the general ledger with the custodians' balances. Needs the clearing service."""
     ListReconciliations: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListReconciliationsRequest, _funding_service_pb2.ListReconciliationsResponse]
@@ -113,6 +115,8 @@ class FundingServiceAsyncStub(FundingServiceStub):
     """Approves or rejects a payment in review, or claims a withdrawal in order to pay it by hand."""
     SettlePayment: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.SettlePaymentRequest, _funding_service_pb2.SettlePaymentResponse]  # type: ignore[assignment]
     """Records what the bank or wallet did with a payment."""
+    BookLostWithdrawal: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.BookLostWithdrawalRequest, _funding_service_pb2.BookLostWithdrawalResponse]  # type: ignore[assignment]
+    """Books a paid withdrawal that the venue has lost, as in a restore. It may overdraw the account."""
     ReconcileCustody: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ReconcileCustodyRequest, _funding_service_pb2.ReconcileCustodyResponse]  # type: ignore[assignment]
     """Compares the general ledger with the custodians' balances. Needs the clearing service."""
     ListReconciliations: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListReconciliationsRequest, _funding_service_pb2.ListReconciliationsResponse]  # type: ignore[assignment]
@@ -246,6 +250,14 @@ class FundingServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_funding_service_pb2.SettlePaymentResponse, _abc.Awaitable[_funding_service_pb2.SettlePaymentResponse]]:
         """Records what the bank or wallet did with a payment."""
+
+    @_abc_1.abstractmethod
+    def BookLostWithdrawal(
+        self,
+        request: _funding_service_pb2.BookLostWithdrawalRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_funding_service_pb2.BookLostWithdrawalResponse, _abc.Awaitable[_funding_service_pb2.BookLostWithdrawalResponse]]:
+        """Books a paid withdrawal that the venue has lost, as in a restore. It may overdraw the account."""
 
     @_abc_1.abstractmethod
     def ReconcileCustody(

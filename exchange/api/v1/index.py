@@ -22,6 +22,7 @@ SERVICE_OF = {
     'BeginEnrolment': 'SignInService',
     'BeginOidc': 'SignInService',
     'BeginPasswordReset': 'LoginService',
+    'BookLostWithdrawal': 'FundingService',
     'BookPayment': 'AssetService',
     'BustIncident': 'IncidentService',
     'BustTrade': 'RiskService',

@@ -48,7 +48,7 @@ async def review(payouts: Payouts, request: pb.ReviewPaymentRequest, by: str) ->
     books, ctx = payouts.books, payouts.books.ctx
     decision = one_of(request.decision, ("approve", "reject", "claim"), "decision")
     note = line(request.note, "note", required=decision == "reject")
-    one, step = await books.get(request.id), _step(request.request_id, decision, by)
+    one, step = await books.get(request.id), staff_step(request.request_id, decision, by)
     change = partial(books.change, one, **step)
     if one.last_request == step["last_request"]:
         return one
@@ -123,7 +123,7 @@ def _lost_payout(claimed: Payment, paid: str) -> ClientFault:
 async def settle(payouts: Payouts, request: pb.SettlePaymentRequest, by: str) -> Payment:
     """Record an outcome. An automatic custodian must confirm a failure."""
     outcome, reference, note = checked_outcome(request)
-    one, step = await payouts.books.get(request.id), _step(request.request_id, outcome, by)
+    one, step = await payouts.books.get(request.id), staff_step(request.request_id, outcome, by)
     if one.last_request == step["last_request"]:
         return one
     if one.kind == DEPOSIT:
@@ -201,6 +201,7 @@ async def _settle_deposit(
     )
 
 
-def _step(request_id: str, what: str, by: str) -> dict[str, str]:
+def staff_step(request_id: str, what: str, by: str) -> dict[str, str]:
+    """The fields of a payment that record who changed it, and let a retry succeed."""
     key = digest(line(request_id, "request_id", required=True), what, by)
     return {"handler": by, "last_request": key}

@@ -24,11 +24,7 @@ from exchange.services.runtime import Shard
 
 FORKS, DEFERRED, DONE = "forks", "forks/", b"paused"
 NAMED_MAX = 20
-BY_HAND = (
-    "debit what was paid plus the fee with `exctl cash adjust`, and run "
-    "`exctl ledger move custody:NAME custody:unassigned ASSET PAID` and "
-    "`exctl ledger move house:other custody:unassigned ASSET FEE`"
-)
+BY_HAND = "run `exctl funding book-lost MEMBER ACCOUNT ASSET PAID --id ID`"
 """How staff book a payout that the venue has no record of."""
 
 

@@ -8,7 +8,6 @@ the payer who claims a withdrawal.
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Sequence
 from difflib import get_close_matches
 
@@ -19,9 +18,8 @@ from exchange.model.store.namespaces import LOST_PAYOUTS, MARKS
 from exchange.model.venue.findings import some_of
 from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.fork_pause import BY_HAND, ForkPause
-from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment
+from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment, withdrawal_id_in
 from exchange.services.funding.schema import PAYMENTS
-from exchange.services.funding.stops import RESTORE
 
 UNLISTED = "unlisted/"
 """In MARKS, before the name of a custodian that does not list its recent withdrawals."""
@@ -46,13 +44,14 @@ class LostPayouts:
             x for x in await self._unsent(paid) if not self._ctx.records.version(LOST_PAYOUTS, x)
         ]
 
-    async def note(self, custodian: str, paid: Sequence[str], asset: str) -> None:
-        """Pause withdrawals if some of these payouts are lost, and log a stop for each."""
+    async def note(self, custodian: str, paid: Sequence[str], asset: str) -> bool:
+        """Pause withdrawals and log a stop for each newly lost payout. True if there is one."""
         if lost := await self.unnoted(paid):
             await self._pause.on_unsent_payout(custodian, lost[0], asset)
             for key in await self._unsent(lost):  # the pause makes the open ones `unknown`
                 await self._ctx.put_record(LOST_PAYOUTS, key, custodian.encode())
             await self.update()
+        return bool(lost)
 
     async def note_listing(self, custodian: str, *, is_listing: bool | None) -> None:
         """Log for `exctl doctor` whether a custodian lists its recent withdrawals, if known."""
@@ -67,23 +66,13 @@ class LostPayouts:
     async def check_last_paid(self, claimed: Payment, last_paid: str) -> bool:
         """Take in the newest payout that a payer sees at the bank. True if that is newly lost.
 
-        Raises ClientFault. The claim's own id is most likely pasted twice, so it stops nothing.
-        Any other unsent id does: an approved one is just what a lost claim leaves behind.
+        Raises ClientFault. An approved withdrawal counts as lost, even the claimed one itself:
+        that is just what a lost claim leaves behind.
         """
         place = {"kind": WITHDRAWAL, "asset": claimed.asset, "custodian": claimed.custodian}
-        if re.fullmatch(r"W[0-9a-f]{24}", key := last_paid.capitalize()):
-            if key == claimed.id:
-                raise invalid(
-                    "last_paid",
-                    f"is the withdrawal that you claim; give the bank's newest payout. If the bank "
-                    f"really shows {key} as paid, do not pay it: import the bank's transactions "
-                    f"with `exctl funding reconcile FILE --transactions`, then run "
-                    f"`exctl funding settle {key} completed --reference REFERENCE`",
-                )
-            await self._refuse_typo(key, place)
-            lost = await self.unnoted([key])
-            await self.note(claimed.custodian, lost, claimed.asset)
-            return bool(lost)
+        if key := withdrawal_id_in(last_paid):
+            await self.refuse_typo(key, claimed.asset, "last_paid")
+            return await self.note(claimed.custodian, [key], claimed.asset)
         if last_paid:
             if not await self._books.where(reference=last_paid, **place):
                 raise invalid(
@@ -102,13 +91,14 @@ class LostPayouts:
                 )
         return False
 
-    async def _refuse_typo(self, key: str, place: dict[str, str]) -> None:
-        """Ids are random, so one that is nearly a recent one is mistyped, and not lost."""
-        newest = PAYMENTS.select().filter_by(**place).order_by(PAYMENTS.c.number.desc())
-        recent = [row.id for row in await self._books.store.rows(newest.limit(RECENT_MAX))]
-        close = get_close_matches(key, recent, n=1, cutoff=TYPO_SIMILARITY)
+    async def refuse_typo(self, key: str, asset: str, field: str) -> None:
+        """Ids are random, so one that is nearly a recent or lost one is mistyped."""
+        withdrawals = PAYMENTS.select().filter_by(kind=WITHDRAWAL, asset=asset)
+        newest = withdrawals.order_by(PAYMENTS.c.number.desc()).limit(RECENT_MAX)
+        known = [row.id for row in await self._books.store.rows(newest)] + self.in_force()
+        close = get_close_matches(key, known, n=1, cutoff=TYPO_SIMILARITY)
         if close and close != [key]:
-            raise invalid("last_paid", f"no payout has the id {key}; did you mean {close[0]}?")
+            raise invalid(field, f"no payout has the id {key}; did you mean {close[0]}?")
 
     async def update(self) -> None:
         """End the stops of the payouts that are booked by now, and raise or clear the alarm."""
@@ -120,8 +110,7 @@ class LostPayouts:
         text = (
             f"all payouts are stopped, since the venue has not booked the paid withdrawals "
             f"{some_of(left)}. Settle as completed those that `exctl withdrawal list` has. For the "
-            f"others, have their custodian repeat its reports, or {BY_HAND}, and then "
-            f"`exctl funding release {RESTORE}`"
+            f"others, have their custodian repeat its reports, or {BY_HAND}"
         )
         ctx.alarm("lost-payouts", text if left else "")
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import time
 from typing import Any
 
@@ -32,6 +33,7 @@ UNDONE = (FAILED, REJECTED, CANCELED, REVERSED)
 NEVER_SENT = frozenset({PENDING, REVIEW, APPROVED, REJECTED, CANCELED})
 _AMOUNTS = ("amount", "fee", "booked")
 RECOVERED = "recovered from the log"
+BOOKED_LATE = "paid earlier, and booked after a restore"
 
 
 class PaymentEntry(PaymentPosting, frozen=True):
@@ -187,6 +189,12 @@ def digest(*parts: object) -> str:
 def payment_id(kind: str, *cause: object) -> str:
     """The same cause gives the same id, also after a restore."""
     return kind[0].upper() + digest(*cause)
+
+
+def withdrawal_id_in(text: str) -> str:
+    """The id that a text spells in any case; "" if it is no withdrawal's id."""
+    key = text.capitalize()
+    return key if re.fullmatch(r"W[0-9a-f]{24}", key) else ""
 
 
 def from_row(row: sa.Row[Any]) -> Payment:

@@ -18,7 +18,7 @@ from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.call import Call
 from exchange.rpc.held_requests import waits
-from exchange.services.funding import decisions, proposals, stops
+from exchange.services.funding import decisions, lost_withdrawals, proposals, stops
 from exchange.services.funding.accounts import member_of, owner_of, refused
 from exchange.services.funding.callbacks import apply_callback
 from exchange.services.funding.config import MANUAL
@@ -120,6 +120,13 @@ class Servicer(CustomerDesk):
         request = await proposals.reveal(self._books, request)
         work = partial(decisions.settle, self._payouts, request, call.principal.name)
         return pb.SettlePaymentResponse(
+            payment=self._done(await self._books.exclusively(work), call)
+        )
+
+    async def BookLostWithdrawal(self, request: Any, call: Call) -> pb.BookLostWithdrawalResponse:
+        """Book a payout that the venue has no record of."""
+        work = partial(lost_withdrawals.book, self._payouts, request, call.principal.name)
+        return pb.BookLostWithdrawalResponse(
             payment=self._done(await self._books.exclusively(work), call)
         )
 
@@ -234,6 +241,8 @@ class Servicer(CustomerDesk):
             return warning and f"Open {new.asset} for payments ({listed}). Warning: {warning}"
         if isinstance(request, pb.AddWithdrawalAddressRequest):
             return await self._address_sentence(request)
+        if isinstance(request, pb.BookLostWithdrawalRequest):
+            return await lost_withdrawals.sentence(self._payouts, request)
         if isinstance(request, pb.ReleasePayoutsRequest):
             if not (found := stops.to_release(self._ctx.records, request, self._asset_stops())):
                 raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")

@@ -63,9 +63,13 @@ class Terms(AssetTerms, frozen=True):
         """An amount with its unit."""
         return f"{cash_text(amount)} {self.asset}"
 
+    def checked_amount(self, text: str, field: str) -> int:
+        """The cash units of a field. Raises ClientFault."""
+        return _amount(text, self.decimals, field)
+
     def amount(self, text: str, least: int, fee: int) -> int:
         """The cash units of a request. Raises ClientFault."""
-        amount = _amount(text, self.decimals, "amount")
+        amount = self.checked_amount(text, "amount")
         if amount < least:
             raise invalid("amount", f"{cash_text(amount)} is below the minimum, {self.text(least)}")
         if amount <= fee:

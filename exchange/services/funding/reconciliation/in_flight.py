@@ -13,6 +13,7 @@ from exchange.rpc.translate.money import cash_amount
 from exchange.services.funding.books import Books
 from exchange.services.funding.custody import Custodian, CustodyUnavailable
 from exchange.services.funding.payment import (
+    BOOKED_LATE,
     COMPLETED,
     FAILED,
     OPEN,
@@ -63,6 +64,7 @@ async def flights_on(
             booked[line.reference] += _change(line)
         elif (line.kind, line.name) == (WITHDRAWAL, UNPAID) and line.credit:
             newer.add(line.reference)
+    newer -= {one.id for one in await books.where(asset=asset, note=BOOKED_LATE)}
     flights = dict.fromkeys([*now, *map(Flight._make, booked.items())])
     return [one for one in flights if one.amount and one.id not in newer]
 

@@ -12,7 +12,8 @@ from pathlib import Path
 import pytest
 
 from cli.commands.accounts import cash
-from exchange.client import InvalidRequestError, RefusedError
+from cli.framework.exit_codes import NOT_CONFIRMED
+from exchange.client import AsyncClient, InvalidRequestError, RefusedError
 from exchange.services.funding.service import review
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.clearing.ledger_checks import sheet_of
@@ -23,6 +24,12 @@ from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 LOST, OLDER = "W" + "0" * 24, "W" + "1" * 24
+USD_WITH_FEE = {
+    "asset": "USD",
+    "custodian": "manual",
+    "deposit_address": "Bank",
+    "withdrawal_fee": "5",
+}
 MANUAL = Path(__file__).parents[4] / "docs/back-office/reconciliation.md"
 
 
@@ -98,44 +105,36 @@ async def test_a_claim_must_name_the_banks_newest_payout(tmp_path):
         assert await refusal(call(d.ann, "CancelWithdrawal", id=third)) == "CONFLICT"
 
 
-async def test_a_claim_that_names_itself_stops_nothing(tmp_path):
-    async with funded(tmp_path, "clearing") as d:
+async def test_a_claim_that_names_itself_stops_payouts_once_it_is_confirmed(tmp_path):
+    async with funded(tmp_path) as d:
         await d.wire("100")
-        first, *batch = [await approved(d, x) for x in ("10", "20", "30")]
-        with pytest.raises(InvalidRequestError, match=f"shows {first} as paid, do not pay it"):
-            await d.review(first, "claim", last_paid=first.lower())
-        for key in batch:  # none is paid yet
-            await d.review(key, "claim", last_paid="")
+        key = await approved(d, "10")
+        claim = "funding", "claim", key, "--last-paid", key.lower()
+        await exctl(d.v, *claim, code=NOT_CONFIRMED)
+        assert "paused" not in alarms(d)
 
-        listed = [{"amount": "-10", "payment_id": first}]  # the bank has paid it after all
-        statement = [{"asset": "USD", "balance": "90", "transactions": listed}]
-        await d.staff("ReconcileCustody", statement=statement)
-        await d.settle(first, "completed", reference="wire 1")
+        await exctl(d.v, *claim, "--yes", code=1)
+        assert await refusal(call(d.ann, "CancelWithdrawal", id=key)) == "CONFLICT"
+        await d.settle(key, "completed", reference="wire 1")
         with pytest.raises(RefusedError, match="came back, enter it as a deposit"):
-            await d.settle(first, "failed")
-        assert await d.booked("USD") == "40"
+            await d.settle(key, "failed")
+        assert await d.booked("USD") == "90"
 
 
 async def test_the_manuals_booking_of_a_lost_payout_matches_the_next_statement(tmp_path):
     async with funded(tmp_path, "clearing") as d:
+        await d.terms(**USD_WITH_FEE)
         await d.wire("100")
         key = await approved(d, "10")
         assert await refusal(d.review(key, "claim", last_paid=LOST)) == "CONFLICT"
-        assert alarms(d).count("ledger move custody:NAME custody:unassigned") == 2
+        assert alarms(d).count("exctl funding book-lost") == 2
         await d.settle(key, "unsent")
-        second = d.v.client(token=await d.v.user_token("bea", "admin"))
 
         section = MANUAL.read_text().partition("### Booking a payout by hand")[2]
         for line in re.findall("^exctl (.*)", section.partition("\n## ")[0], re.MULTILINE):
-            words = shlex.split(line.replace("alice alice", "alice ann"))
-            await exctl(d.v, *words, code=int("move" in words))  # it waits for approval
-            for held in (await call(second, "ListApprovals")).approvals:
-                await call(second, "DecideApproval", id=held.id, approve=True)
+            line_here = re.sub(r"W\w{24}", LOST, line.replace("alice alice", "alice ann"))
+            await exctl(d.v, *shlex.split(line_here))
 
-        async def has_fee():
-            return "house:other" in (await sheet_of(d.admin, "USD"))[0]
-
-        await eventually(has_fee)
         statement = [{"asset": "USD", "balance": "30"}]
         rows = (await d.staff("ReconcileCustody", statement=statement)).results
         assert [(row.custodian, row.result) for row in rows] == [("manual", "matched")]
@@ -143,10 +142,72 @@ async def test_the_manuals_booking_of_a_lost_payout_matches_the_next_statement(t
             "custody:manual": "30",  # 100 - 70
             "owed:balances": "15",  # 100 - 10 - 75
             "owed:withdrawals": "10",
-            "house:other": "5",
+            "house:payment-fees": "5",
         }
         await d.review(key, "approve")
         await d.review(key, "claim")
+
+
+async def test_a_lost_payout_explains_the_statement_of_the_day_on_which_it_was_paid(tmp_path):
+    async with funded(tmp_path, "clearing", config={"clearing": {"sandbox": True}}) as d:
+        await d.wire("100")
+        day = (await d.staff("GetBalanceSheet")).date
+        await exctl(d.v, "clearing", "advance", "--days", "1")
+        await d.staff("BookLostWithdrawal", **lost_withdrawal())
+        listed = [{"amount": "-70", "payment_id": LOST, "date": day}]
+        for lines in ([], listed):
+            statement = [{"asset": "USD", "balance": "30", "date": day, "transactions": lines}]
+            (row,) = (await d.staff("ReconcileCustody", statement=statement)).results
+            assert (row.result, row.stop) == ("explained", "")
+
+
+def lost_withdrawal(**changes):
+    return {"id": LOST, **ANN, "asset": "USD", "net_amount": "70"} | changes
+
+
+async def test_a_lost_payout_is_booked_once_although_its_money_is_spent(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.terms(**USD_WITH_FEE)
+        await d.wire("100")
+        key = await approved(d, "90")
+        assert await refusal(d.review(key, "claim", last_paid=LOST)) == "CONFLICT"
+        for changes, problem in (
+            ({"id": LOST[:-1] + "1"}, f"did you mean {LOST}"),
+            ({"id": ""}, f"is required until {LOST} is booked"),
+            ({"id": "wire 7"}, "give the payment id"),
+            ({"id": "", "asset": "BTC"}, "take it from custodian vault"),
+            ({"net_amount": "0"}, "must be above 0"),
+            ({"fee": "0.001"}, "more than 2 decimals"),
+        ):
+            with pytest.raises(InvalidRequestError, match=problem):
+                await d.staff("BookLostWithdrawal", **lost_withdrawal(**changes))
+
+        for _ in range(2):
+            await d.staff("BookLostWithdrawal", **lost_withdrawal(request_id="once"))
+        for known in (LOST, key):
+            again = d.staff("BookLostWithdrawal", **lost_withdrawal(id=known))
+            assert await refusal(again) == "CONFLICT"
+        assert (await d.booked("USD"), await stopped_ids(d)) == ("-65", set())  # 100 - 90 - 75
+        await d.staff("BookLostWithdrawal", **lost_withdrawal(id="", net_amount="3", fee="0"))
+        assert await d.booked("USD") == "-68"
+
+
+async def test_a_second_person_approves_the_booking_of_a_lost_payout(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.terms(**USD_WITH_FEE)
+        await d.wire("100")
+        second = d.v.client(token=await d.v.user_token("bea", "admin"))
+        await call(d.admin, "SetApprovalPolicy", kinds=["cash"])
+        booking = d.staff("BookLostWithdrawal", **lost_withdrawal())
+        assert await refusal(booking) == "APPROVAL_REQUIRED"
+        (held,) = (await call(second, "ListApprovals")).approvals
+        assert held.summary == (
+            f"Debit alice/ann with 70 USD that custodian manual has paid as withdrawal {LOST}, "
+            "and a fee of 5 USD. This may overdraw the account."
+        )
+        assert await d.booked("USD") == "100"
+        await call(second, "DecideApproval", id=held.id, approve=True)
+        assert await d.booked("USD") == "25"
 
 
 async def test_a_paid_withdrawal_that_was_refunded_is_debited_again(tmp_path):
@@ -218,6 +279,20 @@ async def test_a_cash_adjustment_pays_nothing_out_during_a_hold(tmp_path, monkey
         key = await d.withdraw("3")
         await eventually(lambda: is_noted(d, key, "after the venue's restart"))
         assert d.wallet.sends == 0
+
+
+async def test_a_cash_adjustment_does_not_need_the_list_of_services(tmp_path, monkeypatch):
+    async def refuse(client):
+        return await client.get_instrument("NONE")
+
+    monkeypatch.setattr(cash, "warn", (warnings := []).append)
+    async with funded(tmp_path) as d:
+        await d.wire("100")
+        with monkeypatch.context() as patched:
+            patched.setattr(AsyncClient, "services", refuse)
+            await exctl(d.v, "cash", "adjust", *ANN.values(), "USD", "-1", "--reason", "payout")
+        assert await d.booked("USD") == "99"
+        assert "the debit is booked" in warnings[-1]
 
 
 async def test_staff_settle_the_payments_of_a_custodian_that_is_gone(tmp_path):

@@ -27,6 +27,10 @@ export function decisions(row, custodians, holder) {
     action(label, { text: `${what} ${more}`, fields, run: post(fixed) });
   const reject = step("Reject", { decision: "reject" }, [NOTE]);
   async function claim(values, requestId) {
+    if (values.lastPaid?.trim().toLowerCase() === id.toLowerCase()) {
+      const command = `exctl funding claim ${id} --last-paid ${id}`;
+      throw new Error(`That is this withdrawal. If the bank shows it as paid, run: ${command}`);
+    }
     await post({ decision: "claim" })(values, requestId);
     const text = html`<p>Pay ${amount(row.netAmount, asset)} on ${row.network}, quoting ${id}, to ${holder?.fullName || "this address"}:</p>
       <${Copyable} text=${row.address} what="address" />
