@@ -34,6 +34,34 @@ Tue 09:00 start clearing
 Wed 20:00 kill clearing 1
 Fri 09:00 kill clearing 1
 """
+UNSENT_EXERCISE = """
+Mon 08:00 share ABC 100
+Mon 08:00 share XYZ 25
+Mon 08:00 option PUT ABC put 104 Wed
+Mon 08:00 account dealer unlimited
+Mon 08:00 account maker unlimited
+Mon 08:00 account alice margin
+Mon 08:00 deposit alice 20000
+Mon 08:00 rule interest.USD.credit_bp 900
+Mon 08:00 open
+Mon 08:00 offer dealer PUT 3 2
+Mon 08:00 buy alice PUT 3 2
+{event}
+Tue 10:00 stop clearing 1
+Tue 10:02 exercise alice PUT 1
+Wed 09:30 bid maker XYZ 24.26 100000
+Wed 09:30 offer maker XYZ 24.28 100000
+"""
+
+
+@pytest.mark.parametrize(
+    "event", ["", "Mon 08:30 announce ABC spin_off Wed ratio=1:4 new_symbol=XYZ"]
+)
+def test_no_event_waits_for_an_exercise_that_clearing_had_yet_to_send(event):
+    verdict = check(parse(UNSENT_EXERCISE.format(event=event)), Options())
+
+    assert verdict.findings == []
+    assert verdict.disturbed.accepted("exercise") == []
 
 
 @pytest.mark.parametrize(("seed", "features"), [(3, "dividends"), (2, "bank")])

@@ -131,12 +131,12 @@ def _on_debit(state: State, account_id: int) -> str:
 
 
 def _on_exercise(state: State, command: ExerciseOption) -> str:
-    """Clearing holds an expiry back for an exercise that it has accepted, but no other event."""
+    """No event waits for an exercise that clearing has accepted, so that one is refused too."""
     if not command.request_id.startswith(CLEARING_PREFIX):
         event = _on_leg(state, command.account_id, command.instrument_id, is_debit=True)
         return event or event_of(state, DEFAULT_FENCE)  # it could assign the defaulter
-    others = state.fences.of_account.get(command.account_id, set()) - {command.instrument_id}
-    return event_of(state, min(others)) if others else ""
+    fences = state.fences.of_account.get(command.account_id)
+    return event_of(state, min(fences)) if fences else ""
 
 
 def _on_leg(state: State, account_id: int, instrument_id: int, *, is_debit: bool) -> str:

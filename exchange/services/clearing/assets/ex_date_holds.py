@@ -25,12 +25,15 @@ def being_changed(books: Books) -> set[int]:
 
 
 def awaiting_engine(books: Books) -> set[int]:
-    """Those of them whose change the books will only learn from the engine."""
+    """Those of them whose change the books will only learn from the engine.
+
+    An exercise does not count: once the hold is in force, the engine refuses it.
+    """
     return {
         key
         for effect in books.effects.values()
         for key in map(effect.arguments.get, ("instrument", "underlying"))
-        if key and not effect.sequence and effect.action != "rename"
+        if key and not effect.sequence and effect.action not in {"rename", "exercise"}
     }
 
 

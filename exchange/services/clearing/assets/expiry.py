@@ -22,12 +22,18 @@ from exchange.services.clearing.settlement.netting import open_in, settle
 def due_times(books: Books) -> dict[int, int]:
     """When each live instrument is finally settled.
 
-    An option waits for exercises, for its price, and for earlier corporate actions.
+    An option waits for its price, for earlier corporate actions, and for exercises that the engine
+    can still accept.
     """
-    waiting = {one.option for one in books.exercises.values()} | precedence.held_expiries(books)
+    waiting = precedence.held_expiries(books)
+    waiting.update(one.option for one in books.exercises.values() if not one.fence_ns)
     waiting.update(key for kind, key in books.price_waits if kind == "expiry")
     delay_ns = precedence.delay_ns(books)
-    return {key: at_ns + delay_ns for key, at_ns in books.expiries.items() if key not in waiting}
+    due = {key: at_ns + delay_ns for key, at_ns in books.expiries.items() if key not in waiting}
+    for one in books.exercises.values():
+        if one.option in due:
+            due[one.option] = max(due[one.option], one.fence_ns + books.head.ahead_ns)
+    return due
 
 
 def fixing_times(books: Books) -> dict[int, int]:

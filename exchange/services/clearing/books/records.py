@@ -272,12 +272,17 @@ class Owed(msgspec.Struct):
 
 
 class Exercise(msgspec.Struct):
-    """A request that awaits the engine's answer to the `Effect` with the number `effect`."""
+    """A request that awaits the engine's answer to the `Effect` with the number `effect`.
+
+    Attributes:
+        fence_ns: the log time from which the option's expiry makes the engine refuse it; 0 = never.
+    """
 
     effect: int
     option: int
     fingerprint: str = ""
     summary: str = ""
+    fence_ns: int = 0
 
 
 class Cover(msgspec.Struct):

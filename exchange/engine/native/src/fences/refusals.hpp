@@ -88,16 +88,15 @@ inline std::string awaited_by(State& s, const MoveMargin& c) {
 inline std::string awaited_by(State& s, const AdjustPosition& c) {
   return on_leg(s, c.account_id, c.instrument_id, c.direction == CashDirection::WITHDRAWAL_);
 }
-// Clearing holds an expiry back for an exercise that it has accepted, but no other event.
+// No event waits for an exercise that clearing has accepted, so that one is refused too.
 inline std::string awaited_by(State& s, const ExerciseOption& c) {
   if (!c.request_id.starts_with(kClearingPrefix)) {
     std::string event = on_leg(s, c.account_id, c.instrument_id, true);
     return event.empty() ? event_of(s, kDefaultFence) : event;  // it could assign the defaulter
   }
-  if (auto fences = s.fences.of_account.find(c.account_id); fences != s.fences.of_account.end())
-    for (uint32_t id : fences->second)
-      if (id != c.instrument_id) return event_of(s, id);
-  return "";
+  auto fences = s.fences.of_account.find(c.account_id);
+  if (fences == s.fences.of_account.end() || fences->second.empty()) return "";
+  return event_of(s, *fences->second.begin());
 }
 inline std::string awaited_by(State& s, const Transfer& c) {
   for (const TransferLeg& leg : c.legs) {
