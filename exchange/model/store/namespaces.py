@@ -151,7 +151,10 @@ CLEARING_REQUESTS = _add("clearing.request", "clearing", SKIPPED)
 CLEARING_RULES = _add("clearing.engine", "clearing", SKIPPED)
 """Each shard's rules version. No event says under which one a market started."""
 CLEARING_ORDER = _add("clearing.merge_order", "clearing", SKIPPED)
-"""Under `SHARD.SEQ`: the log time at which a shard's events were booked after its outage."""
+"""Under `SHARD.SEQ`: the log time at which a shard's events were booked after its outage.
+
+Until then it is 0, or the negative of the time that the books do not reach without the shard.
+"""
 CAUSELESS = _add("clearing.causeless", "clearing", OPAQUE)
 """The reason of a payment that one shard kept and whose cause another lost. It stops all payouts,
 and is empty once staff have released them."""

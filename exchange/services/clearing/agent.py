@@ -160,6 +160,8 @@ class Agent:
 
     async def _round(self) -> float:
         keeper = self._keeper
+        if standstill := keeper.standstill():
+            raise standstill
         await self.learn_rules()
         work = await keeper.look(_work)
         is_outdated = any(due_records.outdated(x, work.records) for x in self._ctx.shards)

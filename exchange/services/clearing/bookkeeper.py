@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager, contextmanager
+from dataclasses import replace
 from functools import partial
 from itertools import groupby
 from operator import itemgetter
@@ -14,7 +15,7 @@ from typing import Any, TypeVar
 import sqlalchemy as sa
 
 from exchange.api.v1 import clearing_service_pb2 as pb
-from exchange.client import SeqNotAvailableError
+from exchange.client import SeqNotAvailableError, UnavailableError
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, NotServing, OperatorFault, invalid
 from exchange.model.batches.batch import EventBatch
@@ -28,7 +29,7 @@ from exchange.model.store.namespaces import (
 )
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.model.venue.venue_settings import EDITION
-from exchange.services.clearing import payout_stops, requests, shard_migration
+from exchange.services.clearing import payout_stops, requests, shard_migration, timetable
 from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books import engine_balances, late_payments
 from exchange.services.clearing.books.history import History
@@ -72,6 +73,7 @@ class Bookkeeper:
         self._progress = asyncio.Condition()
         self._applying, self._verifying = asyncio.Lock(), asyncio.Lock()
         self._limits: dict[int, Position] = {}
+        self._awaited: Shard | None = None
         self._backlog: list[tuple[int, EventBatch]] = []
         self._backlog_bytes = 0
         self._saved_at = time.monotonic()
@@ -130,7 +132,7 @@ class Bookkeeper:
     async def rebuilt(self) -> None:
         """Wait until new books are as far as the former ones. Until then payments look unsent."""
         if self._is_rebuilding():
-            await self.sync()
+            await self._sync(waits=True)
             await self._until(lambda: not self._is_rebuilding())
         causeless = partial(self.look, late_payments.causeless_reasons)
         if self.store.marks.get(_UNCHECKED):
@@ -148,10 +150,30 @@ class Bookkeeper:
         return await self.store.write(lambda db: work(self._attached(db)), only_reads=True)
 
     async def sync(self) -> None:
-        """Wait until the books show all that the primaries have acknowledged, where they are up."""
+        """Wait until the books show all that the primaries have acknowledged, where they are up.
 
+        Raises UnavailableError while they stand still at an event of a shard that is down.
+        """
+        await self._sync(waits=False)
+
+    def standstill(self) -> UnavailableError | None:
+        """The error for what needs current books, if they stand still."""
+        if not (self._awaited and self._awaited.is_down):
+            return None
+        error = self._awaited.outage()
+        why = "clearing waits, since an event is due that needs the last trades of a shard"
+        return UnavailableError(replace(error.fault, message=f"{why}: {error.message}"))
+
+    async def _sync(self, *, waits: bool) -> None:
         async def reach(shard: Shard) -> None:
-            await self._reach(shard.number, await shard.hurry())
+            seq = await shard.hurry()
+
+            def is_reached() -> bool:
+                return self.positions[shard.number].seq >= seq
+
+            await self._until(lambda: is_reached() or (not waits and bool(self.standstill())))
+            if not is_reached() and (error := self.standstill()):
+                raise error
 
         async def reach_if_up(shard: Shard) -> None:  # a cancelled task never starts `reach`
             await shard.if_up(reach(shard))
@@ -201,7 +223,7 @@ class Bookkeeper:
                 await self.ctx.client.put_record(
                     CLEARING_REQUESTS, name, value, expected_version=expected_version
                 )
-                await self.sync()
+                await self._sync(waits=True)  # it is logged, so it cannot be refused any more
         if outcome.fingerprint != requests.fingerprint_of(request, value):
             raise ClientFault("ALREADY_EXISTS", "this request_id was used for another request")
         if outcome.reason:
@@ -308,13 +330,22 @@ class Bookkeeper:
             if self._is_rebuilding():
                 await order.delay_left_out()
         shards = self.ctx.shards
-        pages = merged_events(shards, self.positions, KINDS, linger_ms, self._required, order=order)
+        pages = merged_events(
+            shards, self.positions, KINDS, linger_ms, self._required, order=order, limit=self._limit
+        )
         async for page in pages:
             self._backlog += page.batches
             self._backlog_bytes += sum(len(batch.raw) for _, batch in page.batches)
-            self._received = page.positions
+            self._received, self._awaited = page.positions, page.awaited
             await self._notify()
             await self._until(lambda: self._backlog_bytes < BACKLOG_BYTES or self._is_short())
+
+    async def _limit(self, shard: int) -> int:
+        """A shard that is down may have trades that the books lack, and an event must count."""
+        await self._until(
+            lambda: all(self.positions[n].seq >= to.seq for n, to in self._received.items())
+        )
+        return await self.look(partial(timetable.next_event_ns, shard=shard))
 
     async def _follow(self) -> None:
         while True:

@@ -13,6 +13,7 @@ import sqlalchemy as sa
 from google.protobuf.text_format import MessageToString
 
 from exchange.api.v1 import clearing_service_pb2 as pb
+from exchange.client import UnavailableError
 from exchange.errors import ClientFault, OperatorFault, invalid
 from exchange.feeds.refdata.brand import brand_of
 from exchange.model.notation.spelling import one_of
@@ -63,7 +64,11 @@ class Servicer:
         self._typesetting = asyncio.Lock()
 
     async def _read(self, answer: Callable[[Books, Any, Scope], T], request: Any, call: Call) -> T:
-        await self._keeper.sync()
+        try:
+            await self._keeper.sync()
+        except UnavailableError:
+            if not self._keeper.standstill():  # otherwise they are read as they stand
+                raise
         return await self._keeper.look(
             lambda books: answer(books, request, _scope(books, request, call))
         )

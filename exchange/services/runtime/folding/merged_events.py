@@ -2,7 +2,8 @@
 
 An idle log's time stands still, so it cannot say that nothing earlier will follow. Before a batch
 is passed on, every shard is therefore asked for its newest event, and read up to there. A shard
-that is down is left out, and its events follow late. A `MergeOrder` records where.
+that is down is left out, and its events follow late. A `MergeOrder` records where. The consumer can
+name a time that the stream must not reach without that shard.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import heapq
 from collections import deque
-from collections.abc import AsyncGenerator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from operator import itemgetter
 from typing import NamedTuple
@@ -25,13 +26,20 @@ from exchange.services.runtime.link.cluster_link import RETRY_S
 from exchange.services.runtime.shard import Shard
 
 AHEAD_BYTES = 16 << 20
+Limit = Callable[[int], Awaitable[int]]
+"""For the number of a shard that is down, the time from which it is waited for; 0 = never."""
 
 
 class MergedPage(NamedTuple):
-    """Batches with their shards' numbers, and each shard's position after them."""
+    """Batches with their shards' numbers, and each shard's position after them.
+
+    Attributes:
+        awaited: a shard that is down, if later batches are held back at its limit.
+    """
 
     batches: list[tuple[int, EventBatch]]
     positions: dict[int, Position]
+    awaited: Shard | None = None
 
 
 class _Reader:
@@ -107,10 +115,11 @@ async def merged_events(
     required: Mapping[int, int] | None = None,
     *,
     order: MergeOrder | None = None,
+    limit: Limit | None = None,
 ) -> AsyncGenerator[MergedPage, None]:
     """Every batch of every shard once, each shard's in order. Raises as `Shard.events`.
 
-    Up to its `required` event, a shard is waited for even while it is down.
+    Up to its `required` event, a shard is waited for even while it is down. `limit` needs `order`.
     """
     required = required or {}
     if len(shards) == 1:
@@ -141,7 +150,7 @@ async def merged_events(
                 ends = await asyncio.gather(*(reader.newest_seq() for reader in readers))
             while True:
                 if order and horizon:
-                    await _record_order(readers, required, order)
+                    await _record_order(readers, required, order, limit)
                     if any(
                         e is None and not r.shard.is_down
                         for r, e in zip(readers, ends, strict=True)
@@ -154,11 +163,14 @@ async def merged_events(
                     if (r.received.seq < (end or 0) and not r.shard.is_down)
                     or (horizon and r.received.seq < required.get(r.shard.number, 0))
                 ]
-                batches = _take(readers, min([horizon, *behind]), order)
+                until_ns, awaited = min([horizon, *behind]), None
+                if order:
+                    until_ns, awaited = _within_limits(readers, order, until_ns)
+                batches = _take(readers, until_ns, order)
                 for reader, end in zip(readers, ends, strict=True):
                     reader.was_left_out |= end is None or reader.shard.is_down
-                yield MergedPage(batches, {r.shard.number: r.passed for r in readers})
-                if not behind:
+                yield MergedPage(batches, {r.shard.number: r.passed for r in readers}, awaited)
+                if not (behind or awaited):
                     break
                 await wait(5 * RETRY_S)
     finally:
@@ -167,21 +179,41 @@ async def merged_events(
 
 
 async def _record_order(
-    readers: Sequence[_Reader], required: Mapping[int, int], order: MergeOrder
+    readers: Sequence[_Reader], required: Mapping[int, int], order: MergeOrder, limit: Limit | None
 ) -> None:
     """When it returns, the log has every departure from the order of log times."""
+    recorded = set[int]()
 
     def is_missed(one: _Reader) -> bool:
         is_awaited = one.received.seq < required.get(one.shard.number, 0)
-        return one.shard.is_down and not is_awaited and one.shard.number not in order.left_out
+        return one.shard.is_down and not is_awaited and one.shard.number not in recorded
 
     while True:
         if late := next((one for one in readers if one.is_late()), None):
             await order.delay(late.shard.number, late.batches[0].head.first_seq)
+            recorded.discard(late.shard.number)
         elif missed := next(filter(is_missed, readers), None):
-            await order.leave_out(missed.shard.number, missed.received.seq + 1)
+            number = missed.shard.number
+            limit_ns = await limit(number) if limit else 0
+            await order.leave_out(number, missed.received.seq + 1, limit_ns)
+            recorded.add(number)
         else:
             return
+
+
+def _within_limits(
+    readers: Sequence[_Reader], order: MergeOrder, until_ns: int
+) -> tuple[int, Shard | None]:
+    """How far the next page can go, and the shard whose limit ends it, if any."""
+    awaited = None
+    for one in (reader for reader in readers if reader.shard.is_down):
+        if one.batches:  # they can change its limit
+            last_ns, cause = one.time_of(one.batches[-1]), None
+        else:
+            last_ns, cause = order.last_without(one.shard.number, until_ns), one.shard
+        if last_ns < until_ns:
+            until_ns, awaited = last_ns, cause
+    return until_ns, awaited
 
 
 def _take(
