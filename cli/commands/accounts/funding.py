@@ -124,7 +124,7 @@ def claim(app: App, /, *, yes: bool, **given: Any) -> None:
     if given["last_paid"].strip().lower() == given["id"].lower():
         impact = (
             "--last-paid names the withdrawal that you claim. Confirm only if the bank really "
-            "shows it as paid: that stops all payouts."
+            "shows it as paid: that pauses all withdrawals."
         )
         confirm(impact, "paid", yes=yes)
     show(app, app.call("ReviewPayment", decision="claim", **given).payment)

@@ -20,6 +20,7 @@ from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.fork_pause import BY_HAND, ForkPause
 from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment, withdrawal_id_in
 from exchange.services.funding.schema import PAYMENTS
+from exchange.services.funding.stops import RESTORE
 
 UNLISTED = "unlisted/"
 """In MARKS, before the name of a custodian that does not list its recent withdrawals."""
@@ -92,13 +93,23 @@ class LostPayouts:
         return False
 
     async def refuse_typo(self, key: str, asset: str, field: str) -> None:
-        """Ids are random, so one that is nearly a recent or lost one is mistyped."""
+        """Ids are random, so of two that are nearly equal, one is mistyped."""
         withdrawals = PAYMENTS.select().filter_by(kind=WITHDRAWAL, asset=asset)
         newest = withdrawals.order_by(PAYMENTS.c.number.desc()).limit(RECENT_MAX)
-        known = [row.id for row in await self._books.store.rows(newest)] + self.in_force()
-        close = get_close_matches(key, known, n=1, cutoff=TYPO_SIMILARITY)
-        if close and close != [key]:
-            raise invalid(field, f"no payout has the id {key}; did you mean {close[0]}?")
+        recent = [row.id for row in await self._books.store.rows(newest)]
+        if key in recent:
+            return
+        stopped = self.in_force()
+        release = f"`exctl funding release {RESTORE}`"
+        if close := _nearest(key, recent):
+            advice = f" If that is the same payout, run {release}." if key in stopped else ""
+            raise invalid(field, f"no payout has the id {key}; did you mean {close}?{advice}")
+        if key not in stopped and (close := _nearest(key, stopped)):
+            raise invalid(
+                field,
+                f"{key} is nearly {close}, which has a stop, so one of them is mistyped. Look it "
+                f"up at the bank; if the stop has the wrong id, run {release} first",
+            )
 
     async def update(self) -> None:
         """End the stops of the payouts that are booked by now, and raise or clear the alarm."""
@@ -128,3 +139,7 @@ class LostPayouts:
         known = await self._books.where(PAYMENTS.c.id.in_(keys)) if keys else []
         sent = {one.id for one in known if one.state not in NEVER_SENT}
         return [key for key in keys if key not in sent]
+
+
+def _nearest(key: str, known: list[str]) -> str:
+    return "".join(get_close_matches(key, known, n=1, cutoff=TYPO_SIMILARITY))

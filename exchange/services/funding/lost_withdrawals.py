@@ -20,7 +20,7 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.terms import Terms, line, terms_of
 
-_NOT_LOST = "the venue has not lost it; if it is not completed, use `exctl funding settle`"
+_NOT_LOST = "the venue has it already; if it is not completed, use `exctl funding settle`"
 
 
 async def book(payouts: Payouts, request: pb.BookLostWithdrawalRequest, by: str) -> Payment:

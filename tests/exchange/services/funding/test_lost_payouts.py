@@ -172,7 +172,7 @@ async def test_a_lost_payout_is_booked_once_although_its_money_is_spent(tmp_path
         key = await approved(d, "90")
         assert await refusal(d.review(key, "claim", last_paid=LOST)) == "CONFLICT"
         for changes, problem in (
-            ({"id": LOST[:-1] + "1"}, f"did you mean {LOST}"),
+            ({"id": LOST[:-1] + "1"}, f"is nearly {LOST}, which has a stop"),
             ({"id": ""}, f"is required until {LOST} is booked"),
             ({"id": "wire 7"}, "give the payment id"),
             ({"id": "", "asset": "BTC"}, "take it from custodian vault"),
@@ -190,6 +190,19 @@ async def test_a_lost_payout_is_booked_once_although_its_money_is_spent(tmp_path
         assert (await d.booked("USD"), await stopped_ids(d)) == ("-65", set())  # 100 - 90 - 75
         await d.staff("BookLostWithdrawal", **lost_withdrawal(id="", net_amount="3", fee="0"))
         assert await d.booked("USD") == "-68"
+
+
+async def test_a_payout_that_was_booked_under_a_mistyped_id_is_not_booked_again(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.wire("200")
+        await d.staff("BookLostWithdrawal", **lost_withdrawal(id=LOST[:-1] + "1"))
+        listed = [{"amount": "-70", "payment_id": LOST}]
+        statement = [{"asset": "USD", "balance": "130", "transactions": listed}]
+        await d.staff("ReconcileCustody", statement=statement)
+        assert await stopped_ids(d) == {LOST}
+        with pytest.raises(InvalidRequestError, match="same payout, run `exctl funding release"):
+            await d.staff("BookLostWithdrawal", **lost_withdrawal())
+        assert await d.booked("USD") == "130"
 
 
 async def test_a_second_person_approves_the_booking_of_a_lost_payout(tmp_path):
