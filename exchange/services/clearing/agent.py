@@ -21,7 +21,7 @@ from exchange.client import (
 )
 from exchange.client.calls.service import SERVICE_NOT_RUNNING
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.model.store.namespaces import CLEARING_REQUESTS
+from exchange.model.store.namespaces import CLEARING_PROGRESS, CLEARING_REQUESTS
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.units import NS_PER_S
 from exchange.model.versions.rules_version import RULES_10
@@ -59,6 +59,8 @@ TICK_S = 30.0
 FIRST_TICK_S = 0.1
 """The pause after a clock record doubles between these while the log's clock lags this host's."""
 
+_TICK = "tick"
+"""A key that nothing reads. Its record only moves the time of the log."""
 _ALREADY_DONE = frozenset({"NO_CHANGE", "INSTRUMENT_RETIRED", "UNKNOWN_RECORD", "ALREADY_ENGAGED"})
 _PER_CUSTOMER = frozenset({"copy_controls", "link_accounts", "port_balances"})
 _UNLOGGED = frozenset({"merge_indices", "empty_wallets", "fund_writer", "fund_assignment"})
@@ -160,8 +162,8 @@ class Agent:
 
     async def _round(self) -> float:
         keeper = self._keeper
-        if standstill := keeper.standstill():
-            raise standstill
+        if keeper.standstill():
+            return RETRY_S
         await self.learn_rules()
         work = await keeper.look(_work)
         is_outdated = any(due_records.outdated(x, work.records) for x in self._ctx.shards)
@@ -186,6 +188,7 @@ class Agent:
         if work.has_incidents:
             await self._incidents.send_batch()
         if down:  # a comparison needs them all
+            await self._reach_standstill()
             return RETRY_S
         await keeper.open_ledger()
         if self._verified_date and self._verified_date != work.date:
@@ -200,6 +203,12 @@ class Agent:
                 self._tick_s = min(2 * self._tick_s, TICK_S) if is_early else FIRST_TICK_S
                 self._next_tick = time.time() + self._tick_s
         return pause_s
+
+    async def _reach_standstill(self) -> None:
+        """A quiet log would get there only with the next request, which then hangs."""
+        for shard in (one for one in self._ctx.shards if one.is_down):
+            if 0 < await self._keeper.limit_without(shard.number) <= time.time_ns():
+                await self._ctx.client.put_record(CLEARING_PROGRESS, _TICK, b"")
 
     async def _report_progress(self, shard: Shard, work: _Work, down: list[str]) -> None:
         await hold_securities(shard, work.unsettled)

@@ -26,10 +26,11 @@ from exchange.model.store.namespaces import (
     CLEARING_REQUESTS,
     CLEARING_RULES,
     POLICIES,
+    SYMBOLS,
 )
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.model.venue.venue_settings import EDITION
-from exchange.services.clearing import payout_stops, requests, shard_migration, timetable
+from exchange.services.clearing import payout_stops, requests, shard_limit, shard_migration
 from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books import engine_balances, late_payments
 from exchange.services.clearing.books.history import History
@@ -39,7 +40,7 @@ from exchange.services.clearing.stated_method import was_stated
 from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.folding.merge_order import MergeOrder
 from exchange.services.runtime.folding.merged_events import merged_events
-from exchange.services.runtime.shard import LONG_PAGE_MS
+from exchange.services.runtime.shard import LONG_PAGE_MS, while_up
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import BEHIND
 
@@ -161,8 +162,17 @@ class Bookkeeper:
         if not (self._awaited and self._awaited.is_down):
             return None
         error = self._awaited.outage()
-        why = "clearing waits, since an event is due that needs the last trades of a shard"
+        why = "clearing stands still, since a due event may need the last trades of a shard"
         return UnavailableError(replace(error.fault, message=f"{why}: {error.message}"))
+
+    async def limit_without(self, shard: int) -> int:
+        """The log time at which the books stand still if a shard is down; 0 = never."""
+        await self._until(
+            lambda: all(self.positions[n].seq >= to.seq for n, to in self._received.items())
+        )
+        symbols = (symbol for symbol, _ in self.ctx.records.items(SYMBOLS))
+        placed = {symbol for symbol in symbols if self.ctx.shard_of(symbol).number == shard}
+        return await self.look(partial(shard_limit.limit_ns, shard=shard, placed=placed))
 
     async def _sync(self, *, waits: bool) -> None:
         async def reach(shard: Shard) -> None:
@@ -266,8 +276,9 @@ class Bookkeeper:
             self._limits = targets
             await self._notify()
             for shard in self.ctx.shards:
-                if not await shard.if_up(self._reach(shard.number, targets[shard.number].seq)):
-                    raise shard.outage()
+                reaching = self._reach(shard.number, targets[shard.number].seq)
+                if not await while_up(self.ctx.shards, reaching):  # the merge needs them all
+                    raise next((x for x in self.ctx.shards if x.is_down), shard).outage()
             yield engines
 
     async def _reach(self, shard: int, seq: int) -> bool:
@@ -331,21 +342,22 @@ class Bookkeeper:
                 await order.delay_left_out()
         shards = self.ctx.shards
         pages = merged_events(
-            shards, self.positions, KINDS, linger_ms, self._required, order=order, limit=self._limit
+            shards,
+            self.positions,
+            KINDS,
+            linger_ms,
+            self._required,
+            order=order,
+            limit=self.limit_without,
         )
         async for page in pages:
             self._backlog += page.batches
             self._backlog_bytes += sum(len(batch.raw) for _, batch in page.batches)
             self._received, self._awaited = page.positions, page.awaited
+            standstill = self.standstill()
+            self.ctx.alarm("standstill", standstill.message if standstill else "")
             await self._notify()
             await self._until(lambda: self._backlog_bytes < BACKLOG_BYTES or self._is_short())
-
-    async def _limit(self, shard: int) -> int:
-        """A shard that is down may have trades that the books lack, and an event must count."""
-        await self._until(
-            lambda: all(self.positions[n].seq >= to.seq for n, to in self._received.items())
-        )
-        return await self.look(partial(timetable.next_event_ns, shard=shard))
 
     async def _follow(self) -> None:
         while True:

@@ -23,7 +23,7 @@ from exchange.model.enums import AssetClass, ClosingPriceSource, InstrumentStatu
 from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.corporate_action import InstrumentSplit, OptionExercised
 from exchange.model.market.default_fence import DEFAULT_DUE, DefaultFence
-from exchange.model.market.fences import BY_SHARD
+from exchange.model.market.fences import BY_SHARD, EXPIRY_DELAY
 from exchange.model.market.instrument import Instrument
 from exchange.model.market.runaway import RunawayAlert
 from exchange.model.money import risk_event as risk
@@ -326,6 +326,10 @@ class _Command:
             case RecordChanged(record=record) if record.namespace == CLEARING_DUE:
                 if record.key == BY_SHARD and not self._shard:
                     books.head.is_by_shard = True
+                if record.key == EXPIRY_DELAY and event.deleted:
+                    books.head.fence_delays.pop(self._shard, None)
+                elif record.key == EXPIRY_DELAY:
+                    books.head.fence_delays[self._shard] = number_in(record.value)
                 if record.key == DEFAULT_DUE and not self._shard:
                     named = DefaultFence.of(b"" if event.deleted else record.value)
                     books.head.fenced_members = sorted(named.members)

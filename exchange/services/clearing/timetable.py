@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.model.units import DAY_NS
 from exchange.services.clearing.accounting import closing
 from exchange.services.clearing.accounts import charges, interest, valuation
-from exchange.services.clearing.assets import bonds, corporate_actions, expiry, fixing, precedence
+from exchange.services.clearing.assets import bonds, corporate_actions, expiry, fixing
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.calendars import add_days, date_at, end_ns
 from exchange.services.clearing.defaults import procedure
@@ -24,23 +24,6 @@ def _next_ns(books: Books) -> int:
     waiting = expiry.fixing_times(books), expiry.due_times(books), margin.deadlines(books)
     midnight = end_ns(books.head.date, books.rules.zone)
     return min([midnight, *(at_ns for times in waiting for at_ns in times.values())])
-
-
-def next_event_ns(books: Books, shard: int) -> int:
-    """When in the log the next event is due that depends on a shard's trades; 0 if none is."""
-    days, times = [], []
-    for action in books.actions.values():
-        shares = filter(None, (action.instrument, action.acquirer))
-        is_ahead = action.status == "announced" and action.kind != "symbol_change"
-        if is_ahead and shard in map(books.shard_of, shares):
-            days.append(action.ex_date)
-    for key, expiry_ns in books.expiries.items():
-        if books.shard_of(key) == shard:
-            times += [expiry_ns, expiry_ns + precedence.delay_ns(books)]
-            days.append(bonds.next_ex_date(books, books.market.instruments[key]))
-    times += [end_ns(add_days(day, -1), books.rules.zone) for day in days if day]
-    coming = [at_ns - books.head.ahead_ns for at_ns in times if at_ns > books.now_ns]
-    return min(coming, default=0)
 
 
 def skip_day(books: Books) -> None:

@@ -85,7 +85,11 @@ class Servicer:
 
     async def GetClearingStatus(self, request: Any, call: Call) -> pb.GetClearingStatusResponse:
         """Totals, and what waits."""
-        return await self._read(partial(listings.status, down=outages(self._keeper)), request, call)
+        status = partial(listings.status, down=outages(self._keeper))
+        answer = await self._read(status, request, call)
+        if standstill := self._keeper.standstill():
+            answer.waits.insert(0, standstill.message)
+        return answer
 
     GetClearingRules = partialmethod(_read, listings.rules)
     GetAccruedInterest = partialmethod(_read, listings.accrued)

@@ -17,7 +17,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import AccountType
 from exchange.model.units import NOTIONAL_MAX
 from exchange.services.clearing.amounts import ONE, apportion, unit_of, unit_size, value_at
-from exchange.services.clearing.assets import deliverables, precedence
+from exchange.services.clearing.assets import deliverables
 from exchange.services.clearing.books import shard_cash, valuation_price
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import Effect, EngineAccrual, Exercise, Leg
@@ -51,11 +51,7 @@ def queue(
         qty=qty,
         cash_settled=books.rules.of(option).cash_settled,
     )
-    pending = Exercise(effect.number, option.instrument_id)
-    if books.has_fences(option):
-        due_ns = books.expiries[option.instrument_id] + precedence.delay_ns(books)
-        pending.fence_ns = due_ns - books.head.ahead_ns
-    books.exercises.put(request.request_id, pending)
+    books.exercises.put(request.request_id, Exercise(effect.number, option.instrument_id))
     return effect
 
 

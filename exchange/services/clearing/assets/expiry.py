@@ -26,14 +26,24 @@ def due_times(books: Books) -> dict[int, int]:
     can still accept.
     """
     waiting = precedence.held_expiries(books)
-    waiting.update(one.option for one in books.exercises.values() if not one.fence_ns)
     waiting.update(key for kind, key in books.price_waits if kind == "expiry")
     delay_ns = precedence.delay_ns(books)
     due = {key: at_ns + delay_ns for key, at_ns in books.expiries.items() if key not in waiting}
-    for one in books.exercises.values():
-        if one.option in due:
-            due[one.option] = max(due[one.option], one.fence_ns + books.head.ahead_ns)
+    for key in due.keys() & {one.option for one in books.exercises.values()}:
+        if fence_ns := _fence_ns(books, books.market.instruments[key]):
+            due[key] = max(due[key], fence_ns)
+        else:
+            del due[key]
     return due
+
+
+def _fence_ns(books: Books, option: Instrument) -> int:
+    """From when in the books' time its engine refuses an exercise; 0 if it has no fence."""
+    known_ns = books.head.fence_delays.get(books.shard_of(option.instrument_id))
+    if known_ns is None or not books.has_fences(option):
+        return 0
+    delay_ns = max(known_ns, precedence.delay_ns(books))  # a new one may be on its way
+    return option.expiry_ts_ns + delay_ns + books.head.ahead_ns
 
 
 def fixing_times(books: Books) -> dict[int, int]:

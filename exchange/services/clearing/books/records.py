@@ -38,6 +38,7 @@ class Head(msgspec.Struct):
     `holds_for_loans` is the edition's `loans_hold_unsettled`, unless `hold_unsettled` is stated.
     `follows_futures` is false in books of a release that did not keep `future_costs`.
     `fenced_members` are those that the home shard's fence of a default names.
+    `fence_delays` has, by shard, the time from an expiry to its fence, as that engine knows it.
     """
 
     date: str = ""
@@ -57,6 +58,7 @@ class Head(msgspec.Struct):
     states_hold: bool = False
     follows_futures: bool = False
     fenced_members: list[int] = []
+    fence_delays: dict[int, int] = {}
 
 
 class StatedPrice(msgspec.Struct, frozen=True):
@@ -272,17 +274,12 @@ class Owed(msgspec.Struct):
 
 
 class Exercise(msgspec.Struct):
-    """A request that awaits the engine's answer to the `Effect` with the number `effect`.
-
-    Attributes:
-        fence_ns: the log time from which the option's expiry makes the engine refuse it; 0 = never.
-    """
+    """A request that awaits the engine's answer to the `Effect` with the number `effect`."""
 
     effect: int
     option: int
     fingerprint: str = ""
     summary: str = ""
-    fence_ns: int = 0
 
 
 class Cover(msgspec.Struct):

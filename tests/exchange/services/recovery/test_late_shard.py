@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import shutil
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
 from exchange.client import instrument
 from exchange.client.clearing_calls import Clearing
-from tests.exchange.services.clearing.rig import january, set_clock
+from tests.exchange.services.clearing.rig import Desk, january, set_clock
 from tests.exchange.services.clearing.test_fences import holds
 from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.exchange.services.clearing.test_shards_in_an_outage import two_shards
 from tests.exchange.services.recovery.test_merge_order import set_s2
 from tests.service_rig import refusal
+from tests.shard_rig import sharded
 from tests.waiting import eventually
 
 slow = pytest.mark.slow
@@ -25,12 +27,16 @@ async def miss_a_trade(desk, trade, day):
     await desk.whole_round()
     await desk.venue.stop("clearing")
     await desk.trade(trade)
+    await stand_still(desk, day)
+
+
+async def stand_still(desk, day):
     await desk.venue.stop_shard("s2")
     await desk.venue.restart("clearing")
     set_clock(desk.path, january(day))
     await desk.shards[0].admin.put_record("test", "clock", b"")
     alarms = desk.venue.context("clearing").alarms
-    await eventually(lambda: "shard s2 is unavailable" in alarms.get("engine", ""))
+    await eventually(lambda: "shard s2 is unavailable" in alarms.get("standstill", ""))
 
 
 async def bring_back(desk, day):
@@ -74,25 +80,69 @@ async def test_an_expiry_counts_a_trade_that_is_read_late(tmp_path):
 
 
 @slow
-async def test_a_coupon_counts_a_trade_that_is_read_late(tmp_path):
-    async with two_shards(tmp_path) as desk:
-        terms = {"face_value": 1000, "coupon": "6", "coupons_per_year": 2, "mic": "XLOC"}
-        dates = {"issue_time": january(18).replace(year=2039), "day_count": "thirty_360"}
-        bond = instrument(
-            "BND",
-            "bond",
-            currency="USD",
-            tick_size="0.01",
-            reference_price="100",
-            expiry_time=january(18).replace(year=2041),
-            **terms | dates,
-        )
-        await desk.admin.create_instrument(bond, shard="s2")
+@pytest.mark.parametrize("unread", ["trade", "listing", "arrival", "departure"])
+async def test_a_coupon_counts_a_trade_that_is_read_late(tmp_path, unread):
+    terms = {"face_value": 1000, "coupon": "6", "coupons_per_year": 2, "day_count": "thirty_360"}
+    terms |= {"currency": "USD", "mic": "XLOC", "tick_size": "0.01", "reference_price": "100"}
+    issue, expiry = (january(18).replace(year=year) for year in (2039, 2041))
+    bond = instrument("BND", "bond", issue_time=issue, expiry_time=expiry, **terms)
+
+    async def list_bond():
+        await desk.admin.create_instrument(bond, shard="s1" if unread == "arrival" else "s2")
         await desk.admin.open_session("BND")
+
+    async with two_shards(tmp_path) as desk:
         await desk.open_account("alice", "cash", 0, 2000)
-        await miss_a_trade(desk, "alice mm1 1 BND 100", 20)
+        if unread != "listing":
+            await list_bond()
+        await desk.whole_round()
+        await desk.venue.stop("clearing")
+        if unread == "listing":
+            await list_bond()
+        elif unread == "arrival":
+            await desk.admin.move_symbol("BND", "s2")
+        await desk.trade("alice mm1 1 BND 100")
+        if unread == "departure":
+            await desk.admin.move_symbol("BND", "s1")
+        await stand_still(desk, 20)
         await bring_back(desk, 20)
         assert "alice 30" in await desk.entries("coupon")
+
+
+@slow
+async def test_an_expiry_waits_for_an_exercise_that_the_shards_longer_delay_allows(tmp_path):
+    async with two_shards(tmp_path) as desk:
+        await desk.configure(expiry_delay_minutes=120)
+        await desk.option("C", "20", underlying="XYZ")
+        await desk.open_account("alice", "cash", 0, 9000)
+        await desk.trade("alice mm1 2 C 3")
+        await desk.go(19)
+        await desk.whole_round()
+        await set_s2(desk.venue, is_down=True)
+        await desk.configure(expiry_delay_minutes=0)
+        alice = Clearing(desk.venue.client("alice", timeout=1))
+        assert await refusal(alice.call("ExerciseOption", symbol="C", qty="1")) == "OUTCOME_UNKNOWN"
+        await desk.venue.stop("clearing")
+        await desk.venue.start_shard("s2")
+        await desk.at(19, 22)
+        await desk.venue.restart("clearing")
+        await desk.whole_round()
+        await desk.whole_round()
+        assert await holds(desk.shards[1], "alice") == {"XYZ": 200, "USD": 4400}
+
+
+@slow
+async def test_a_quiet_venue_stands_still_before_a_request_is_logged(tmp_path):
+    async with sharded(tmp_path, "clearing") as v:
+        desk = Desk(tmp_path, v.admin, v.client)
+        expiry = datetime.now(UTC) + timedelta(seconds=6)
+        await desk.option("C", "20", underlying="XYZ", expiry_time=expiry)
+        await desk.whole_round()
+        await v.stop_shard("s2")
+        await eventually(lambda: "standstill" in v.context("clearing").alarms)
+        assert "stands still" in (await desk.call("GetClearingStatus")).waits[0]
+        await v.start_shard("s2")
+        await eventually(lambda: "standstill" not in v.context("clearing").alarms)
 
 
 @slow
