@@ -270,12 +270,16 @@ def stops(app: App) -> None:
 def release(app: App, target: str, request_id: str | None, up_to: str | None = None) -> None:
     """Let MEMBER/ACCOUNT withdraw again, or resume an asset's payouts despite its stop.
 
+    The id of a lost payout ends the stop of that payout alone.
+
     \b
     Examples:
       exctl funding release broker/ann
       exctl funding release BTC
       exctl funding release USD:start
     """
+    from exchange.services.funding.payment import withdrawal_id_in
+
     if not (found := target and app.rows("ListPayoutStops", target=target)):
         if held := app.rows("ListPayoutStops", target=f"{target}:start"):
             raise click.UsageError(f"{held[0].reason}; to confirm them, release {held[0].target}")
@@ -289,6 +293,8 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
     app.output.rows("released", done.released, _columns("target", "reason"))
     name = target.removesuffix(":start")
     other = f"{name}:start" if name == target else name
+    if withdrawal_id_in(target):
+        name, other = "the venue", "venue:restore"
     if left := app.rows("ListPayoutStops", target=other):
         app.output.note(f"released, but {other} is still stopped: {left[0].reason}")
     else:

@@ -20,7 +20,6 @@ from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.fork_pause import BY_HAND, ForkPause
 from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment, withdrawal_id_in
 from exchange.services.funding.schema import PAYMENTS
-from exchange.services.funding.stops import RESTORE
 
 UNLISTED = "unlisted/"
 """In MARKS, before the name of a custodian that does not list its recent withdrawals."""
@@ -100,15 +99,15 @@ class LostPayouts:
         if key in recent:
             return
         stopped = self.in_force()
-        release = f"`exctl funding release {RESTORE}`"
         if close := _nearest(key, recent):
-            advice = f" If that is the same payout, run {release}." if key in stopped else ""
+            release = f" If that is the same payout, run `exctl funding release {key}`."
+            advice = release if key in stopped else ""
             raise invalid(field, f"no payout has the id {key}; did you mean {close}?{advice}")
         if key not in stopped and (close := _nearest(key, stopped)):
             raise invalid(
                 field,
                 f"{key} is nearly {close}, which has a stop, so one of them is mistyped. Look it "
-                f"up at the bank; if the stop has the wrong id, run {release} first",
+                f"up at the bank; if the stop is wrong, run `exctl funding release {close}`",
             )
 
     async def update(self) -> None:

@@ -22,7 +22,7 @@ from exchange.model.store.namespaces import (
 )
 from exchange.rpc.access.account_stops import stop_key
 from exchange.rpc.translate.money import cash_bound, cash_text
-from exchange.services.funding.payment import Payment
+from exchange.services.funding.payment import Payment, withdrawal_id_in
 from exchange.services.runtime import Context
 
 LIVE, STATEMENT = "custodian", "statement"
@@ -151,9 +151,12 @@ def all_stops(records: Records, assets: AssetStops = None) -> Iterator[pb.Payout
 
 
 def stops_of(records: Records, target: str, assets: AssetStops = None) -> list[pb.PayoutStop]:
-    """Those of an asset, or else of an account by any of its names."""
+    """That of a lost payout, those of an asset, or else of an account by any of its names."""
     member, _, account = (target := target.strip()).partition("/")
     every = list(all_stops(records, assets))
+    if lost := records.get(LOST_PAYOUTS, key := withdrawal_id_in(target)):
+        own = (stop for stop in every if stop.version == lost.version)
+        return [pb.PayoutStop(target=key, reason=x.reason, version=x.version) for x in own]
     if target.lower().endswith((":start", RESTORE)) and not account:
         return [stop for stop in every if stop.target.upper() == target.upper()]
     for name in (

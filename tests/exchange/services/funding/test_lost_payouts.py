@@ -196,13 +196,14 @@ async def test_a_payout_that_was_booked_under_a_mistyped_id_is_not_booked_again(
     async with funded(tmp_path, "clearing") as d:
         await d.wire("200")
         await d.staff("BookLostWithdrawal", **lost_withdrawal(id=LOST[:-1] + "1"))
-        listed = [{"amount": "-70", "payment_id": LOST}]
-        statement = [{"asset": "USD", "balance": "130", "transactions": listed}]
+        listed = [{"amount": "-70", "payment_id": LOST}, {"amount": "-30", "payment_id": OLDER}]
+        statement = [{"asset": "USD", "balance": "100", "transactions": listed}]
         await d.staff("ReconcileCustody", statement=statement)
-        assert await stopped_ids(d) == {LOST}
-        with pytest.raises(InvalidRequestError, match="same payout, run `exctl funding release"):
+        assert await stopped_ids(d) == {LOST, OLDER}
+        with pytest.raises(InvalidRequestError, match=f"run `exctl funding release {LOST}`"):
             await d.staff("BookLostWithdrawal", **lost_withdrawal())
-        assert await d.booked("USD") == "130"
+        await exctl(d.v, "funding", "release", LOST.lower())
+        assert (await d.booked("USD"), await stopped_ids(d)) == ("130", {OLDER})
 
 
 async def test_a_second_person_approves_the_booking_of_a_lost_payout(tmp_path):
