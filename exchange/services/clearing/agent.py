@@ -207,8 +207,11 @@ class Agent:
     async def _reach_standstill(self) -> None:
         """A quiet log would get there only with the next request, which then hangs."""
         for shard in (one for one in self._ctx.shards if one.is_down):
-            if 0 < await self._keeper.limit_without(shard.number) <= time.time_ns():
+            limit_ns = await self._keeper.limit_without(shard.number)
+            if limit_ns and max(limit_ns / NS_PER_S, self._next_tick) <= time.time():
                 await self._ctx.client.put_record(CLEARING_PROGRESS, _TICK, b"")
+                self._tick_s = min(2 * self._tick_s, TICK_S)
+                self._next_tick = time.time() + self._tick_s
 
     async def _report_progress(self, shard: Shard, work: _Work, down: list[str]) -> None:
         await hold_securities(shard, work.unsettled)

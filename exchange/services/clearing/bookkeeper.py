@@ -40,7 +40,7 @@ from exchange.services.clearing.stated_method import was_stated
 from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.folding.merge_order import MergeOrder
 from exchange.services.runtime.folding.merged_events import merged_events
-from exchange.services.runtime.shard import LONG_PAGE_MS, while_up
+from exchange.services.runtime.shard import LONG_PAGE_MS
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import BEHIND
 
@@ -74,7 +74,8 @@ class Bookkeeper:
         self._progress = asyncio.Condition()
         self._applying, self._verifying = asyncio.Lock(), asyncio.Lock()
         self._limits: dict[int, Position] = {}
-        self._awaited: Shard | None = None
+        self._awaited: Shard | None = None  # the books stand still for it
+        self._missed: Shard | None = None  # the merge is asking for its limit
         self._backlog: list[tuple[int, EventBatch]] = []
         self._backlog_bytes = 0
         self._saved_at = time.monotonic()
@@ -170,9 +171,22 @@ class Bookkeeper:
         await self._until(
             lambda: all(self.positions[n].seq >= to.seq for n, to in self._received.items())
         )
-        symbols = (symbol for symbol, _ in self.ctx.records.items(SYMBOLS))
-        placed = {symbol for symbol in symbols if self.ctx.shard_of(symbol).number == shard}
+        placed = set()
+        for symbol, record in self.ctx.records.items(SYMBOLS):
+            placement = self.ctx.home.directory.shards.placement(symbol)
+            has_moved = placement and placement.moves and record.version > self.positions[0].seq
+            if has_moved or self.ctx.shard_of(symbol).number == shard:
+                placed.add(symbol)
         return await self.look(partial(shard_limit.limit_ns, shard=shard, placed=placed))
+
+    async def _limit_of_merge(self, shard: int) -> int:
+        """It needs the books to move, so a comparison that has paused them must give up."""
+        self._missed = next(one for one in self.ctx.shards if one.number == shard)
+        try:
+            await self._notify()
+            return await self.limit_without(shard)
+        finally:
+            self._missed = None
 
     async def _sync(self, *, waits: bool) -> None:
         async def reach(shard: Shard) -> None:
@@ -276,14 +290,13 @@ class Bookkeeper:
             self._limits = targets
             await self._notify()
             for shard in self.ctx.shards:
-                reaching = self._reach(shard.number, targets[shard.number].seq)
-                if not await while_up(self.ctx.shards, reaching):  # the merge needs them all
-                    raise next((x for x in self.ctx.shards if x.is_down), shard).outage()
+                if not await shard.if_up(self._reach(shard.number, targets[shard.number].seq)):
+                    raise (self._missed or shard).outage()
             yield engines
 
     async def _reach(self, shard: int, seq: int) -> bool:
-        await self._until(lambda: self.positions[shard].seq >= seq)
-        return True
+        await self._until(lambda: self.positions[shard].seq >= seq or self._missed is not None)
+        return self.positions[shard].seq >= seq
 
     async def _snapshot(self, shard: Shard) -> tuple[Engine, Position]:
         engine, target = await shard.snapshot()
@@ -348,7 +361,7 @@ class Bookkeeper:
             linger_ms,
             self._required,
             order=order,
-            limit=self.limit_without,
+            limit=self._limit_of_merge,
         )
         async for page in pages:
             self._backlog += page.batches

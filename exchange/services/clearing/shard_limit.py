@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from exchange.services.clearing.assets import bonds, precedence
+from exchange.services.clearing.assets import bonds, expiry, precedence
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.calendars import add_days, end_ns
 
@@ -10,11 +10,12 @@ from exchange.services.clearing.calendars import add_days, end_ns
 def limit_ns(books: Books, shard: int, placed: set[str]) -> int:
     """When in the log the next event is due that must count those trades; 0 if none is.
 
-    `placed` are the symbols that the home shard's directory has on that shard.
+    `placed` are the symbols that the home shard's directory has, or may lately have had, there.
     """
     instruments = books.market.instruments
     affected = _affected(books, shard, placed)
-    days, times = [], []
+    days = []
+    times = [at_ns for key, at_ns in expiry.due_times(books).items() if key in affected]
     for action in books.actions.values():
         is_ahead = action.status == "announced" and action.kind != "symbol_change"
         if is_ahead and affected & {action.instrument, action.acquirer}:

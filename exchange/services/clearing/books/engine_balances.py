@@ -11,7 +11,8 @@ from msgspec.structs import replace
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.engine.port import Engine
 from exchange.model.enums import InstrumentStatus
-from exchange.model.market.fences import BY_SHARD
+from exchange.model.market.fences import BY_SHARD, EXPIRY_DELAY
+from exchange.model.money.clearing_holds import number_in
 from exchange.model.money.margin import MarginTermsChanged
 from exchange.model.money.perpetual import MarginMode
 from exchange.model.store.namespaces import CLEARING_DUE
@@ -130,6 +131,9 @@ def open_from(books: Books, engine: Engine, shard: int) -> None:
     books.note_rules(shard, engine.rules_version)
     if not shard and any(x.key == BY_SHARD for x in engine.records(CLEARING_DUE, BY_SHARD, 1)):
         books.head.is_by_shard = True
+    for record in engine.records(CLEARING_DUE, EXPIRY_DELAY, 1):
+        if record.key == EXPIRY_DELAY:
+            books.head.fence_delays[shard] = number_in(record.value)
     for listed, phase, last_price, _ in engine.instruments():
         if (instrument := listing(books, shard, listed) if books.shards else listed) is None:
             continue

@@ -80,7 +80,7 @@ async def test_an_expiry_counts_a_trade_that_is_read_late(tmp_path):
 
 
 @slow
-@pytest.mark.parametrize("unread", ["trade", "listing", "arrival", "departure"])
+@pytest.mark.parametrize("unread", ["trade", "listing", "arrival", "departure", "visit"])
 async def test_a_coupon_counts_a_trade_that_is_read_late(tmp_path, unread):
     terms = {"face_value": 1000, "coupon": "6", "coupons_per_year": 2, "day_count": "thirty_360"}
     terms |= {"currency": "USD", "mic": "XLOC", "tick_size": "0.01", "reference_price": "100"}
@@ -93,16 +93,16 @@ async def test_a_coupon_counts_a_trade_that_is_read_late(tmp_path, unread):
 
     async with two_shards(tmp_path) as desk:
         await desk.open_account("alice", "cash", 0, 2000)
-        if unread != "listing":
+        if unread not in {"listing", "visit"}:
             await list_bond()
         await desk.whole_round()
         await desk.venue.stop("clearing")
-        if unread == "listing":
+        if unread in {"listing", "visit"}:
             await list_bond()
         elif unread == "arrival":
             await desk.admin.move_symbol("BND", "s2")
         await desk.trade("alice mm1 1 BND 100")
-        if unread == "departure":
+        if unread in {"departure", "visit"}:
             await desk.admin.move_symbol("BND", "s1")
         await stand_still(desk, 20)
         await bring_back(desk, 20)
