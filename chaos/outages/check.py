@@ -10,6 +10,7 @@ from typing import NamedTuple
 from chaos.outages.deployment import services_for
 from chaos.outages.player import play
 from chaos.outages.processes.venue import run_on_processes
+from chaos.outages.repeated_holds import repeated_holds
 from chaos.outages.result import SHEET, Answer, Finding, Result
 from chaos.outages.schedule import RECOVERED, Step
 from chaos.outages.venue import Options
@@ -45,24 +46,27 @@ def check(steps: list[Step], options: Options) -> Verdict:
     """
     services = services_for(steps)
     options.trace("== with outages")
-    disturbed = _run(steps, services, options)
+    disturbed = _run(steps, services, options, {})
     if _is_stuck(disturbed):
         return Verdict(disturbed.findings, disturbed)
     retried = [n for n, one in disturbed.answers.items() if one.retried_at and not one.refusal]
+    unheld = repeated_holds(disturbed)
     verdicts = []
     for times in product(*(_possible_times(disturbed, number) for number in retried)):
         options.trace("== calm")
         moved = dict(zip(retried, times, strict=True))
-        calm = _run(_calm_steps(steps, disturbed, moved), services, options)
+        calm = _run(_calm_steps(steps, disturbed, moved), services, options, unheld)
         verdicts.append(compare(disturbed, calm))
         if not verdicts[-1].findings:
             return verdicts[-1]
     return min(verdicts, key=lambda verdict: len(verdict.findings))
 
 
-def _run(steps: list[Step], services: list[str], options: Options) -> Result:
+def _run(
+    steps: list[Step], services: list[str], options: Options, unheld: dict[int, str]
+) -> Result:
     run = run_on_processes if options.on_processes else run_virtual
-    return run(options, partial(play, steps, services))
+    return run(options, partial(play, steps, services, unheld))
 
 
 def _is_stuck(result: Result) -> bool:

@@ -9,7 +9,7 @@ from datetime import datetime
 from chaos.outages.amounts import resolved, with_amount
 from chaos.outages.bank import Bank
 from chaos.outages.deployment import Deployment, Interrupted
-from chaos.outages.requests import SERVED_BY, Refused, Requests
+from chaos.outages.requests import SERVED_BY, Refused, Requests, holder
 from chaos.outages.result import (
     Answer,
     Finding,
@@ -30,22 +30,30 @@ CATCH_UP_S = 1.0
 ADVICE_TO_WAIT = ("try again when clearing has applied it", "try again when it has caught up")
 
 
-async def play(steps: list[Step], services: list[str], venue: Venue) -> Result:
-    """Play the steps, start every service that is still down, and read the result."""
+async def play(
+    steps: list[Step], services: list[str], unheld: dict[int, str], venue: Venue
+) -> Result:
+    """Play the steps, start every service that is still down, and read the result.
+
+    Before a step whose number is in `unheld`, its account's hold on that shard is cleared.
+    """
     result = Result()
     try:
         async with AsyncExitStack() as cleanup:
             deployment = Deployment(venue, cleanup)
             async with asyncio.timeout(STEP_S):
                 await deployment.start(services)
-            await _Player(venue, deployment, result).play(steps)
+            await _Player(venue, deployment, result, unheld).play(steps)
     except Stuck as error:
         result.findings.append(Finding("stuck", str(error)))
     return result
 
 
 class _Player:
-    def __init__(self, venue: Venue, deployment: Deployment, result: Result) -> None:
+    def __init__(
+        self, venue: Venue, deployment: Deployment, result: Result, unheld: dict[int, str]
+    ) -> None:
+        self._unheld = unheld
         self._venue = venue
         self._deployment = deployment
         self._result = result
@@ -84,6 +92,9 @@ class _Player:
             await self._deployment.tick()
             await self._disturb(step)
         else:
+            if number in self._unheld:
+                shard = await self._admin.shard(self._unheld[number])
+                await shard.set_withdrawal_hold(asset="USD", amount="0", **holder(step.args[0]))
             await self._request(number, step)
 
     async def _request(self, number: int, step: Step, retried_at: datetime | None = None) -> None:
