@@ -39,8 +39,11 @@ def test_scenario_holds(path: Path, engine: str, monkeypatch: pytest.MonkeyPatch
     assert outcome.text == path.read_text(encoding="utf-8")
 
 
+WITH_EVENTS = [path for path in FILES if re.search(r"(?m)^\s*<", path.read_text(encoding="utf-8"))]
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", WITH_EVENTS, ids=lambda path: path.stem)
 def test_every_expectation_of_the_scenario_is_compared(path: Path) -> None:
     """Spoil each `<` line in turn; the run must differ at its command, and only there."""
     scenario = _parsed(path)
