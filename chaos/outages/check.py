@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import product
 from typing import NamedTuple
 
-from chaos.outages.deployment import services_for
+from chaos.outages.deployment import COURIER, services_for
 from chaos.outages.player import play
 from chaos.outages.processes.venue import run_on_processes
-from chaos.outages.repeated_holds import repeated_holds
+from chaos.outages.repeated_holds import debits_without_clearing
 from chaos.outages.result import SHEET, Answer, Finding, Result
 from chaos.outages.schedule import RECOVERED, Step
 from chaos.outages.venue import Options
@@ -42,29 +43,43 @@ def check(steps: list[Step], options: Options) -> Verdict:
     """Check one schedule.
 
     A request that lost its answer may take effect at any time until its retry, so the calm venue
-    gets to try each time that can matter.
+    gets to try each time that can matter. A withdrawal may also be debited, and then refunded.
     """
     services = services_for(steps)
     options.trace("== with outages")
-    disturbed = _run(steps, services, options, {})
+    disturbed = _run(steps, services, options, set())
     if _is_stuck(disturbed):
         return Verdict(disturbed.findings, disturbed)
-    retried = [n for n, one in disturbed.answers.items() if one.retried_at and not one.refusal]
-    unheld = repeated_holds(disturbed)
+    unheld = debits_without_clearing(disturbed) if COURIER in services else set()
     verdicts = []
-    for times in product(*(_possible_times(disturbed, number) for number in retried)):
+    for calm_steps in _calm_schedules(steps, disturbed):
         options.trace("== calm")
-        moved = dict(zip(retried, times, strict=True))
-        calm = _run(_calm_steps(steps, disturbed, moved), services, options, unheld)
-        verdicts.append(compare(disturbed, calm))
+        verdicts.append(compare(disturbed, _run(calm_steps, services, options, unheld)))
         if not verdicts[-1].findings:
             return verdicts[-1]
     return min(verdicts, key=lambda verdict: len(verdict.findings))
 
 
-def _run(
-    steps: list[Step], services: list[str], options: Options, unheld: dict[int, str]
-) -> Result:
+def _calm_schedules(steps: list[Step], disturbed: Result) -> Iterator[list[Step]]:
+    retried = [n for n, one in disturbed.answers.items() if one.retried_at and not one.refusal]
+    refunded = _refunded_withdrawals(disturbed)
+    for times in product(*(_possible_times(disturbed, number) for number in retried)):
+        calm = _calm_steps(steps, disturbed, dict(zip(retried, times, strict=True)))
+        yield calm
+        if refunded:
+            yield calm + refunded
+
+
+def _refunded_withdrawals(disturbed: Result) -> list[Step]:
+    """The debit and the refund of each unanswered withdrawal that ended as failed."""
+    found = []
+    for step, refusal, retried_at, _ in disturbed.answers.values():
+        if step.verb == "wire_out" and retried_at and refusal.startswith("failed: "):
+            found += [step._replace(verb="withdraw"), Step(retried_at, "deposit", step.args)]
+    return found
+
+
+def _run(steps: list[Step], services: list[str], options: Options, unheld: set[int]) -> Result:
     run = run_on_processes if options.on_processes else run_virtual
     return run(options, partial(play, steps, services, unheld))
 
@@ -107,7 +122,7 @@ def compare(disturbed: Result, calm: Result) -> Verdict:
         return Verdict(found, disturbed)
     late_from = _late_liquidation(disturbed, calm)
     for number, expected in calm.answers.items():
-        if late_from is None or expected.step.at < late_from:
+        if number in disturbed.answers and (late_from is None or expected.step.at < late_from):
             found += _compare_answers(disturbed.answers[number], expected)
     if late_from is None:
         found += _differences(disturbed, calm)

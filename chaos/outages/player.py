@@ -9,7 +9,8 @@ from datetime import datetime
 from chaos.outages.amounts import resolved, with_amount
 from chaos.outages.bank import Bank
 from chaos.outages.deployment import Deployment, Interrupted
-from chaos.outages.requests import SERVED_BY, Refused, Requests, holder
+from chaos.outages.repeated_holds import lower_hold
+from chaos.outages.requests import SERVED_BY, Refused, Requests
 from chaos.outages.result import (
     Answer,
     Finding,
@@ -30,12 +31,10 @@ CATCH_UP_S = 1.0
 ADVICE_TO_WAIT = ("try again when clearing has applied it", "try again when it has caught up")
 
 
-async def play(
-    steps: list[Step], services: list[str], unheld: dict[int, str], venue: Venue
-) -> Result:
+async def play(steps: list[Step], services: list[str], unheld: set[int], venue: Venue) -> Result:
     """Play the steps, start every service that is still down, and read the result.
 
-    Before a step whose number is in `unheld`, its account's hold on that shard is cleared.
+    Before a step whose number is in `unheld`, its account's hold is lowered: see `lower_hold`.
     """
     result = Result()
     try:
@@ -51,7 +50,7 @@ async def play(
 
 class _Player:
     def __init__(
-        self, venue: Venue, deployment: Deployment, result: Result, unheld: dict[int, str]
+        self, venue: Venue, deployment: Deployment, result: Result, unheld: set[int]
     ) -> None:
         self._unheld = unheld
         self._venue = venue
@@ -93,8 +92,7 @@ class _Player:
             await self._disturb(step)
         else:
             if number in self._unheld:
-                shard = await self._admin.shard(self._unheld[number])
-                await shard.set_withdrawal_hold(asset="USD", amount="0", **holder(step.args[0]))
+                await lower_hold(self._admin, step)
             await self._request(number, step)
 
     async def _request(self, number: int, step: Step, retried_at: datetime | None = None) -> None:

@@ -1,37 +1,43 @@
 """Requests that a running clearing service refuses only because it sets a hold on every shard.
 
-Unsettled proceeds stay on the shard of their sale, also in an outage. Once clearing has seen the
-sale, it holds the same amount of the account's settled cash on the other shard too.
+Unsettled proceeds stay on the shard where they arose, also in an outage. Once clearing has seen
+them, it holds the same amount of the account's settled cash on the other shard too.
 """
 
 from __future__ import annotations
 
-from chaos.outages.requests import HOME, SECOND
+from decimal import Decimal
+
+from chaos.outages.requests import HOME, holder
 from chaos.outages.result import Result
 from chaos.outages.schedule import Step
+from exchange.client import AsyncClient, new_id
+from exchange.rpc.catalogue import request_for
+from exchange.services.clearing.books.ledger import HOLD_PREFIX
 
 
-def repeated_holds(disturbed: Result) -> dict[int, str]:
-    """By step number, the shard from which an accepted request took such settled cash."""
-    far_shares = {step.args[0] for step in disturbed.accepted("share") if SECOND in step.args}
-    found = {}
-    for number, answer in disturbed.answers.items():
-        step = answer.step
-        if answer.refusal or step.verb not in {"send", "withdraw"}:
-            continue
-        source = step.args[1] if step.verb == "send" else HOME
-        sold_on = {SECOND if x in far_shares else HOME for x in _unseen_sales(disturbed, step)}
-        if sold_on and source not in sold_on:
-            found[number] = source
-    return found
+def debits_without_clearing(disturbed: Result) -> set[int]:
+    """The numbers of the steps that took cash from a shard during an outage of clearing."""
+    outages = [one for one in disturbed.outages if one.service == "clearing"]
+    return {
+        number
+        for number, answer in disturbed.answers.items()
+        if answer.step.verb in {"send", "withdraw"} and not answer.refusal
+        if any(one.began <= answer.step.at < one.ended for one in outages)
+    }
 
 
-def _unseen_sales(disturbed: Result, request: Step) -> list[str]:
-    """The symbols that a request's account has sold since clearing went down."""
-    return [
-        sale.args[1]
-        for outage in disturbed.outages
-        if outage.service == "clearing" and request.at < outage.ended
-        for sale in disturbed.accepted("sell")
-        if sale.args[0] == request.args[0] and outage.began <= sale.at < request.at
-    ]
+async def lower_hold(admin: AsyncClient, debit: Step) -> None:
+    """Hold only the proceeds of the debit's own shard there, until clearing's next round."""
+    whose = holder(debit.args[0])
+    source = debit.args[1] if debit.verb == "send" else HOME
+    own = Decimal(0)
+    for row in await admin.rows(request_for("ListObligations", **whose)):
+        if await admin.shard_of(row.symbol) == source:
+            own += Decimal(row.net_amount)
+    shard = await admin.shard(source)
+    (portfolio,) = await shard.portfolios(**whose)
+    held = sum(Decimal(row.withdrawal_hold or 0) for row in portfolio.balances)
+    if held > (wanted := max(own, Decimal(0))):
+        request_id = HOLD_PREFIX + new_id()[-24:]  # otherwise it would last, as a hold by hand
+        await shard.set_withdrawal_hold(asset="USD", amount=wanted, request_id=request_id, **whose)

@@ -13,6 +13,7 @@ from chaos.outages.generator import generate
 from chaos.outages.mutants import MUTANTS
 from chaos.outages.schedule import parse
 from chaos.outages.venue import Options
+from exchange.engine.reference.accounts import uncleared
 
 SHORT_WEEK = """
 Mon 08:00 share ABC 100
@@ -62,6 +63,37 @@ def test_no_event_waits_for_an_exercise_that_clearing_had_yet_to_send(event):
 
     assert verdict.findings == []
     assert verdict.disturbed.accepted("exercise") == []
+
+
+UNSEEN_SALE = """
+Mon 08:00 share DEF 40 {shard}
+Mon 08:00 account maker unlimited
+Mon 08:00 account ann cash
+Mon 08:10 rule hold_unsettled true
+Mon 08:10 deposit ann 3000
+Mon 08:10 deliver_in ann DEF 100
+Mon 09:00 stop clearing 0
+Mon 09:30 open
+Mon 09:30 bid maker DEF 40 100
+Mon 10:00 sell ann DEF 40 100
+Mon 11:00 send ann s1 {amount}
+"""
+
+
+@pytest.mark.slow
+def test_settled_cash_can_leave_the_other_shard_of_an_unseen_sale():
+    verdict = check(parse(UNSEEN_SALE.format(shard="s2", amount=3000)), Options())
+
+    assert (verdict.findings, len(verdict.disturbed.accepted("send"))) == ([], 1)
+
+
+@pytest.mark.slow
+def test_the_calm_venue_keeps_the_hold_on_the_shard_of_the_sale(monkeypatch):
+    monkeypatch.setattr(uncleared, "_unseen_trades", lambda _: [])
+
+    verdict = check(parse(UNSEEN_SALE.format(shard="s1", amount=7000)), Options(engine="reference"))
+
+    assert "accepted-send" in verdict.kinds
 
 
 @pytest.mark.parametrize(("seed", "features"), [(3, "dividends"), (2, "bank")])

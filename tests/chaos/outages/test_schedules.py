@@ -7,7 +7,6 @@ import pytest
 from chaos.outages.check import compare
 from chaos.outages.features import FEATURES
 from chaos.outages.generator import features_of, generate
-from chaos.outages.repeated_holds import repeated_holds
 from chaos.outages.result import Answer, ForcedTrade, Outage, Result
 from chaos.outages.schedule import moment, parse
 from chaos.outages.shrink import shrink
@@ -84,20 +83,3 @@ def test_a_put_off_liquidation_excuses_none_in_another_instrument(instrument_id,
     calm = Result(forced_trades=[ForcedTrade(moment("Tue"), 1, 1, 10, 50)])
 
     assert compare(disturbed, calm).kinds == kinds
-
-
-@pytest.mark.parametrize(
-    ("sales", "unheld"),
-    [
-        ("Tue 10:00 sell ann DEF 40 1", ["s1"]),
-        ("Mon 09:00 sell ann DEF 40 1", []),
-        ("Tue 10:00 sell bob DEF 40 1", []),
-        ("Tue 10:00 sell ann DEF 40 1\nTue 10:30 sell ann ABC 100 1", []),
-    ],
-)
-def test_only_a_hold_for_unseen_sales_on_the_other_shard_is_cleared(sales, unheld):
-    steps = parse(f"Mon 08:00 share DEF 40 s2\n{sales}\nTue 11:00 send ann s1 100")
-    outages = [Outage("clearing", moment("Tue"), moment("Wed"))]
-    disturbed = Result(dict(enumerate(map(Answer, steps))), outages=outages)
-
-    assert list(repeated_holds(disturbed).values()) == unheld
