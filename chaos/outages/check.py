@@ -71,7 +71,12 @@ def _calm_schedules(steps: list[Step], disturbed: Result) -> Iterator[list[Step]
 
 
 def _refunded_withdrawals(disturbed: Result) -> list[Step]:
-    """The debit and the refund of each unanswered withdrawal that ended as failed."""
+    """The debit and the refund of each unanswered withdrawal that ended as failed.
+
+    A deposit earns no interest for the past, as a refund must. So a week with interest gets none.
+    """
+    if any(step.args[0].startswith("interest.") for step in disturbed.accepted("rule")):
+        return []
     found = []
     for step, refusal, retried_at, _ in disturbed.answers.values():
         if step.verb == "wire_out" and retried_at and refusal.startswith("failed: "):

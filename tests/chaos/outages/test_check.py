@@ -96,6 +96,31 @@ def test_the_calm_venue_keeps_the_hold_on_the_shard_of_the_sale(monkeypatch):
     assert "accepted-send" in verdict.kinds
 
 
+REFUND_AFTER_EXPIRY = """
+Mon 08:00 account dealer unlimited
+Mon 08:00 share ABC 100
+Mon 08:00 option CALL ABC call 90 Wed
+Mon 08:00 account ann cash
+Mon 08:10 deposit ann 22000
+Mon 08:10 bank
+Mon 08:20 open
+Mon 08:20 offer dealer CALL 3 2
+Mon 08:20 buy ann CALL 3 2
+Wed 21:13 kill funding 3
+Wed 21:15 wire_out ann 21400
+Thu 12:24 rewind funding 1
+Thu 14:24 start funding
+"""
+
+
+@pytest.mark.slow
+def test_an_expiry_counts_a_withdrawal_that_is_refunded_later():
+    verdict = check(parse(REFUND_AFTER_EXPIRY), Options())
+
+    assert verdict.findings == []
+    assert verdict.disturbed.balances["ann", "USD"] == 21_400 + 2 * 100 * (100 - 90)
+
+
 @pytest.mark.parametrize(("seed", "features"), [(3, "dividends"), (2, "bank")])
 def test_an_outage_changes_no_result(seed, features):
     verdict = check(generate(seed, features.split(",")), Options())
