@@ -25,6 +25,7 @@ funding = noun("funding", "Payments for staff: terms, decisions, stops and recon
 note_option = click.option("--note", default="", help="Shown to the customer.")
 
 RECONCILE_S = 120.0
+RESTORE = "venue:restore"
 LISTED = (
     "asset",
     "custodian",
@@ -278,7 +279,7 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
       exctl funding release BTC
       exctl funding release USD:start
     """
-    from exchange.services.funding.payment import withdrawal_id_in
+    from exchange.model.money.payments import withdrawal_id_in
 
     if not (found := target and app.rows("ListPayoutStops", target=target)):
         if held := app.rows("ListPayoutStops", target=f"{target}:start"):
@@ -293,8 +294,8 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
     app.output.rows("released", done.released, _columns("target", "reason"))
     name = target.removesuffix(":start")
     other = f"{name}:start" if name == target else name
-    if withdrawal_id_in(target):
-        name, other = "the venue", "venue:restore"
+    if target == RESTORE or withdrawal_id_in(target):
+        name, other = "the venue", RESTORE
     if left := app.rows("ListPayoutStops", target=other):
         app.output.note(f"released, but {other} is still stopped: {left[0].reason}")
     else:

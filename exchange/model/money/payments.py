@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 import msgspec
@@ -125,3 +126,9 @@ class AssetTerms(msgspec.Struct, frozen=True):
         """Whether they differ from earlier terms in nothing but further pauses."""
         paused = {x: True for x in ("deposits_paused", "withdrawals_paused") if getattr(self, x)}
         return old is not None and msgspec.structs.replace(old, **paused) == self
+
+
+def withdrawal_id_in(text: str) -> str:
+    """The id that a text spells in any case; "" if it is no withdrawal's id."""
+    key = text.capitalize()
+    return key if re.fullmatch(r"W[0-9a-f]{24}", key) else ""

@@ -13,12 +13,12 @@ from difflib import get_close_matches
 
 from exchange.client import ClientError
 from exchange.errors import invalid
-from exchange.model.money.payments import WITHDRAWAL
+from exchange.model.money.payments import WITHDRAWAL, withdrawal_id_in
 from exchange.model.store.namespaces import LOST_PAYOUTS, MARKS
 from exchange.model.venue.findings import some_of
 from exchange.services.funding.books import RETRY_S, Books
 from exchange.services.funding.fork_pause import BY_HAND, ForkPause
-from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment, withdrawal_id_in
+from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment
 from exchange.services.funding.schema import PAYMENTS
 
 UNLISTED = "unlisted/"

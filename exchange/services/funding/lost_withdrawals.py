@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.model.money.payments import WITHDRAWAL
+from exchange.model.money.payments import WITHDRAWAL, withdrawal_id_in
 from exchange.model.store.namespaces import LOST_PAYOUTS
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.funding.accounts import named_owner
@@ -15,7 +15,6 @@ from exchange.services.funding.payment import (
     COMPLETED,
     Payment,
     payment_id,
-    withdrawal_id_in,
 )
 from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.terms import Terms, line, terms_of

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import re
 import time
 from typing import Any
 
@@ -189,12 +188,6 @@ def digest(*parts: object) -> str:
 def payment_id(kind: str, *cause: object) -> str:
     """The same cause gives the same id, also after a restore."""
     return kind[0].upper() + digest(*cause)
-
-
-def withdrawal_id_in(text: str) -> str:
-    """The id that a text spells in any case; "" if it is no withdrawal's id."""
-    key = text.capitalize()
-    return key if re.fullmatch(r"W[0-9a-f]{24}", key) else ""
 
 
 def from_row(row: sa.Row[Any]) -> Payment:

@@ -12,7 +12,7 @@ import sqlalchemy as sa
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.client.cluster_view import rules_of
 from exchange.errors import ClientFault, invalid
-from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
+from exchange.model.money.payments import DEPOSIT, WITHDRAWAL, withdrawal_id_in
 from exchange.model.notation.spelling import folded, one_of
 from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_10
@@ -247,6 +247,8 @@ class Servicer(CustomerDesk):
             if not (found := stops.to_release(self._ctx.records, request, self._asset_stops())):
                 raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")
             reasons = " and ".join(stop.reason for stop in found)
+            if withdrawal_id_in(found[0].target):
+                return f"End the stop of {found[0].target} without booking it, although {reasons}."
             limit = request.up_to and f" The deficit may grow to {request.up_to}."
             return f"Resume the payouts of {found[0].target}, although {reasons}.{limit}"
         outcome, _, _ = decisions.checked_outcome(await proposals.reveal(self._books, request))

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import Records
-from exchange.model.money.payments import UNASSIGNED, Deficit, Shortfall
+from exchange.model.money.payments import UNASSIGNED, Deficit, Shortfall, withdrawal_id_in
 from exchange.model.store.namespaces import (
     ACCOUNT_STOPS,
     CAUSELESS,
@@ -22,7 +22,7 @@ from exchange.model.store.namespaces import (
 )
 from exchange.rpc.access.account_stops import stop_key
 from exchange.rpc.translate.money import cash_bound, cash_text
-from exchange.services.funding.payment import Payment, withdrawal_id_in
+from exchange.services.funding.payment import Payment
 from exchange.services.runtime import Context
 
 LIVE, STATEMENT = "custodian", "statement"
@@ -175,6 +175,9 @@ def to_release(
     if not request.version:
         raise invalid("version", "is required; take it from the list of stops")
     found = stops_of(records, request.target, assets)
+    causeless = {record.version for _, record in records.items(CAUSELESS)}
+    if reversed_by_hand := [stop for stop in found if stop.version in causeless]:
+        found = reversed_by_hand  # lost payouts share their target, but need their own decision
     deficits = [stop for stop in deficit_stops(records) if stop in found]
     if request.up_to and found:
         _check_limit(records, request, deficits)

@@ -14,6 +14,7 @@ import pytest
 from cli.commands.accounts import cash
 from cli.framework.exit_codes import NOT_CONFIRMED
 from exchange.client import AsyncClient, InvalidRequestError, RefusedError
+from exchange.model.store.namespaces import CAUSELESS
 from exchange.services.funding.service import review
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.clearing.ledger_checks import sheet_of
@@ -204,6 +205,18 @@ async def test_a_payout_that_was_booked_under_a_mistyped_id_is_not_booked_again(
             await d.staff("BookLostWithdrawal", **lost_withdrawal())
         await exctl(d.v, "funding", "release", LOST.lower())
         assert (await d.booked("USD"), await stopped_ids(d)) == ("130", {OLDER})
+
+
+async def test_releasing_a_payment_without_a_cause_keeps_the_stop_of_a_lost_payout(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.wire("100")
+        assert (
+            await refusal(d.review(await approved(d, "10"), "claim", last_paid=LOST)) == "CONFLICT"
+        )
+        await d.v.context("funding").put_record(CAUSELESS, "payment", b"dividend ABC")
+        await exctl(d.v, "funding", "release", "venue:restore")
+        (stop,) = (await d.staff("ListPayoutStops", target="venue:restore")).stops
+        assert LOST in stop.reason
 
 
 async def test_a_second_person_approves_the_booking_of_a_lost_payout(tmp_path):
