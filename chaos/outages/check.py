@@ -178,7 +178,10 @@ def _differences(disturbed: Result, calm: Result) -> list[Finding]:
 
 
 def _overdrafts(result: Result) -> list[Finding]:
-    """A bust takes back what may already be spent, so its account is exempt."""
+    """A bust takes back what may already be spent, so its account is exempt.
+
+    A written option stays open while its expiry waits for staff to state a price.
+    """
     accounts = (step.args for step in result.accepted("account"))
     cash_accounts = {who for who, kind in accounts if kind in {"cash", "customer"}}
     cash_accounts -= {step.args[0] for step in result.accepted("bust")}
@@ -186,4 +189,5 @@ def _overdrafts(result: Result) -> list[Finding]:
         Finding("negative", f"cash account {who} ends with {amount} {unit}")
         for (who, unit), amount in result.balances.items()
         if who in cash_accounts and amount < 0
+        if not any(wait.startswith(f"the expiry of {unit} waits") for wait in result.waits)
     ]

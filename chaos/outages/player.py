@@ -23,6 +23,7 @@ from chaos.outages.result import (
 from chaos.outages.schedule import FAILURES, OUTAGE_VERBS, RECOVERED, Step, due_times
 from chaos.outages.venue import Failure, Stuck, Venue
 from exchange.client import ClientError, OutcomeUnknownError
+from exchange.rpc.catalogue import request_for
 
 STEP_S = 60.0
 """A venue that needs longer for one step is stuck."""
@@ -158,6 +159,7 @@ class _Player:
     async def _read_result(self, times: list[datetime]) -> None:
         result = self._result
         result.findings += await audit_clearing(self._admin)
+        result.waits += (await self._admin.call(request_for("GetClearingStatus"))).waits
         if "funding" in self._deployment.services:
             result.findings += [Finding("bank", text) for text in await self._bank.problems()]
         for shard in self._deployment.shards:

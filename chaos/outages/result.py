@@ -70,6 +70,7 @@ class Result:
     forced_trades: list[ForcedTrade] = field(default_factory=list)
     findings: list[Finding] = field(default_factory=list)
     outages: list[Outage] = field(default_factory=list)
+    waits: list[str] = field(default_factory=list)
 
     def accepted(self, verb: str) -> list[Step]:
         """The steps of a verb that took effect."""
