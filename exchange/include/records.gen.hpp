@@ -88,7 +88,7 @@ inline constexpr std::string_view kCurrenciesByDecimals[] = {
     " CLF UYW ",
 };
 
-inline constexpr std::string_view kExDates = "clearing.ex_date", kClearingProgress = "clearing.progress", kHeldThrough = "held_through", kCollectsInterest = "interest", kInterestPrefix = "interest:";
+inline constexpr std::string_view kExDates = "clearing.ex_date", kClearingProgress = "clearing.progress", kHeldThrough = "held_through", kExercisedPrefix = "exercised ", kCollectsInterest = "interest", kInterestPrefix = "interest:";
 inline constexpr std::string_view kClearingDue = "clearing.due", kExpiryDelay = "expiry_delay", kInterestDue = "interest", kClearingPrefix = "clr-", kCommissions = "clearing.commission", kAccruedCommission = "accrued:commission";
 inline constexpr std::string_view kPayoffPrefix = "payoff ", kUnsettledPrefix = "unsettled ";
 inline constexpr std::string_view kDeliverables = "clearing.deliverable";

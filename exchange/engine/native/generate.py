@@ -250,6 +250,7 @@ def _editions() -> str:
         f'inline constexpr std::string_view kExDates = "{EX_DATES}", '
         f'kClearingProgress = "{CLEARING_PROGRESS}", '
         f'kHeldThrough = "{clearing_holds.HELD_THROUGH}", '
+        f'kExercisedPrefix = "{clearing_holds.EXERCISED_PREFIX}", '
         f'kCollectsInterest = "{clearing_holds.COLLECTS_INTEREST}", '
         f'kInterestPrefix = "{clearing_holds.INTEREST_PREFIX}";\n'
         f'inline constexpr std::string_view kClearingDue = "{CLEARING_DUE}", '

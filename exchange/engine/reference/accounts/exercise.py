@@ -7,8 +7,10 @@ from typing import NamedTuple
 
 from exchange.engine.reference.accounts.payment_in_shares import Assignment, sale_after
 from exchange.engine.reference.accounts.transfer import book_leg
+from exchange.engine.reference.accounts.uncleared import exercise_key
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.instrument_changes import note_change
+from exchange.engine.reference.control.record_store import write_record
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
 from exchange.engine.reference.risk.asset_rates import root_of
@@ -40,6 +42,8 @@ from exchange.model.market.corporate_action import ExerciseOption, OptionExercis
 from exchange.model.money.risk import POSITION_MAX, AccountLimits, AccountType
 from exchange.model.money.transfer import TransferLeg
 from exchange.model.reject import RejectReason as R
+from exchange.model.store.namespaces import CLEARING_PROGRESS
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.units import NS_PER_S, PRICE_MAX
 
 LAST_DAY_NS = 24 * 3_600 * NS_PER_S
@@ -244,6 +248,10 @@ def _exercise(state: State, out: Emitter, command: ExerciseOption) -> None:
                 shares = [(share, sign * sale.qty, sale.price)] if sale.qty else []
                 for leg in _legs(account_id, shares, currency, -sign * sale.amount):
                     book_leg(state, out, leg, why)
+    for account_id in sorted({command.account_id, *debited}) if delivery.size else ():
+        if key := exercise_key(state, account_id):
+            by = command.request_id, command.operator
+            write_record(state, out, PutRecord(ANY_VERSION, CLEARING_PROGRESS, key, b"1", *by))
     state.risk.exercised[command.account_id, number] = state.last_trade_id
     cancel_unfunded(state, out, debited)
     schedule_sweep(state)

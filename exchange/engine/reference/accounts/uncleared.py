@@ -5,6 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.control.admin import Verdict, refuse
 from exchange.engine.reference.state import State
 from exchange.model.money.clearing_holds import (
+    EXERCISED_PREFIX,
     HELD_THROUGH,
     UNCLEARED_MAX,
     UNSETTLED_PREFIX,
@@ -24,6 +25,8 @@ def refuse_uncleared(state: State, account_id: int, asset: str, amount: int) -> 
     """Refuse a withdrawal that may need what the trades ahead of clearing have brought."""
     if amount <= 0 or not _holds_unsettled(state, RULES_11):
         return Verdict()
+    if _has_unseen_exercise(state, account_id):
+        return refuse(R.INSUFFICIENT_BALANCE, _UNSEEN)
     if (unseen := _unseen_trades(state)) is None:
         return refuse(R.INSUFFICIENT_BALANCE, _BEHIND)
     kept = state.withdrawal_holds.get((account_id, asset), 0)
@@ -45,6 +48,8 @@ def refuse_unsettled(state: State, account_id: int, instrument_id: int, qty: int
         return refuse_uncleared(state, account_id, instrument.base_asset, amount)
     if not _holds_unsettled(state, RULES_12):
         return Verdict()
+    if _has_unseen_exercise(state, account_id):
+        return refuse(R.INSUFFICIENT_BALANCE, _UNSEEN)
     if (unseen := _unseen_trades(state)) is None:
         return refuse(R.INSUFFICIENT_BALANCE, _BEHIND)
     hold = state.find_record(CLEARING_PROGRESS, f"{UNSETTLED_PREFIX}{account_id} {instrument_id}")
@@ -54,6 +59,16 @@ def refuse_unsettled(state: State, account_id: int, instrument_id: int, qty: int
     position = account_id, instrument_id
     bought = sum(x.qty for x in unseen if (x.buy_account_id, x.instrument_id) == position)
     return Verdict() if bought <= left else refuse(R.INSUFFICIENT_BALANCE, _UNSEEN)
+
+
+def exercise_key(state: State, account_id: int) -> str:
+    """The record that keeps an exercise's delivery in an account; "" if nothing is held."""
+    return f"{EXERCISED_PREFIX}{account_id}" if _holds_unsettled(state, RULES_12) else ""
+
+
+def _has_unseen_exercise(state: State, account_id: int) -> bool:
+    key = exercise_key(state, account_id)
+    return bool(key) and (CLEARING_PROGRESS, key) in state.records
 
 
 def _holds_unsettled(state: State, since_rules: int) -> bool:

@@ -14,6 +14,7 @@ from exchange.client.messages import AccountLimits, Instrument, Mark
 from exchange.client.rejections import explain_shortfall
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import EX_DATES
+from exchange.rpc.catalogue import request_for
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.sender import Sender
 from tests.exchange.services.clearing.rig import january, set_clock
@@ -252,6 +253,32 @@ async def test_an_abandoned_option_gets_nothing_for_a_rounded_multiplier(desk):
     await desk.of("alice").call("ExerciseOption", symbol="C", qty="1", abandon=True)
     await desk.go(20)
     assert await holds(desk, "alice") == {"USD": -300}
+
+
+async def test_what_an_exercise_delivers_stays_until_clearing_has_set_its_holds(desk):
+    await desk.configure(hold_unsettled=True)
+    await desk.option("C", "90")
+    await account(desk, "alice", "cash", "9400")
+    await account(desk, "bob", "cash", "100")
+    await desk.shares("bob", "ABC", 100)
+    await desk.trade("alice bob 1 C 3")
+    await desk.go(12)
+    await desk.whole_round()
+    await desk.venue.stop("clearing")
+    await desk.admin.call(
+        request_for(
+            "ApplyExercise", symbol="C", qty=1, member="alice", account="alice", reason="by phone"
+        )
+    )
+    assert await refusal(desk.cash("bob", "-9000")) == "INSUFFICIENT_BALANCE"
+    assert await refusal(desk.shares("alice", "ABC", -100)) == "INSUFFICIENT_BALANCE"
+
+    await desk.venue.restart("clearing")
+    await desk.idle()
+    await desk.cash("bob", "-400")  # the deposit and the premium
+    await desk.cash("alice", "-100")
+    assert await refusal(desk.cash("bob", "-1")) == "INSUFFICIENT_BALANCE"
+    assert await refusal(desk.shares("alice", "ABC", -100)) == "INSUFFICIENT_BALANCE"
 
 
 async def test_an_exercise_in_cash_takes_the_writers_shares_at_once(desk):

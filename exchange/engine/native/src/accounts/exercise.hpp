@@ -3,7 +3,9 @@
 
 #include "accounts/payment_in_shares.hpp"
 #include "accounts/transfer.hpp"
+#include "accounts/uncleared.hpp"
 #include "control/instrument_changes.hpp"
+#include "control/record_store.hpp"
 #include "risk/shortfall.hpp"
 
 namespace lockstep {
@@ -197,6 +199,12 @@ inline std::map<uint32_t, int64_t> assignments(const State& s, uint32_t instrume
         book_legs(account_id, shares, sign > 0 ? -sale->amount : sale->amount);
       }
     }
+  }
+  if (p.size && holds_unsettled(s, kRules12)) {
+    std::set<uint32_t> parties = debited;
+    parties.insert(c.account_id);
+    for (uint32_t account_id : parties)
+      store_record(s, out, {kAnyVersion, kClearingProgress, exercise_key(account_id), "1", c.request_id, c.operator_});
   }
   s.exercised[{c.account_id, c.instrument_id}] = s.head.last_trade_id;
   cancel_unfunded(s, out, debited);

@@ -12,6 +12,13 @@ inline bool holds_unsettled(const State& s, uint32_t since_rules) {
   return s.rules_version >= since_rules && s.records.find(kClearingProgress, kHeldThrough);
 }
 
+// The record that keeps an exercise's delivery in an account.
+inline std::string exercise_key(uint32_t account_id) { return std::string(kExercisedPrefix) + std::to_string(account_id); }
+
+inline bool has_unseen_exercise(const State& s, uint32_t account_id) {
+  return s.rules_version >= kRules12 && s.records.find(kClearingProgress, exercise_key(account_id));
+}
+
 // Visits the trades that no hold covers yet; false if there are too many, or one is retired.
 template <class Visit>
 bool visit_unseen_trades(State& s, Visit visit) {
@@ -29,6 +36,7 @@ bool visit_unseen_trades(State& s, Visit visit) {
 // Refuses a withdrawal that may need what the trades ahead of clearing have brought.
 [[gnu::noinline]] inline Verdict refuse_uncleared(State& s, uint32_t account_id, uint32_t asset, const Int256& amount) {
   if (!holds_unsettled(s, kRules11)) return permit();
+  if (has_unseen_exercise(s, account_id)) return refuse(R::INSUFFICIENT_BALANCE_, kTradesUnseen);
   Int256 kept = s.withdrawal_hold(account_id, asset);
   bool is_known = visit_unseen_trades(s, [&](const TradeRecord& r) {
     const Listing& l = s.at(r.instrument_id);
@@ -44,6 +52,7 @@ bool visit_unseen_trades(State& s, Visit visit) {
 [[gnu::noinline]] inline Verdict refuse_unsettled(State& s, uint32_t account_id, const Listing& l, int64_t qty) {
   if (l.is_pair) return refuse_uncleared(s, account_id, l.base_id, product(qty, l.base_scale));
   if (!holds_unsettled(s, kRules12)) return permit();
+  if (has_unseen_exercise(s, account_id)) return refuse(R::INSUFFICIENT_BALANCE_, kTradesUnseen);
   i128 bought = 0;
   bool is_known = visit_unseen_trades(s, [&](const TradeRecord& r) {
     if (r.buy_account_id == account_id && r.instrument_id == l.id()) bought += r.qty;
