@@ -27,7 +27,7 @@ from exchange.model.market.fences import BY_SHARD, EXPIRY_DELAY
 from exchange.model.market.instrument import Instrument
 from exchange.model.market.runaway import RunawayAlert
 from exchange.model.money import risk_event as risk
-from exchange.model.money.clearing_holds import EXERCISED_PREFIX, number_in
+from exchange.model.money.clearing_holds import number_in
 from exchange.model.money.margin import LiquidationOrdered, MarginTermsChanged, MarkChanged
 from exchange.model.money.payments import FUNDING_OPERATOR, REFUND
 from exchange.model.money.perpetual import (
@@ -40,7 +40,6 @@ from exchange.model.money.transfer import ObligationChanged, WithdrawalHoldChang
 from exchange.model.money.valuation import ValuationChanged
 from exchange.model.store.namespaces import (
     CLEARING_DUE,
-    CLEARING_PROGRESS,
     CLEARING_REQUESTS,
     EX_DATES,
     OWN_ACCOUNTS,
@@ -324,10 +323,6 @@ class _Command:
                     ex_date_holds.note_record(books, key, due_ns, is_ours=self._is_ours)
                     self._changes_actions = True
                     fenced.retry_fenced(books)
-            case RecordChanged(deleted=0, record=record) if record.namespace == CLEARING_PROGRESS:
-                if record.key.startswith(EXERCISED_PREFIX):
-                    terms = {"shard": self._shard, "key": record.key, "version": record.version}
-                    books.command("confirm_holds", f"holds of {record.key}", **terms)
             case RecordChanged(record=record) if record.namespace == CLEARING_DUE:
                 if record.key == BY_SHARD and not self._shard:
                     books.head.is_by_shard = True

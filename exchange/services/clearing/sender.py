@@ -16,12 +16,12 @@ from exchange.api.v1.asset_service_pb2 import (
     TransferLeg,
     TransferResponse,
 )
-from exchange.client import ClientError, kill_target
+from exchange.client import kill_target
 from exchange.feeds.market.adjustments import adjustment_record
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.deliverable import extras_value
 from exchange.model.money.commissions import ACCRUED
-from exchange.model.store.namespaces import CLEARING_PROGRESS, DELIVERABLES, EX_DATES, INDICES
+from exchange.model.store.namespaces import DELIVERABLES, EX_DATES, INDICES
 from exchange.model.venue.editions import default_of
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
@@ -187,21 +187,6 @@ class Sender:
             )
         else:
             await shard.client.delete_record(EX_DATES, str(own_id), request_id=self._id)
-
-    async def confirm_holds(self, shard: int, key: str, version: int) -> bool:
-        """Let an account withdraw after an exercise. Each round sets the holds before its commands.
-
-        Returns True if nothing was done, because a later exercise has renewed the record.
-        """
-        try:
-            await self._shard(shard).client.delete_record(
-                CLEARING_PROGRESS, key, expected_version=version, request_id=self._id
-            )
-        except ClientError as error:
-            if error.reason != "VERSION_MISMATCH":
-                raise
-            return True
-        return False
 
     async def lower_bids(self, instrument: int, dividend: int) -> None:
         """Adjust open orders for a dividend in price units."""

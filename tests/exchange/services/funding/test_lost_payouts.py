@@ -214,7 +214,9 @@ async def test_releasing_a_payment_without_a_cause_keeps_the_stop_of_a_lost_payo
             await refusal(d.review(await approved(d, "10"), "claim", last_paid=LOST)) == "CONFLICT"
         )
         await d.v.context("funding").put_record(CAUSELESS, "payment", b"dividend ABC")
-        await exctl(d.v, "funding", "release", "venue:restore")
+        listed = (await d.staff("ListPayoutStops", target="venue:restore")).stops
+        for _ in range(2):
+            await d.staff("ReleasePayouts", target="venue:restore", version=listed[0].version)
         (stop,) = (await d.staff("ListPayoutStops", target="venue:restore")).stops
         assert LOST in stop.reason
 
