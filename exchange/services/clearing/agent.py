@@ -165,11 +165,13 @@ class Agent:
         if keeper.standstill():
             return RETRY_S
         await self.learn_rules()
+        read = keeper.positions
         work = await keeper.look(_work)
         is_outdated = any(due_records.outdated(x, work.records) for x in self._ctx.shards)
         if work.effects or work.holds or is_outdated:
             # The engine forgets request ids after a day. Only the log says what is still unsent.
             await keeper.sync()
+            read = keeper.positions
             work = await keeper.look(_work)
         self._raise_alarms(work)
         up = {shard.number: shard for shard in self._ctx.shards if not shard.is_down}
@@ -178,7 +180,7 @@ class Agent:
             await asyncio.gather(*(self._hold(*h) for h in holds[start : start + HOLDS_AT_ONCE]))
         down = [shard.name for shard in self._ctx.shards if shard.number not in up]
         for shard in up.values():
-            await shard.if_up(self._report_progress(shard, work, down))
+            await shard.if_up(self._report_progress(shard, work, down, read[shard.number].seq))
         if await self._send_all(work.effects):
             for shard in up.values():
                 await shard.if_up(due_records.write(shard, work.records))
@@ -213,8 +215,9 @@ class Agent:
                 self._tick_s = min(2 * self._tick_s, TICK_S)
                 self._next_tick = time.time() + self._tick_s
 
-    async def _report_progress(self, shard: Shard, work: _Work, down: list[str]) -> None:
+    async def _report_progress(self, shard: Shard, work: _Work, down: list[str], seq: int) -> None:
         await hold_securities(shard, work.unsettled)
+        await self._progress.confirm_exercises(shard, work.progress, seq)
         await due_records.raise_payoffs(shard, work.records.payoffs)  # an adjustment converts them
         await self._progress.write(shard, work.progress, down)
 

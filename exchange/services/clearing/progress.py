@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 from typing import NamedTuple
 
+from exchange.client.errors import ignoring
 from exchange.model.money.clearing_holds import (
     COLLECTS_INTEREST,
+    EXERCISED_PREFIX,
     HELD_THROUGH,
     UNHELD_ON,
     UNSETTLED_PREFIX,
@@ -28,6 +30,7 @@ class Progress(NamedTuple):
     last_trade_ids: dict[int, int]
     holds_unsettled: bool
     has_coupons: bool
+    exercises_read: int = 0
 
 
 def progress_of(books: Books) -> Progress:
@@ -37,6 +40,7 @@ def progress_of(books: Books) -> Progress:
         {shard: books.last_trade_ids.get(shard, 0) for shard in shards},
         books.rules.hold_unsettled,
         any(books.market.instruments[key].bond.coupon_ppm for key in books.expiries),
+        books.exercises_read,
     )
 
 
@@ -56,6 +60,7 @@ class ProgressWriter:
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper = keeper
         self._first_ids: dict[int, int] = {}
+        self._exercises_read: dict[int, int] = {}
 
     async def write(self, shard: Shard, progress: Progress, down: list[str]) -> None:
         """Call it once all shards but those `down` have the holds of the books at `progress`."""
@@ -72,6 +77,22 @@ class ProgressWriter:
         else:
             value = b"%d" % max(self._first_ids[number], progress.last_trade_ids[number])
             await _set(shard, HELD_THROUGH, value)
+
+    async def confirm_exercises(self, shard: Shard, progress: Progress, seq: int) -> None:
+        """Delete the marks of the exercises up to an event, whose holds the shard has by now."""
+        if progress.exercises_read != self._exercises_read.get(shard.number, 0):
+            await shard.sync()  # its directory can lag behind the books
+            self._exercises_read[shard.number] = progress.exercises_read
+        marks = [
+            (key, record.version)
+            for key, record in shard.directory.records.items(CLEARING_PROGRESS, EXERCISED_PREFIX)
+            if key.startswith(EXERCISED_PREFIX) and record.version <= seq
+        ]
+        for key, version in marks:
+            with ignoring("UNKNOWN_RECORD", "VERSION_MISMATCH"):  # the latter: a newer exercise
+                await shard.client.delete_record(CLEARING_PROGRESS, key, expected_version=version)
+        if marks:
+            await shard.sync()
 
     async def _learn_first_id(self, shard: Shard) -> None:
         """Trade ids jump at a fork and start high on a further shard, so the engine is asked."""

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import KillScope, Standing
-from exchange.model.money.clearing_holds import HELD_THROUGH, number_in
+from exchange.model.money.clearing_holds import EXERCISED_PREFIX, HELD_THROUGH, number_in
 from exchange.model.store.namespaces import CLEARING_PROGRESS
 from exchange.rpc.access.account_stops import require_no_default
 from exchange.rpc.access.credential_rule import change_key, last_change
@@ -117,7 +117,7 @@ def venue_accounts(ctx: Context[Any]) -> set[int]:
 
 
 async def await_clearing(ctx: Context[Any]) -> None:
-    """Give clearing a moment to see the trades so far. Until then R12.4 keeps the proceeds."""
+    """Give clearing a moment to see trades and exercises. Until then R12.4 keeps the proceeds."""
     deadline = time.monotonic() + CLEARING_WAIT_S
     for shard in ctx.shards:
         records = shard.directory.records
@@ -125,7 +125,10 @@ async def await_clearing(ctx: Context[Any]) -> None:
             continue
         last_trade_id = (await shard.client.capacity()).last_trade_id
         while record := records.get(CLEARING_PROGRESS, HELD_THROUGH):
-            if number_in(record.value) >= last_trade_id or time.monotonic() > deadline:
+            keys = (key for key, _ in records.items(CLEARING_PROGRESS, EXERCISED_PREFIX))
+            has_exercise = next(keys, "").startswith(EXERCISED_PREFIX)
+            is_level = number_in(record.value) >= last_trade_id and not has_exercise
+            if is_level or time.monotonic() > deadline:
                 break
             await asyncio.sleep(CLEARING_POLL_S)
 

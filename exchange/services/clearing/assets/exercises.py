@@ -132,6 +132,7 @@ def book(
 
     `moved` are all of its legs. In cash, each account has two, and any more are payments in shares.
     """
+    books.exercises_read += 1
     option = books.market.instruments[events[0].instrument_id]
     asset = books.market.instruments[option.option.underlying_id]
     bought = {one.account_id: one.underlying_qty for one in events if one.underlying_qty}

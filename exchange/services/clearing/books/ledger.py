@@ -127,6 +127,7 @@ class Books:
         is_replaying: the events now applied were in the former books.
         cause: the shard and sequence number of the event that is being applied.
         skipped: notices of what could not be applied, until the bookkeeper raises them.
+        exercises_read: how many the books have applied since they were loaded.
         causeless: commands of this service that a shard has applied, and whose cause another lost.
         channels: where each member's notices go.
         shards: their numbers by name; empty on an unsharded venue.
@@ -191,6 +192,7 @@ class Books:
         self.unsent_notices = Stored(db, "unsent_notice", str, int)
         self.is_replaying, self.cause = False, (0, 0)
         self.skipped: list[str] = []
+        self.exercises_read = 0
         self.causeless = Stored(db, "causeless", str, Effect)
         self.pending = SummedBalances(self._index)
         self.netting = {o.key: o for o in self.obligations.values() if not o.is_external}

@@ -274,7 +274,7 @@ async def test_what_an_exercise_delivers_stays_until_clearing_has_set_its_holds(
     assert await refusal(desk.shares("alice", "ABC", -100)) == "INSUFFICIENT_BALANCE"
 
     await desk.venue.restart("clearing")
-    await desk.idle()
+    await desk.whole_round()
     await desk.cash("bob", "-400")  # the deposit and the premium
     await desk.cash("alice", "-100")
     assert await refusal(desk.cash("bob", "-1")) == "INSUFFICIENT_BALANCE"
