@@ -76,6 +76,7 @@ class _Work(NamedTuple):
     has_incidents: bool
     records: due_records.DueRecords
     unsettled: Unsettled
+    exercises_read: int
 
 
 def stale_holds(books: Books) -> list[tuple[int, int, str, int]]:
@@ -217,7 +218,7 @@ class Agent:
 
     async def _report_progress(self, shard: Shard, work: _Work, down: list[str], seq: int) -> None:
         await hold_securities(shard, work.unsettled)
-        await self._progress.confirm_exercises(shard, work.progress, seq)
+        await self._progress.confirm_exercises(shard, work.exercises_read, seq)
         await due_records.raise_payoffs(shard, work.records.payoffs)  # an adjustment converts them
         await self._progress.write(shard, work.progress, down)
 
@@ -300,4 +301,5 @@ def _work(books: Books) -> _Work:
         bool(books.incidents),
         due_records.due_records(books),
         unsettled_securities(books),
+        books.exercises_read,
     )

@@ -366,7 +366,8 @@ class Bookkeeper:
         async for page in pages:
             self._backlog += page.batches
             self._backlog_bytes += sum(len(batch.raw) for _, batch in page.batches)
-            self._received, self._awaited = page.positions, page.awaited
+            self._received = page.positions
+            self._awaited = order.awaited if order else None
             standstill = self.standstill()
             self.ctx.alarm("standstill", standstill.message if standstill else "")
             await self._notify()

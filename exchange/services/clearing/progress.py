@@ -30,7 +30,6 @@ class Progress(NamedTuple):
     last_trade_ids: dict[int, int]
     holds_unsettled: bool
     has_coupons: bool
-    exercises_read: int = 0
 
 
 def progress_of(books: Books) -> Progress:
@@ -40,7 +39,6 @@ def progress_of(books: Books) -> Progress:
         {shard: books.last_trade_ids.get(shard, 0) for shard in shards},
         books.rules.hold_unsettled,
         any(books.market.instruments[key].bond.coupon_ppm for key in books.expiries),
-        books.exercises_read,
     )
 
 
@@ -78,11 +76,11 @@ class ProgressWriter:
             value = b"%d" % max(self._first_ids[number], progress.last_trade_ids[number])
             await _set(shard, HELD_THROUGH, value)
 
-    async def confirm_exercises(self, shard: Shard, progress: Progress, seq: int) -> None:
+    async def confirm_exercises(self, shard: Shard, exercises_read: int, seq: int) -> None:
         """Delete the marks of the exercises up to an event, whose holds the shard has by now."""
-        if progress.exercises_read != self._exercises_read.get(shard.number, 0):
+        if exercises_read != self._exercises_read.get(shard.number, 0):
             await shard.sync()  # its directory can lag behind the books
-            self._exercises_read[shard.number] = progress.exercises_read
+            self._exercises_read[shard.number] = exercises_read
         marks = [
             (key, record.version)
             for key, record in shard.directory.records.items(CLEARING_PROGRESS, EXERCISED_PREFIX)

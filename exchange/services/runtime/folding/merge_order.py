@@ -8,6 +8,7 @@ from operator import itemgetter
 from typing import Any
 
 from exchange.services.runtime.context import Context
+from exchange.services.runtime.shard import Shard
 
 _ROOM_NS = 1000
 """Before a limit, for the merge times that late shards get."""
@@ -23,6 +24,7 @@ class MergeOrder:
         passed_ns: the latest merge time that has been passed on.
         left_out: by shard, the SEQ of a record that has no time yet.
         limits: for those shards, the time that the merge does not reach without them; 0 = none.
+        awaited: the shard at whose limit the newest page ends, if later batches wait for it.
     """
 
     def __init__(self, ctx: Context[Any], namespace: str, passed_ns: int) -> None:
@@ -30,6 +32,7 @@ class MergeOrder:
         self._delays: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
         self.left_out: dict[int, int] = {}
         self.limits: dict[int, int] = {}
+        self.awaited: Shard | None = None
         for key, _ in ctx.records.items(namespace):
             shard, _, seq = key.partition(".")
             earliest_ns = ctx.records.decoded(namespace, key, int)

@@ -31,15 +31,10 @@ Limit = Callable[[int], Awaitable[int]]
 
 
 class MergedPage(NamedTuple):
-    """Batches with their shards' numbers, and each shard's position after them.
-
-    Attributes:
-        awaited: a shard that is down, if later batches are held back at its limit.
-    """
+    """Batches with their shards' numbers, and each shard's position after them."""
 
     batches: list[tuple[int, EventBatch]]
     positions: dict[int, Position]
-    awaited: Shard | None = None
 
 
 class _Reader:
@@ -163,14 +158,14 @@ async def merged_events(
                     if (r.received.seq < (end or 0) and not r.shard.is_down)
                     or (horizon and r.received.seq < required.get(r.shard.number, 0))
                 ]
-                until_ns, awaited = min([horizon, *behind]), None
+                until_ns = min([horizon, *behind])
                 if order:
-                    until_ns, awaited = _within_limits(readers, order, until_ns)
+                    until_ns, order.awaited = _within_limits(readers, order, until_ns)
                 batches = _take(readers, until_ns, order)
                 for reader, end in zip(readers, ends, strict=True):
                     reader.was_left_out |= end is None or reader.shard.is_down
-                yield MergedPage(batches, {r.shard.number: r.passed for r in readers}, awaited)
-                if not (behind or awaited):
+                yield MergedPage(batches, {r.shard.number: r.passed for r in readers})
+                if not (behind or (order and order.awaited)):
                     break
                 await wait(5 * RETRY_S)
     finally:
