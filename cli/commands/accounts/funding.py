@@ -25,7 +25,6 @@ funding = noun("funding", "Payments for staff: terms, decisions, stops and recon
 note_option = click.option("--note", default="", help="Shown to the customer.")
 
 RECONCILE_S = 120.0
-RESTORE = "venue:restore"
 LISTED = (
     "asset",
     "custodian",
@@ -160,6 +159,9 @@ def settle(app: App, /, **given: Any) -> None:
 @click.argument("net_amount", metavar="PAID", type=NUMBER)
 @click.option("--id", default="", help="The payment id that the payout quotes.")
 @click.option("--fee", type=NUMBER, help="Debited besides PAID. Default: the asset's fee.")
+@click.option(
+    "--differs-from", metavar="ID", default="", help="An equal payout that is not this one."
+)
 @request_id_option
 @with_app
 def book_lost(app: App, /, **given: Any) -> None:
@@ -279,7 +281,7 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
       exctl funding release BTC
       exctl funding release USD:start
     """
-    from exchange.model.money.payments import withdrawal_id_in
+    from exchange.model.money.payments import RESTORE, withdrawal_id_in
 
     if not (found := target and app.rows("ListPayoutStops", target=target)):
         if held := app.rows("ListPayoutStops", target=f"{target}:start"):

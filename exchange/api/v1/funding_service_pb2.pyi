@@ -427,7 +427,7 @@ class SettlePaymentResponse(_message.Message):
     def __init__(self, payment: _Optional[_Union[Payment, _Mapping]] = ...) -> None: ...
 
 class BookLostWithdrawalRequest(_message.Message):
-    __slots__ = ("request_id", "id", "member", "account", "asset", "net_amount", "fee")
+    __slots__ = ("request_id", "id", "member", "account", "asset", "net_amount", "fee", "differs_from")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
@@ -435,6 +435,7 @@ class BookLostWithdrawalRequest(_message.Message):
     ASSET_FIELD_NUMBER: _ClassVar[int]
     NET_AMOUNT_FIELD_NUMBER: _ClassVar[int]
     FEE_FIELD_NUMBER: _ClassVar[int]
+    DIFFERS_FROM_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     id: str
     member: str
@@ -442,7 +443,8 @@ class BookLostWithdrawalRequest(_message.Message):
     asset: str
     net_amount: str
     fee: str
-    def __init__(self, request_id: _Optional[str] = ..., id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., net_amount: _Optional[str] = ..., fee: _Optional[str] = ...) -> None: ...
+    differs_from: str
+    def __init__(self, request_id: _Optional[str] = ..., id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., net_amount: _Optional[str] = ..., fee: _Optional[str] = ..., differs_from: _Optional[str] = ...) -> None: ...
 
 class BookLostWithdrawalResponse(_message.Message):
     __slots__ = ("payment",)

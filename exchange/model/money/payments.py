@@ -21,6 +21,9 @@ UNASSIGNED = "unassigned"
 NAMESAKE = "unassigned.custodian"
 """The ledger's name for a custodian that is configured as `unassigned`."""
 
+RESTORE = "venue:restore"
+"""The target of the payout stops that hold every asset."""
+
 
 def ledger_name(custodian: str) -> str:
     """What the ledger and reconciliation call a configured custodian."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from exchange.api.v1 import funding_service_pb2 as pb
-from exchange.errors import invalid
+from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import WITHDRAWAL, withdrawal_id_in
 from exchange.model.store.namespaces import LOST_PAYOUTS
 from exchange.rpc.translate.money import cash_bound, cash_text
@@ -13,6 +13,9 @@ from exchange.services.funding.decisions import staff_step
 from exchange.services.funding.payment import (
     BOOKED_LATE,
     COMPLETED,
+    FAILED,
+    NEVER_SENT,
+    RECOVERED,
     Payment,
     payment_id,
 )
@@ -20,6 +23,7 @@ from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.terms import Terms, line, terms_of
 
 _NOT_LOST = "the venue has it already; if it is not completed, use `exctl funding settle`"
+_UNPAID = NEVER_SENT | {FAILED}
 
 
 async def book(payouts: Payouts, request: pb.BookLostWithdrawalRequest, by: str) -> Payment:
@@ -31,6 +35,7 @@ async def book(payouts: Payouts, request: pb.BookLostWithdrawalRequest, by: str)
         return known
     if known:
         raise known.conflict(_NOT_LOST)
+    await _refuse_repeat(payouts, request, lost)
     booked = await payouts.books.change(lost, is_unnoticed=True, **step)
     await payouts.lost.update()
     return booked
@@ -41,11 +46,37 @@ async def sentence(payouts: Payouts, request: pb.BookLostWithdrawalRequest) -> s
     lost = await _checked_withdrawal(payouts, request)
     for known in await payouts.books.where(id=lost.id):
         raise known.conflict(_NOT_LOST)
-    paid = f"{cash_text(lost.net)} {lost.asset}"
+    equal = await _refuse_repeat(payouts, request, lost)
+    terms = terms_of(payouts.books.ctx.records, lost.asset)
     named = f"as withdrawal {lost.id}" if request.id else "without a payment id"
+    warning = f" Check that it is not the equal withdrawal {equal.id}." if equal else ""
     return (
-        f"Debit {lost.owner} with {paid} that custodian {lost.custodian} has paid {named}, and a "
-        f"fee of {cash_text(lost.fee)} {lost.asset}. This may overdraw the account."
+        f"Debit {lost.owner} with {terms.text(lost.net)} that custodian {lost.custodian} has paid "
+        f"{named}, and a fee of {terms.text(lost.fee)}. This may overdraw the account.{warning}"
+    )
+
+
+async def _refuse_repeat(
+    payouts: Payouts, request: pb.BookLostWithdrawalRequest, lost: Payment
+) -> Payment | None:
+    """Returns the newest withdrawal that may be the same payout, if the request denies that.
+
+    A booking becomes the newest itself, so the same confirmation never serves twice.
+    """
+    own = await payouts.books.where(kind=WITHDRAWAL, account_id=lost.account_id, asset=lost.asset)
+    equal = [one for one in own if one.net == lost.net and one.state not in _UNPAID]
+    if request.id.strip():  # only a withdrawal that was booked by hand can lack its true id
+        equal = [one for one in equal if one.note in {BOOKED_LATE, RECOVERED}]
+    if not equal:
+        return None
+    newest = equal[-1]
+    if withdrawal_id_in(request.differs_from.strip()) == newest.id:
+        return newest
+    raise ClientFault(
+        "CONFLICT",
+        f"{lost.owner} already has {len(equal)} of {cash_text(lost.net)} {lost.asset} among its "
+        f"withdrawals, the newest being {newest.id}; if the custodian has paid one more than "
+        f"that, add `--differs-from {newest.id}`",
     )
 
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.records import Records
-from exchange.model.money.payments import UNASSIGNED, Deficit, Shortfall, withdrawal_id_in
+from exchange.model.money.payments import RESTORE, UNASSIGNED, Deficit, Shortfall, withdrawal_id_in
 from exchange.model.store.namespaces import (
     ACCOUNT_STOPS,
     CAUSELESS,
@@ -26,8 +26,6 @@ from exchange.services.funding.payment import Payment
 from exchange.services.runtime import Context
 
 LIVE, STATEMENT = "custodian", "statement"
-RESTORE = "venue:restore"
-"""The target of the stops that hold every asset."""
 AssetStops = Iterable[pb.PayoutStop] | None
 """The stops of assets that are in force; None stands for `asset_stops`."""
 

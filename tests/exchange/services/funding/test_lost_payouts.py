@@ -193,6 +193,38 @@ async def test_a_lost_payout_is_booked_once_although_its_money_is_spent(tmp_path
         assert await d.booked("USD") == "-68"
 
 
+async def test_an_equal_payout_is_booked_only_with_a_confirmation_of_its_own(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.wire("500")
+        await approved(d, "70")  # the bank has not been told of it
+
+        async def book(**changes):
+            return (await d.staff("BookLostWithdrawal", **lost_withdrawal(**changes))).payment.id
+
+        first = await book(id="", request_id="once")
+        for key in ("", LOST):
+            with pytest.raises(RefusedError, match=f"add `--differs-from {first}`"):
+                await book(id=key)
+        second = await book(id="", differs_from=first.lower())
+        with pytest.raises(RefusedError, match=f"already has 2 of 70 USD.*{second}"):
+            await book(id="", differs_from=first)
+        assert await book(id="", request_id="once") == first
+        assert await d.booked("USD") == "290"  # 500 - 3 * 70
+
+        command = ["book-lost", "alice", "ann", "USD", "70", "--id", LOST]
+        await exctl(d.v, "funding", *command, "--differs-from", second)
+        assert await d.booked("USD") == "220"
+
+
+async def test_a_payout_on_record_is_not_booked_again_without_its_id(tmp_path):
+    async with funded(tmp_path) as d:
+        await d.wire("500")
+        await d.review(await approved(d, "70"), "claim")
+        assert await refusal(d.staff("BookLostWithdrawal", **lost_withdrawal(id=""))) == "CONFLICT"
+        await d.staff("BookLostWithdrawal", **lost_withdrawal())
+        assert await d.booked("USD") == "360"
+
+
 async def test_a_payout_that_was_booked_under_a_mistyped_id_is_not_booked_again(tmp_path):
     async with funded(tmp_path, "clearing") as d:
         await d.wire("200")
