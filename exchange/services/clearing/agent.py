@@ -164,6 +164,7 @@ class Agent:
     async def _round(self) -> float:
         keeper = self._keeper
         if keeper.standstill():
+            self._plan_tick(backs_off=False)  # the last tick has served its purpose
             return RETRY_S
         await self.learn_rules()
         read = keeper.positions
@@ -203,9 +204,12 @@ class Agent:
             if await keeper.look(timetable.next_due_ns) == work.due_ns:
                 await keeper.submit(pb.ClearingCommandOutcome(request_id=new_id()))
                 is_early = await keeper.look(timetable.next_due_ns) == work.due_ns
-                self._tick_s = min(2 * self._tick_s, TICK_S) if is_early else FIRST_TICK_S
-                self._next_tick = time.time() + self._tick_s
+                self._plan_tick(backs_off=is_early)
         return pause_s
+
+    def _plan_tick(self, *, backs_off: bool) -> None:
+        self._tick_s = min(2 * self._tick_s, TICK_S) if backs_off else FIRST_TICK_S
+        self._next_tick = time.time() + self._tick_s
 
     async def _reach_standstill(self) -> None:
         """A quiet log would get there only with the next request, which then hangs."""
@@ -213,8 +217,7 @@ class Agent:
             limit_ns = await self._keeper.limit_without(shard.number)
             if limit_ns and max(limit_ns / NS_PER_S, self._next_tick) <= time.time():
                 await self._ctx.client.put_record(CLEARING_PROGRESS, _TICK, b"")
-                self._tick_s = min(2 * self._tick_s, TICK_S)
-                self._next_tick = time.time() + self._tick_s
+                self._plan_tick(backs_off=True)
 
     async def _report_progress(self, shard: Shard, work: _Work, down: list[str], seq: int) -> None:
         await hold_securities(shard, work.unsettled)
