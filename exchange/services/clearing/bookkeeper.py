@@ -29,6 +29,7 @@ from exchange.model.store.namespaces import (
     SYMBOLS,
 )
 from exchange.model.store.record_store import VALUE_BYTES_MAX
+from exchange.model.store.shards import Placement
 from exchange.model.venue.venue_settings import EDITION
 from exchange.services.clearing import payout_stops, requests, shard_limit, shard_migration
 from exchange.services.clearing.accounting.opening import open_ledger
@@ -171,13 +172,20 @@ class Bookkeeper:
         await self._until(
             lambda: all(self.positions[n].seq >= to.seq for n, to in self._received.items())
         )
-        placed = set()
-        for symbol, record in self.ctx.records.items(SYMBOLS):
-            placement = self.ctx.home.directory.shards.placement(symbol)
-            has_moved = placement and placement.moves and record.version > self.positions[0].seq
-            if has_moved or self.ctx.shard_of(symbol).number == shard:
-                placed.add(symbol)
+        placed = set(self._symbols_on(shard))
         return await self.look(partial(shard_limit.limit_ns, shard=shard, placed=placed))
+
+    def _symbols_on(self, shard: int) -> Iterator[str]:
+        """Also those that may be there, since their record is unreadable or has a recent move."""
+        numbers = {one.name: one.number for one in self.ctx.shards}
+        for symbol, record in self.ctx.records.items(SYMBOLS):
+            placement = self.ctx.records.decoded_or(SYMBOLS, symbol, Placement, None)
+            if placement is None:
+                yield symbol
+                continue
+            has_moved = placement.moves and record.version > self.positions[0].seq
+            if has_moved or numbers.get(placement.shard, 0) == shard:
+                yield symbol
 
     async def _limit_of_merge(self, shard: int) -> int:
         """It needs the books to move, so a comparison that has paused them must give up."""

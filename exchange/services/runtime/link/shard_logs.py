@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 from exchange.api.v1.shard_service_pb2 import Shard
 from exchange.cancellation import TaskGroup, cancel_until_done
 from exchange.errors import OperatorFault
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.store.namespaces import SYMBOLS
 from exchange.services.runtime.link.cluster_link import RETRY_S, ClusterLink
 from exchange.services.runtime.link.reference_data import ReferenceData
@@ -98,7 +100,8 @@ class ShardLogs:
                 for name, one in directory.shards.entries().items()
             }
             for symbol, _ in directory.records.items(SYMBOLS):
-                rows.get(directory.shards.owner(symbol), Shard()).symbols.append(symbol)
+                with suppress(UnreadableRecord):  # its requests then go home, which refuses them
+                    rows.get(directory.shards.owner(symbol), Shard()).symbols.append(symbol)
             self._link.shard_directory.load(rows.values())
 
     def _wanted(self) -> list[tuple[str, int, tuple[str, ...]]]:

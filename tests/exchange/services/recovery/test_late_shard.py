@@ -9,6 +9,7 @@ import pytest
 
 from exchange.client import instrument
 from exchange.client.clearing_calls import Clearing
+from exchange.model.store.namespaces import SYMBOLS
 from tests.exchange.services.clearing.rig import Desk, january, set_clock
 from tests.exchange.services.clearing.test_fences import holds
 from tests.exchange.services.clearing.test_recovery import lose_database
@@ -77,6 +78,22 @@ async def test_an_expiry_counts_a_trade_that_is_read_late(tmp_path):
         assert await refusal(hasty.call("RunSettlement")) == "SHARD_UNAVAILABLE"
         await bring_back(desk, 20)
         assert await holds(desk.shards[1], "alice") == {"XYZ": 100, "USD": 700}
+
+
+@slow
+async def test_a_symbol_with_an_unreadable_placement_counts_as_the_down_shards(tmp_path):
+    async with two_shards(tmp_path) as desk:
+        await desk.open_account("alice", "cash", 0, 1000)
+        await desk.announce("XYZ", "cash_dividend", 10, **DIVIDEND)
+        await desk.whole_round()
+        await desk.venue.stop("clearing")
+        await desk.trade("alice mm1 10 XYZ 25")
+        home = desk.shards[0].admin
+        await home.put_record(SYMBOLS, "XYZ", b"{")
+        await stand_still(desk, 11)
+        await home.put_record(SYMBOLS, "XYZ", b'{"shard": "s2"}')
+        await bring_back(desk, 11)
+        assert await holds(desk.shards[1], "alice") == {"XYZ": 10, "USD": 760}
 
 
 @slow
