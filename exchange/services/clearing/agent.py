@@ -230,7 +230,9 @@ class Agent:
         is_whole = len(effects) < ROUND_MAX
         for key, effect in effects:
             error = await self._send(key, effect)
-            if effect.later_legs or (error and effect.sequence):
+            # An exercise's mark would keep a later debit from fetching cash on that shard.
+            leaves_mark = effect.action == "exercise" and self._ctx.is_sharded
+            if effect.later_legs or leaves_mark or (error and effect.sequence):
                 return False
             is_whole = is_whole and not error
         return is_whole
