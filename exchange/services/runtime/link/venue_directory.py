@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from exchange.feeds.refdata.directory import Directory
+from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.perpetual import PerpetualTerms
 from exchange.services.runtime.link.shard_logs import Log
@@ -70,7 +71,11 @@ class VenueDirectory(Directory):
         return self._directories[found[0]].perpetual(found[1].instrument_id) if found else None
 
     def _listing(self, symbol: str) -> tuple[int, Instrument] | None:
-        for shard in (self._numbers.get(self.shards.owner(symbol), 0), *self._directories):
+        try:
+            owner = self._numbers.get(self.shards.owner(symbol), 0)
+        except UnreadableRecord:  # it has its alarm, and must not hide the other instruments
+            owner = 0
+        for shard in (owner, *self._directories):
             if found := self._directories[shard].instrument_by_symbol(symbol):
                 return shard, found
         return None
