@@ -293,6 +293,10 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
     done = app.call(
         "ReleasePayouts", target=target, version=version, up_to=up_to, request_id=request_id
     )
+    if target == RESTORE and not done.released and app.rows("ListPayoutStops", target=target):
+        raise click.UsageError(
+            f"nothing was released: {found[0].reason}; release the withdrawal's id to end that"
+        )
     app.output.rows("released", done.released, _columns("target", "reason"))
     name = target.removesuffix(":start")
     other = f"{name}:start" if name == target else name

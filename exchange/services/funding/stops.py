@@ -175,10 +175,10 @@ def to_release(
     found = stops_of(records, request.target, assets)
     causeless = {record.version for _, record in records.items(CAUSELESS)}
     lifted = (record.version for _, record in records.items(CAUSELESS) if not record.value)
-    if found and found[0].target == RESTORE and max(lifted, default=0) > request.version:
-        return []  # a retry must not go on to the lost payouts
     if reversed_by_hand := [stop for stop in found if stop.version in causeless]:
         found = reversed_by_hand  # lost payouts share their target, but need their own decision
+    elif found and found[0].target == RESTORE and max(lifted, default=0) > request.version:
+        return []  # a retry must not go on to the lost payouts
     deficits = [stop for stop in deficit_stops(records) if stop in found]
     if request.up_to and found:
         _check_limit(records, request, deficits)
