@@ -13,9 +13,8 @@ from exchange.services.funding.decisions import staff_step
 from exchange.services.funding.payment import (
     BOOKED_LATE,
     COMPLETED,
-    FAILED,
-    NEVER_SENT,
-    RECOVERED,
+    FIXED_NOTES,
+    UNDONE,
     Payment,
     payment_id,
 )
@@ -23,7 +22,6 @@ from exchange.services.funding.payouts import Payouts
 from exchange.services.funding.terms import Terms, line, terms_of
 
 _NOT_LOST = "the venue has it already; if it is not completed, use `exctl funding settle`"
-_UNPAID = NEVER_SENT | {FAILED}
 
 
 async def book(payouts: Payouts, request: pb.BookLostWithdrawalRequest, by: str) -> Payment:
@@ -64,19 +62,19 @@ async def _refuse_repeat(
     A booking becomes the newest itself, so the same confirmation never serves twice.
     """
     own = await payouts.books.where(kind=WITHDRAWAL, account_id=lost.account_id, asset=lost.asset)
-    equal = [one for one in own if one.net == lost.net and one.state not in _UNPAID]
-    if request.id.strip():  # only a withdrawal that was booked by hand can lack its true id
-        equal = [one for one in equal if one.note in {BOOKED_LATE, RECOVERED}]
-    if not equal:
+    equal = [one for one in own if one.net == lost.net and one.state not in UNDONE]
+    may_lack_id = any(one.note in FIXED_NOTES for one in equal)  # as a booking by hand can
+    if not equal or (request.id.strip() and not may_lack_id):
         return None
     newest = equal[-1]
     if withdrawal_id_in(request.differs_from.strip()) == newest.id:
         return newest
     raise ClientFault(
         "CONFLICT",
-        f"{lost.owner} already has {len(equal)} of {cash_text(lost.net)} {lost.asset} among its "
-        f"withdrawals, the newest being {newest.id}; if the custodian has paid one more than "
-        f"that, add `--differs-from {newest.id}`",
+        f"of all withdrawals of {lost.owner}, {len(equal)} pay {cash_text(lost.net)} {lost.asset}; "
+        f"the newest is {newest.id} ({newest.state}). If this payout is one of them, book nothing: "
+        "settle that withdrawal if it is open, and release this payout's id if it has a stop. If "
+        f"it is another, add `--differs-from {newest.id}`",
     )
 
 

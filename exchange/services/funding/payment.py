@@ -33,6 +33,8 @@ NEVER_SENT = frozenset({PENDING, REVIEW, APPROVED, REJECTED, CANCELED})
 _AMOUNTS = ("amount", "fee", "booked")
 RECOVERED = "recovered from the log"
 BOOKED_LATE = "paid earlier, and booked after a restore"
+FIXED_NOTES = (RECOVERED, BOOKED_LATE)
+"""They say where a payment came from and hold no personal data, so erasure keeps them."""
 
 
 class PaymentEntry(PaymentPosting, frozen=True):

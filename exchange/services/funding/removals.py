@@ -11,7 +11,7 @@ import msgspec
 import sqlalchemy as sa
 
 from exchange.model.money.payments import WITHDRAWAL
-from exchange.services.funding.payment import OPEN, from_row
+from exchange.services.funding.payment import FIXED_NOTES, OPEN, from_row
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS, PROPOSALS
 
 NEWEST = "newest"
@@ -36,7 +36,10 @@ class Removal(msgspec.Struct, frozen=True):
             if one.address_id in removed:
                 db.execute(PAYMENTS.update().filter_by(id=one.id).values(is_address_removed=True))
         if not self.prefix:
-            db.execute(PAYMENTS.update().where(own).values(address="", memo="", note=""))
+            db.execute(PAYMENTS.update().where(own).values(address="", memo=""))
+            for one in map(from_row, db.execute(PAYMENTS.select().where(own)).all()):
+                if one.note not in {"", *FIXED_NOTES}:  # SQL cannot compare encrypted notes
+                    db.execute(PAYMENTS.update().filter_by(id=one.id).values(note=""))
             keys = sa.select(PAYMENTS.c.id).where(own)
             db.execute(PROPOSALS.delete().where(PROPOSALS.c.payment.in_(keys)))
         return False

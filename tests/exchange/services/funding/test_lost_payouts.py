@@ -196,19 +196,24 @@ async def test_a_lost_payout_is_booked_once_although_its_money_is_spent(tmp_path
 async def test_an_equal_payout_is_booked_only_with_a_confirmation_of_its_own(tmp_path):
     async with funded(tmp_path) as d:
         await d.wire("500")
-        await approved(d, "70")  # the bank has not been told of it
+        unclaimed = await approved(d, "70")  # a restore may have lost its claim
 
         async def book(**changes):
             return (await d.staff("BookLostWithdrawal", **lost_withdrawal(**changes))).payment.id
 
-        first = await book(id="", request_id="once")
+        with pytest.raises(RefusedError, match=f"add `--differs-from {unclaimed}`"):
+            await book(id="")
+        first = await book(id="", request_id="once", differs_from=unclaimed)
+        await d.review(unclaimed, "claim")
+        await d.staff("SettlePayment", id=unclaimed, outcome="completed", reference="wire 1")
+        await d.staff("ErasePaymentDetails", **ANN)
         for key in ("", LOST):
-            with pytest.raises(RefusedError, match=f"add `--differs-from {first}`"):
+            with pytest.raises(RefusedError, match=f"2 pay 70 USD; the newest is {first}"):
                 await book(id=key)
         second = await book(id="", differs_from=first.lower())
-        with pytest.raises(RefusedError, match=f"already has 2 of 70 USD.*{second}"):
+        with pytest.raises(RefusedError, match=f"3 pay 70 USD; the newest is {second}"):
             await book(id="", differs_from=first)
-        assert await book(id="", request_id="once") == first
+        assert await book(id="", request_id="once", differs_from=unclaimed) == first
         assert await d.booked("USD") == "290"  # 500 - 3 * 70
 
         command = ["book-lost", "alice", "ann", "USD", "70", "--id", LOST]
@@ -216,11 +221,10 @@ async def test_an_equal_payout_is_booked_only_with_a_confirmation_of_its_own(tmp
         assert await d.booked("USD") == "220"
 
 
-async def test_a_payout_on_record_is_not_booked_again_without_its_id(tmp_path):
+async def test_a_payout_with_an_id_differs_from_an_equal_ordinary_withdrawal(tmp_path):
     async with funded(tmp_path) as d:
         await d.wire("500")
         await d.review(await approved(d, "70"), "claim")
-        assert await refusal(d.staff("BookLostWithdrawal", **lost_withdrawal(id=""))) == "CONFLICT"
         await d.staff("BookLostWithdrawal", **lost_withdrawal())
         assert await d.booked("USD") == "360"
 
@@ -251,6 +255,17 @@ async def test_releasing_a_payment_without_a_cause_keeps_the_stop_of_a_lost_payo
             await d.staff("ReleasePayouts", target="venue:restore", version=listed[0].version)
         (stop,) = (await d.staff("ListPayoutStops", target="venue:restore")).stops
         assert LOST in stop.reason
+        assert "release the withdrawal's id" in await exctl(
+            d.v, "funding", "release", "venue:restore", code=2
+        )
+
+
+async def test_a_release_that_was_cut_off_can_be_finished(tmp_path):
+    async with funded(tmp_path) as d:
+        for key, reason in ("a", b"dividend A"), ("b", b"dividend B"), ("a", b""):
+            await d.v.context("funding").put_record(CAUSELESS, key, reason)
+        await exctl(d.v, "funding", "release", "venue:restore")
+        assert not (await d.staff("ListPayoutStops", target="venue:restore")).stops
 
 
 async def test_a_second_person_approves_the_booking_of_a_lost_payout(tmp_path):
