@@ -189,7 +189,7 @@ class Agent:
         if any(effect.sequence or effect.action == "hold_ex_date" for _, effect in work.effects):
             await keeper.sync()  # a fence waits for the next round
         await fence.lift(keeper)
-        if work.has_incidents:
+        if work.has_incidents and not any(self._leaves_mark(x) for _, x in work.effects):
             await self._incidents.send_batch()
         if down:  # a comparison needs them all
             await self._reach_standstill()
@@ -230,12 +230,14 @@ class Agent:
         is_whole = len(effects) < ROUND_MAX
         for key, effect in effects:
             error = await self._send(key, effect)
-            # An exercise's mark would keep a later debit from fetching cash on that shard.
-            leaves_mark = effect.action == "exercise" and self._ctx.is_sharded
-            if effect.later_legs or leaves_mark or (error and effect.sequence):
+            if effect.later_legs or self._leaves_mark(effect) or (error and effect.sequence):
                 return False
             is_whole = is_whole and not error
         return is_whole
+
+    def _leaves_mark(self, effect: Effect) -> bool:
+        """An exercise's mark keeps debits from fetching cash on its shard until the next round."""
+        return effect.action == "exercise" and self._ctx.is_sharded
 
     async def _hold(self, shard: Shard, account: int, asset: str, amount: int) -> None:
         await shard.client.set_withdrawal_hold(
