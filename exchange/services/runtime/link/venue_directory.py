@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 
 from msgspec.structs import replace
 
@@ -54,9 +55,13 @@ class VenueDirectory(Directory):
         return self._directories[shard].symbol(own_id) if shard in self._directories else ""
 
     def instruments(self) -> list[Instrument]:
-        """All instruments, each once."""
+        """All instruments, each once, except those whose placement is unreadable."""
         listed = (one.symbol for each in self._directories.values() for one in each.instruments())
-        return list(filter(None, map(self.instrument_by_symbol, dict.fromkeys(listed))))
+        found = []
+        for symbol in dict.fromkeys(listed):
+            with suppress(UnreadableRecord):  # it has its alarm, and must not hide the others
+                found.append(self.instrument_by_symbol(symbol))
+        return list(filter(None, found))
 
     def phase(self, instrument_id: int) -> int:
         """The trading phase of a known instrument."""
@@ -71,11 +76,7 @@ class VenueDirectory(Directory):
         return self._directories[found[0]].perpetual(found[1].instrument_id) if found else None
 
     def _listing(self, symbol: str) -> tuple[int, Instrument] | None:
-        try:
-            owner = self._numbers.get(self.shards.owner(symbol), 0)
-        except UnreadableRecord:  # it has its alarm, and must not hide the other instruments
-            owner = 0
-        for shard in (owner, *self._directories):
+        for shard in (self._numbers.get(self.shards.owner(symbol), 0), *self._directories):
             if found := self._directories[shard].instrument_by_symbol(symbol):
                 return shard, found
         return None
