@@ -6,6 +6,7 @@ from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.model.money.payments import WITHDRAWAL, withdrawal_id_in
 from exchange.model.store.namespaces import LOST_PAYOUTS
+from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.funding.accounts import named_owner
 from exchange.services.funding.config import MANUAL
@@ -44,10 +45,10 @@ async def sentence(payouts: Payouts, request: pb.BookLostWithdrawalRequest) -> s
     lost = await _checked_withdrawal(payouts, request)
     for known in await payouts.books.where(id=lost.id):
         raise known.conflict(_NOT_LOST)
-    equal = await _refuse_repeat(payouts, request, lost)
+    doubt = await _refuse_repeat(payouts, request, lost)
     terms = terms_of(payouts.books.ctx.records, lost.asset)
     named = f"as withdrawal {lost.id}" if request.id else "without a payment id"
-    warning = f" Check that it is not the equal withdrawal {equal.id}." if equal else ""
+    warning = doubt and f" Warning: {doubt}."
     return (
         f"Debit {lost.owner} with {terms.text(lost.net)} that custodian {lost.custodian} has paid "
         f"{named}, and a fee of {terms.text(lost.fee)}. This may overdraw the account.{warning}"
@@ -56,25 +57,29 @@ async def sentence(payouts: Payouts, request: pb.BookLostWithdrawalRequest) -> s
 
 async def _refuse_repeat(
     payouts: Payouts, request: pb.BookLostWithdrawalRequest, lost: Payment
-) -> Payment | None:
-    """Returns the newest withdrawal that may be the same payout, if the request denies that.
+) -> str:
+    """Names the withdrawals that may be the same payout; refuses unless the request denies that.
 
-    A booking becomes the newest itself, so the same confirmation never serves twice.
+    It does so with the id of the newest equal one. A booking becomes the newest itself, so the
+    same confirmation never serves twice.
     """
     own = await payouts.books.where(kind=WITHDRAWAL, account_id=lost.account_id, asset=lost.asset)
     equal = [one for one in own if one.net == lost.net and one.state not in UNDONE]
-    may_lack_id = any(one.note in FIXED_NOTES for one in equal)  # as a booking by hand can
-    if not equal or (request.id.strip() and not may_lack_id):
-        return None
-    newest = equal[-1]
-    if withdrawal_id_in(request.differs_from.strip()) == newest.id:
-        return newest
+    # A payout that quotes an id can only be one that staff have booked without that id.
+    suspects = [one.id for one in equal if one.note in FIXED_NOTES or not request.id.strip()]
+    if not suspects:
+        return ""
+    doubt = (
+        f"this payout may be on record as {some_of(suspects)}; the open or completed withdrawals "
+        f"of {cash_text(lost.net)} {lost.asset} by {lost.owner} number {len(equal)}"
+    )
+    if withdrawal_id_in(request.differs_from.strip()) == equal[-1].id:
+        return doubt
     raise ClientFault(
         "CONFLICT",
-        f"of all withdrawals of {lost.owner}, {len(equal)} pay {cash_text(lost.net)} {lost.asset}; "
-        f"the newest is {newest.id} ({newest.state}). If this payout is one of them, book nothing: "
-        "settle that withdrawal if it is open, and release this payout's id if it has a stop. If "
-        f"it is another, add `--differs-from {newest.id}`",
+        f"{doubt}. If it is on record, book nothing: claim and settle an open withdrawal without "
+        "paying it again, and release the payout's id if that has a stop. If it is not, add "
+        f"`--differs-from {equal[-1].id}`",
     )
 
 

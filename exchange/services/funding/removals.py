@@ -37,9 +37,8 @@ class Removal(msgspec.Struct, frozen=True):
                 db.execute(PAYMENTS.update().filter_by(id=one.id).values(is_address_removed=True))
         if not self.prefix:
             db.execute(PAYMENTS.update().where(own).values(address="", memo=""))
-            for one in map(from_row, db.execute(PAYMENTS.select().where(own)).all()):
-                if one.note not in {"", *FIXED_NOTES}:  # SQL cannot compare encrypted notes
-                    db.execute(PAYMENTS.update().filter_by(id=one.id).values(note=""))
+            is_personal = PAYMENTS.c.note.not_in(FIXED_NOTES)
+            db.execute(PAYMENTS.update().where(own, is_personal).values(note=""))
             keys = sa.select(PAYMENTS.c.id).where(own)
             db.execute(PROPOSALS.delete().where(PROPOSALS.c.payment.in_(keys)))
         return False
