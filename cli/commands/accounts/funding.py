@@ -281,8 +281,6 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
       exctl funding release BTC
       exctl funding release USD:start
     """
-    from exchange.model.money.payments import RESTORE, withdrawal_id_in
-
     if not (found := target and app.rows("ListPayoutStops", target=target)):
         if held := app.rows("ListPayoutStops", target=f"{target}:start"):
             raise click.UsageError(f"{held[0].reason}; to confirm them, release {held[0].target}")
@@ -293,19 +291,23 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
     done = app.call(
         "ReleasePayouts", target=target, version=version, up_to=up_to, request_id=request_id
     )
-    if target == RESTORE and not done.released and app.rows("ListPayoutStops", target=target):
-        raise click.UsageError(
-            f"nothing was released: {found[0].reason}; release the withdrawal's id to end that"
-        )
     app.output.rows("released", done.released, _columns("target", "reason"))
-    name = target.removesuffix(":start")
-    other = f"{name}:start" if name == target else name
-    if target == RESTORE or withdrawal_id_in(target):
-        name, other = "the venue", RESTORE
-    if left := app.rows("ListPayoutStops", target=other):
-        app.output.note(f"released, but {other} is still stopped: {left[0].reason}")
+    if _stops_all(target):
+        name = "the venue"
+        left = [stop for stop in app.rows("ListPayoutStops") if _stops_all(stop.target)]
+    else:
+        name = target.removesuffix(":start")
+        left = app.rows("ListPayoutStops", target=f"{name}:start" if name == target else name)
+    if left:
+        app.output.note(f"released, but {left[0].target} is still stopped: {left[0].reason}")
     else:
         app.output.note(f"released: the payouts of {name} are no longer stopped")
+
+
+def _stops_all(target: str) -> bool:
+    from exchange.model.money.payments import RESTORE, withdrawal_id_in
+
+    return target == RESTORE or bool(withdrawal_id_in(target))
 
 
 @funding.command("erase", cls=Verb)

@@ -22,7 +22,7 @@ NAMESAKE = "unassigned.custodian"
 """The ledger's name for a custodian that is configured as `unassigned`."""
 
 RESTORE = "venue:restore"
-"""The target of the payout stops that hold every asset."""
+"""The target of the payout stops for payments without a cause. They hold every asset."""
 
 
 def ledger_name(custodian: str) -> str:

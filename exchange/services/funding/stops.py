@@ -122,7 +122,7 @@ def restore_stops(records: Records) -> Iterator[pb.PayoutStop]:
     for key, record in records.items(LOST_PAYOUTS):
         if name := record.value.decode(errors="replace"):
             reason = f"custodian {name} has paid withdrawal {key}, which the venue has not booked"
-            yield pb.PayoutStop(target=RESTORE, reason=reason, version=record.version)
+            yield pb.PayoutStop(target=key, reason=reason, version=record.version)
     for _, record in records.items(CAUSELESS):
         if record.value:
             reason = f"a shard has kept `{record.value.decode(errors='replace')}` without its cause"
@@ -152,9 +152,8 @@ def stops_of(records: Records, target: str, assets: AssetStops = None) -> list[p
     """That of a lost payout, those of an asset, or else of an account by any of its names."""
     member, _, account = (target := target.strip()).partition("/")
     every = list(all_stops(records, assets))
-    if lost := records.get(LOST_PAYOUTS, key := withdrawal_id_in(target)):
-        own = (stop for stop in every if stop.version == lost.version)
-        return [pb.PayoutStop(target=key, reason=x.reason, version=x.version) for x in own]
+    if records.get(LOST_PAYOUTS, key := withdrawal_id_in(target)):
+        return [stop for stop in every if stop.target == key]
     if target.lower().endswith((":start", RESTORE)) and not account:
         return [stop for stop in every if stop.target.upper() == target.upper()]
     for name in (
@@ -173,12 +172,6 @@ def to_release(
     if not request.version:
         raise invalid("version", "is required; take it from the list of stops")
     found = stops_of(records, request.target, assets)
-    causeless = {record.version for _, record in records.items(CAUSELESS)}
-    lifted = (record.version for _, record in records.items(CAUSELESS) if not record.value)
-    if reversed_by_hand := [stop for stop in found if stop.version in causeless]:
-        found = reversed_by_hand  # lost payouts share their target, but need their own decision
-    elif found and found[0].target == RESTORE and max(lifted, default=0) > request.version:
-        return []  # a retry must not go on to the lost payouts
     deficits = [stop for stop in deficit_stops(records) if stop in found]
     if request.up_to and found:
         _check_limit(records, request, deficits)

@@ -284,5 +284,5 @@ async def test_a_report_of_a_payout_that_was_never_sent_pauses_withdrawals_once(
         await d.terms(asset="USD")
         await repeat()
         if known == "by its id":  # so it is not booked
-            await exctl(d.v, "funding", "release", "venue:restore")
+            await exctl(d.v, "funding", "release", key)
         await d.reaches(await d.withdraw("1"), "completed")

@@ -35,8 +35,7 @@ MANUAL = Path(__file__).parents[4] / "docs/back-office/reconciliation.md"
 
 
 async def stopped_ids(d):
-    stops = (await d.staff("ListPayoutStops", target="venue:restore")).stops
-    return {word.strip(",") for x in stops for word in x.reason.split() if word.startswith("W")}
+    return {stop.target for stop in (await d.staff("ListPayoutStops")).stops if "W" in stop.target}
 
 
 async def approved(d, amount):
@@ -73,7 +72,7 @@ async def test_each_lost_payout_stops_payouts_until_it_is_booked_or_released(
 
         await d.terms()
         await d.admin.adjust_cash("alice", "ann", "BTC", "-2", reason=OLDER)
-        await exctl(d.v, "funding", "release", "venue:restore")
+        await exctl(d.v, "funding", "release", OLDER)
         await d.reaches(key, "completed")
         assert (await d.booked(), d.wallet.sends) == ("0", 1)
 
@@ -208,10 +207,10 @@ async def test_an_equal_payout_is_booked_only_with_a_confirmation_of_its_own(tmp
         await d.staff("SettlePayment", id=unclaimed, outcome="completed", reference="wire 1")
         await d.staff("ErasePaymentDetails", **ANN)
         for key in ("", LOST):
-            with pytest.raises(RefusedError, match=f"2 pay 70 USD; the newest is {first}"):
+            with pytest.raises(RefusedError, match=f"{first}.* number 2.*from {first}`"):
                 await book(id=key)
         second = await book(id="", differs_from=first.lower())
-        with pytest.raises(RefusedError, match=f"3 pay 70 USD; the newest is {second}"):
+        with pytest.raises(RefusedError, match=f"number 3.*from {second}`"):
             await book(id="", differs_from=first)
         assert await book(id="", request_id="once", differs_from=unclaimed) == first
         assert await d.booked("USD") == "290"  # 500 - 3 * 70
@@ -227,6 +226,9 @@ async def test_a_payout_with_an_id_differs_from_an_equal_ordinary_withdrawal(tmp
         await d.review(await approved(d, "70"), "claim")
         await d.staff("BookLostWithdrawal", **lost_withdrawal())
         assert await d.booked("USD") == "360"
+        newer = await approved(d, "70")
+        with pytest.raises(RefusedError, match=f"on record as {LOST}; .*from {newer}`"):
+            await d.staff("BookLostWithdrawal", **lost_withdrawal(id=OLDER))
 
 
 async def test_a_payout_that_was_booked_under_a_mistyped_id_is_not_booked_again(tmp_path):
@@ -253,11 +255,7 @@ async def test_releasing_a_payment_without_a_cause_keeps_the_stop_of_a_lost_payo
         listed = (await d.staff("ListPayoutStops", target="venue:restore")).stops
         for _ in range(2):
             await d.staff("ReleasePayouts", target="venue:restore", version=listed[0].version)
-        (stop,) = (await d.staff("ListPayoutStops", target="venue:restore")).stops
-        assert LOST in stop.reason
-        assert "release the withdrawal's id" in await exctl(
-            d.v, "funding", "release", "venue:restore", code=2
-        )
+        assert await stopped_ids(d) == {LOST}
 
 
 async def test_a_release_that_was_cut_off_can_be_finished(tmp_path):
