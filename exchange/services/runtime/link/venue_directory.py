@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 
 from msgspec.structs import replace
 
 from exchange.feeds.refdata.directory import Directory
-from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.perpetual import PerpetualTerms
 from exchange.services.runtime.link.shard_logs import Log
@@ -55,13 +53,9 @@ class VenueDirectory(Directory):
         return self._directories[shard].symbol(own_id) if shard in self._directories else ""
 
     def instruments(self) -> list[Instrument]:
-        """All instruments, each once, except those whose placement is unreadable."""
+        """All instruments, each once."""
         listed = (one.symbol for each in self._directories.values() for one in each.instruments())
-        found = []
-        for symbol in dict.fromkeys(listed):
-            with suppress(UnreadableRecord):  # it has its alarm, and must not hide the others
-                found.append(self.instrument_by_symbol(symbol))
-        return list(filter(None, found))
+        return list(filter(None, map(self.instrument_by_symbol, dict.fromkeys(listed))))
 
     def phase(self, instrument_id: int) -> int:
         """The trading phase of a known instrument."""

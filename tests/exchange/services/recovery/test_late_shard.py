@@ -91,7 +91,6 @@ async def test_a_symbol_with_an_unreadable_placement_counts_as_the_down_shards(t
         home = desk.shards[0].admin
         await home.put_record(SYMBOLS, "XYZ", b"{")
         await stand_still(desk, 11)
-        assert desk.venue.context("clearing").directory.instruments()
         await home.put_record(SYMBOLS, "XYZ", b'{"shard": "s2"}')
         await bring_back(desk, 11)
         assert await holds(desk.shards[1], "alice") == {"XYZ": 10, "USD": 760}
