@@ -103,6 +103,7 @@ class Agent:
         self._asked: set[int] = set()
         self._progress = ProgressWriter(keeper)
         self._incidents = Executor(keeper)
+        self._owes_batch = False  # of busts, which the last round put off
 
     async def learn_rules(self) -> None:
         """Log the rules version of each shard that started under version 10 or later."""
@@ -170,7 +171,7 @@ class Agent:
         read = keeper.positions
         work = await keeper.look(_work)
         is_outdated = any(due_records.outdated(x, work.records) for x in self._ctx.shards)
-        if work.effects or work.holds or is_outdated:
+        if work.effects or work.holds or is_outdated or self._owes_batch:
             # The engine forgets request ids after a day. Only the log says what is still unsent.
             await keeper.sync()
             read = keeper.positions
@@ -183,14 +184,12 @@ class Agent:
         down = [shard.name for shard in self._ctx.shards if shard.number not in up]
         for shard in up.values():
             await shard.if_up(self._report_progress(shard, work, down, read[shard.number].seq))
-        if await self._send_all(work.effects):
-            for shard in up.values():
-                await shard.if_up(due_records.write(shard, work.records))
-        if any(effect.sequence or effect.action == "hold_ex_date" for _, effect in work.effects):
-            await keeper.sync()  # a fence waits for the next round
-        await fence.lift(keeper)
-        if work.has_incidents and not any(self._leaves_mark(x) for _, x in work.effects):
+        if self._owes_batch:  # in a round of its own, or a stream of exercises would hold it up
+            self._owes_batch = False
             await self._incidents.send_batch()
+            keeper.changed.set()  # the queue has the next turn
+        else:
+            await self._send_queue(work, list(up.values()))
         if down:  # a comparison needs them all
             await self._reach_standstill()
             return RETRY_S
@@ -224,6 +223,20 @@ class Agent:
         await self._progress.confirm_exercises(shard, work.exercises_read, seq)
         await due_records.raise_payoffs(shard, work.records.payoffs)  # an adjustment converts them
         await self._progress.write(shard, work.progress, down)
+
+    async def _send_queue(self, work: _Work, up: list[Shard]) -> None:
+        """The queued commands, then the records and the busts that follow them."""
+        keeper = self._keeper
+        if await self._send_all(work.effects):
+            for shard in up:
+                await shard.if_up(due_records.write(shard, work.records))
+        if any(effect.sequence or effect.action == "hold_ex_date" for _, effect in work.effects):
+            await keeper.sync()  # a fence waits for the next round
+        await fence.lift(keeper)
+        if work.has_incidents:
+            self._owes_batch = any(self._leaves_mark(effect) for _, effect in work.effects)
+            if not self._owes_batch:
+                await self._incidents.send_batch()
 
     async def _send_all(self, effects: list[tuple[str, Effect]]) -> bool:
         """Whether the whole queue was applied. It ends early where the books must see a result."""

@@ -26,6 +26,7 @@ from exchange.services.runtime.state.store import Store
 from tests.exchange.services.clearing.ledger_checks import sheet_of
 from tests.exchange.services.clearing.rig import january, lines, open_desk, set_clock
 from tests.exchange.services.clearing.test_operator_guards import run
+from tests.exchange.services.clearing.test_shards_in_an_outage import two_shards
 from tests.service_rig import refusal
 from tests.shard_rig import sharded
 from tests.waiting import eventually
@@ -629,3 +630,29 @@ async def test_the_migration_finds_earlier_splits(tmp_path):
         }
     finally:
         await store.close()
+
+
+@pytest.mark.slow
+async def test_a_stream_of_exercises_holds_up_no_bust(tmp_path):
+    async with two_shards(tmp_path) as desk:
+        await desk.option("C", "20", underlying="XYZ")
+        await desk.open_account("alice", "cash", 9000, 2600)
+        await desk.trade("alice mm1 2 C 3")
+        await desk.trade("alice mm1 1 ABC 100")
+        refusals = []
+
+        async def keep_exercising():
+            while True:
+                call = desk.of("alice").call("ExerciseOption", symbol="C", qty="2")
+                refusals.append(await refusal(call))
+
+        async def is_busted():
+            return "ABC" not in (await desk.holds("alice"))[0]
+
+        async with asyncio.TaskGroup() as group:
+            streams = [group.create_task(keep_exercising()) for _ in range(4)]
+            await eventually(lambda: len(refusals) > len(streams))
+            await desk.admin.call(await request(desk, instruments=[{"symbol": "ABC"}]))
+            await eventually(is_busted)
+            for stream in streams:
+                stream.cancel()
