@@ -285,7 +285,7 @@ def release(app: App, target: str, request_id: str | None, up_to: str | None = N
         if held := app.rows("ListPayoutStops", target=f"{target}:start"):
             raise click.UsageError(f"{held[0].reason}; to confirm them, release {held[0].target}")
         raise click.UsageError(
-            f"{target!r} is not stopped; give an ASSET or MEMBER/ACCOUNT from `exctl funding stops`"
+            f"{target!r} is not stopped; give a target from `exctl funding stops`"
         )
     target, version = found[0].target, max(stop.version for stop in found)
     done = app.call(

@@ -77,9 +77,9 @@ async def _refuse_repeat(
         return doubt
     raise ClientFault(
         "CONFLICT",
-        f"{doubt}. If it is on record, book nothing: claim and settle an open withdrawal without "
-        "paying it again, and release the payout's id if that has a stop. If it is not, add "
-        f"`--differs-from {equal[-1].id}`",
+        f"{doubt}. If it is on record, book nothing: settle an open withdrawal as completed (if "
+        "that is refused, approve and claim it first, without paying), and release the payout's "
+        f"id if that has a stop. If it is not, add `--differs-from {equal[-1].id}`",
     )
 
 

@@ -1,6 +1,8 @@
-// The accounts and assets whose payouts a reversed deposit or a shortfall has stopped.
+// What stops payouts, such as a reversed deposit, a shortfall or a lost payout.
 import { action, api, html, List, Panel, usePages } from "../kit.js";
 import { LIVE, long } from "./payments.js";
+
+const WITHDRAWAL_ID = /^W[0-9a-f]{24}$/;
 
 export function Stops({ mayAct }) {
   const pages = usePages("/funding/stops?pageSize=1000", LIVE);
@@ -12,13 +14,16 @@ export function Stops({ mayAct }) {
       .filter((stop) => stop.target === target)
       .sort((a, b) => b.version - a.version);
     const [{ version }] = stops;
+    const effect = WITHDRAWAL_ID.test(target)
+      ? `End the stop of ${target} without booking it`
+      : `Resume the payouts of ${target}`;
     return action("Release", {
-      text: `Resume the payouts of ${target}, although ${stops.map((x) => x.reason).join(" and ")}.`,
+      text: `${effect}, although ${stops.map((x) => x.reason).join(" and ")}.`,
       run: (_, requestId) => api("POST", "/funding/stops/release", { target, version, requestId }),
     });
   }
   const columns = [
-    { title: "Account or asset", value: "target" },
+    { title: "Target", value: "target" },
     long("Reason", (row) => row.reason),
     mayAct && { title: "Actions", value: release },
   ];
