@@ -128,6 +128,8 @@ class Agent:
             try:
                 async with self._keeper.acting:
                     with self._keeper.round():
+                        if self._owes_batch:  # those who wait for a round need the queue sent
+                            await self._round()
                         pause_s = await self._round()
                 pause_s = await self._watch_debts(pause_s)
                 self._ctx.alarm("engine", "")
@@ -186,8 +188,8 @@ class Agent:
             await shard.if_up(self._report_progress(shard, work, down, read[shard.number].seq))
         if self._owes_batch:  # in a round of its own, or a stream of exercises would hold it up
             self._owes_batch = False
+            keeper.changed.set()  # the queue has the next turn, even if the batch fails
             await self._incidents.send_batch()
-            keeper.changed.set()  # the queue has the next turn
         else:
             await self._send_queue(work, list(up.values()))
         if down:  # a comparison needs them all
@@ -239,14 +241,18 @@ class Agent:
                 await self._incidents.send_batch()
 
     async def _send_all(self, effects: list[tuple[str, Effect]]) -> bool:
-        """Whether the whole queue was applied. It ends early where the books must see a result."""
-        is_whole = len(effects) < ROUND_MAX
+        """Whether the queue was applied. It ends early where the books must see a result.
+
+        Exercises do not count: no due record depends on one, and members could keep some queued.
+        """
+        unapplied = {key for key, effect in effects if effect.action != "exercise"}
         for key, effect in effects:
             error = await self._send(key, effect)
+            if not (error or effect.later_legs):
+                unapplied.discard(key)
             if effect.later_legs or self._leaves_mark(effect) or (error and effect.sequence):
-                return False
-            is_whole = is_whole and not error
-        return is_whole
+                break
+        return not unapplied and len(effects) < ROUND_MAX
 
     def _leaves_mark(self, effect: Effect) -> bool:
         """An exercise's mark keeps debits from fetching cash on its shard until the next round."""

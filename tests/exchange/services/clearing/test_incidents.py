@@ -13,7 +13,8 @@ import sqlalchemy as sa
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.client import ClientError
 from exchange.client.messages import AccountLimits, FeeSchedule, Mark, TransferLeg
-from exchange.model.store.namespaces import EX_DATES
+from exchange.model.market.fences import EXPIRY_DELAY
+from exchange.model.store.namespaces import CLEARING_DUE, EX_DATES
 from exchange.model.versions.rules_version import RULES_11
 from exchange.node.market.active_rules import ActiveRules
 from exchange.rpc.catalogue import request_for
@@ -633,7 +634,7 @@ async def test_the_migration_finds_earlier_splits(tmp_path):
 
 
 @pytest.mark.slow
-async def test_a_stream_of_exercises_holds_up_no_bust(tmp_path):
+async def test_a_stream_of_exercises_holds_up_no_bust_and_no_due_record(tmp_path):
     async with two_shards(tmp_path) as desk:
         await desk.option("C", "20", underlying="XYZ")
         await desk.open_account("alice", "cash", 9000, 2600)
@@ -643,8 +644,8 @@ async def test_a_stream_of_exercises_holds_up_no_bust(tmp_path):
 
         async def keep_exercising():
             while True:
-                call = desk.of("alice").call("ExerciseOption", symbol="C", qty="2")
-                refusals.append(await refusal(call))
+                exercise = desk.of("alice").call("ExerciseOption", symbol="C", qty="2")
+                refusals.append(await refusal(exercise))
 
         async def is_busted():
             return "ABC" not in (await desk.holds("alice"))[0]
@@ -654,5 +655,9 @@ async def test_a_stream_of_exercises_holds_up_no_bust(tmp_path):
             await eventually(lambda: len(refusals) > len(streams))
             await desk.admin.call(await request(desk, instruments=[{"symbol": "ABC"}]))
             await eventually(is_busted)
+            await desk.call("SetClearingRules", rules_json='{"expiry_delay_minutes": 7}')
+            records = desk.venue.context("clearing").records
+            delay = b"%d" % (7 * 60 * 10**9)
+            await eventually(lambda: records.get(CLEARING_DUE, EXPIRY_DELAY).value == delay)
             for stream in streams:
                 stream.cancel()
