@@ -65,6 +65,7 @@ class Controls:
         listings = setup.listings(recordings)
         try:
             await self.stop()
+            site.configure(setup.web_settings())
             await site.start_node(from_copy=False, edition=edition)
             keys = await setup.apply(site.operator, listings)
             await PaperMarket(site.operator, site.maker).open([one.symbol for one in listings])
@@ -75,6 +76,7 @@ class Controls:
             self._keys: dict[str, dict[str, str]] = keys
         finally:
             if self._setup is not None:
+                site.configure(self._setup.web_settings())
                 await self.reset()
         return await self.describe()
 

@@ -6,6 +6,7 @@ import asyncio
 import shutil
 from contextlib import AsyncExitStack
 from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
 from aiohttp import web
@@ -33,7 +34,12 @@ class Site:
         self._data, self._copy = folder / "data", folder / "copy"
         self._clock_file = self._data / "clock"
         self._running = AsyncExitStack()
-        own = {"web": {"listen": _ANY_PORT, "read_rate": 10_000}, "fix": {"listen": _ANY_PORT}}
+        self.configure({})
+
+    def configure(self, web_settings: dict[str, Any]) -> None:
+        """Give the web service these further settings from its next start on."""
+        web_table = {"listen": _ANY_PORT, "read_rate": 10_000} | web_settings
+        own = {"web": web_table, "fix": {"listen": _ANY_PORT}}
         services = {name: load_service(name) for name in SERVICES}
         self._plan = make_plan(services, own | {"data_dir": "services"}, self._data)
 

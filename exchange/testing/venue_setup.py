@@ -38,6 +38,10 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     taker_ppm: Ppm = 0
     edition: str | float | None = None
 
+    def web_settings(self) -> dict[str, Any]:
+        """What the setup adds to the web service's configuration."""
+        return {}
+
     def recordings(self) -> list[Recording]:
         """Raises ValueError."""
         if not self.replay:
