@@ -35,7 +35,8 @@ BIOME_VERSION := 2.6.11
 BIOME_HOME := $(VENV)/biome-$(BIOME_VERSION)
 BIOME := $(BIOME_HOME)/node_modules/.bin/biome
 CONSOLE := exchange/services/web/console
-SOURCE := exchange storage replication cli chaos examples pytest_lockstep.py
+SMALL := packages/lockstep-testing
+SOURCE := exchange storage replication cli chaos examples pytest_lockstep.py $(SMALL)/lockstep_testing
 CODE := $(SOURCE) tests
 SITE := env NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 # These add network interfaces. Chromium then aborts its requests, so no browser runs beside them.
@@ -71,9 +72,9 @@ packages: $(ALL_PACKAGES) ## the part of setup that needs no compiler
 run: $(RUN_STAMP) ## install what running needs, start a cluster of four on loopback until Ctrl-C; ARGS=--demo trades
 	@exec $(BIN)/exchange up --data ./var/data $(ARGS)
 
-wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules into dist/
+wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules, and that of lockstep-testing, into dist/
 	@tools/make-wheel dist $(LOGGED)
-	@ls -t dist/*.whl | sed -n '1s/^/wheel: /p'
+	@ls -t dist/*.whl | sed -n '1,2s/^/wheel: /p'
 
 ##@ Check
 .PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
@@ -232,7 +233,7 @@ layouts: $(ALL_PACKAGES) ## write the byte layouts of the model as C++ for the n
 ##@ Housekeeping
 .PHONY: clean distclean help
 clean: ## remove what builds and checks leave behind; never .venv, never var/
-	rm -rf build dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf build dist *.egg-info $(SMALL)/build $(SMALL)/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis
 	find $(CODE) -name __pycache__ -type d -prune -exec rm -rf {} +
 
 distclean: clean ## clean, and remove .venv; var/ (journals, benchmark results) stays
@@ -270,8 +271,8 @@ $(ALL_PACKAGES): $(RUN_PACKAGES)
 	@touch $@
 
 # --no-build-isolation: the build uses the pinned setuptools. The native modules come later.
-$(EDITABLE): pyproject.toml | $(INSTALLER)
-	@LOCKSTEP_BUILD_ONLY=none $(INSTALL) --no-build-isolation --editable .
+$(EDITABLE): pyproject.toml $(SMALL)/pyproject.toml | $(INSTALLER)
+	@LOCKSTEP_BUILD_ONLY=none $(INSTALL) --no-build-isolation --editable . --editable $(SMALL)
 	@touch $@
 
 .PHONY: cached-modules

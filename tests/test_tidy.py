@@ -82,7 +82,7 @@ RULES: list[Callable[[Source], list[str]]] = [
 
 def test_the_tree_keeps_the_rules() -> None:
     found = []
-    for source in sources(*PACKAGES, "tests"):
+    for source in sources(*PACKAGES, "_lockstep_testing", "tests"):
         found += [line for rule in RULES for line in rule(source)]
 
     assert not found, "\n".join(["", *found])

@@ -23,6 +23,7 @@ from packaging.utils import canonicalize_name
 from setuptools import find_packages
 
 import exchange
+from _lockstep_testing.program import RELEASE
 from exchange.services.runtime.definition import choose_services
 from tests.tidy_source import PACKAGES, ROOT
 
@@ -113,7 +114,8 @@ def _packages() -> list[str]:
 
 
 def test_every_source_folder_is_packaged() -> None:
-    folders = {path.parent for top in PACKAGES for path in (ROOT / top).rglob("*.py")}
+    tops = (*PACKAGES, "_lockstep_testing")
+    folders = {path.parent for top in tops for path in (ROOT / top).rglob("*.py")}
 
     assert {".".join(folder.relative_to(ROOT).parts) for folder in folders} == {*_packages()}
 
@@ -152,6 +154,8 @@ def test_packages_carry_their_types() -> None:
 
 def test_the_version_is_one() -> None:
     assert PYPROJECT["project"]["version"] == exchange.__version__
+    small = tomllib.loads((ROOT / "packages/lockstep-testing/pyproject.toml").read_text())
+    assert small["project"]["version"] == exchange.__version__ == RELEASE
 
 
 def test_the_lock_is_closed() -> None:

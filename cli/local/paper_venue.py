@@ -15,6 +15,7 @@ from cli.framework.strategies import Refusal, refusing_bad_input
 from cli.local.own_clients import own_client
 from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import SETTINGS
+from exchange.model.venue.editions import default_of
 from storage.durable import write_durably
 
 if TYPE_CHECKING:
@@ -134,6 +135,8 @@ class PaperVenue:
             recordings = self._recordings + companions
             symbols = self.symbols + [companion.contract.symbol for companion in companions]
             await market.open(symbols, [recording.contract for recording in recordings])
+            if default_of((await operator.get_edition()).edition, "paper_quotes"):
+                await market.quote([one.contract.symbol for one in recordings if not one.has_book])
             if self.follow:
                 await market.follow()
             try:

@@ -8,8 +8,8 @@ import logging
 import secrets
 import tempfile
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
-from functools import cache
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import cache, partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
@@ -21,12 +21,16 @@ from exchange.client import ClientError
 from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.sim.arguments import check_names
-from exchange.testing.controls import NAMES, Controls
+from exchange.testing.controls import CHANGES, NAMES, Controls
 from exchange.testing.faults import Faults
 from exchange.testing.local_site import Site
 from exchange.testing.relay import LOOPBACK, Relay
 
 log = logging.getLogger("lockstep.testing")
+
+REQUEST_BYTES_MAX = 1 << 23
+_UNLOCKED = ("reading", "transcript")
+_NOTED = (*CHANGES, "disconnect", "set_time", "follow_clock")
 
 
 @asynccontextmanager
@@ -34,7 +38,7 @@ async def serving(setup: dict[str, Any]) -> AsyncIterator[dict[str, Any]]:
     """Gives the description and the control URL. Raises ValueError for a bad setup."""
     async with AsyncExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="lockstep-venue-"))
-        faults, one_at_a_time = Faults(), asyncio.Lock()
+        faults = Faults()
         stack.enter_context(faults.hooked())
         relays = {protocol: Relay(protocol, faults) for protocol in ("http", "fix", "grpc")}
         controls = Controls(Site(Path(folder)), faults, relays)
@@ -47,8 +51,7 @@ async def serving(setup: dict[str, Any]) -> AsyncIterator[dict[str, Any]]:
             status = HTTPStatus.OK
             try:
                 given = msgspec.json.decode(await request.read() or b"{}", type=dict[str, Any])
-                async with one_at_a_time:
-                    answer = await _call(controls, request.match_info["name"], given)
+                answer = await _control(controls, faults, request.match_info["name"], given)
             except (ValueError, msgspec.DecodeError, web.HTTPClientError) as error:
                 status, answer = HTTPStatus.BAD_REQUEST, {"error": str(error)}
             except Exception as error:  # outermost: the test gets the cause
@@ -56,13 +59,39 @@ async def serving(setup: dict[str, Any]) -> AsyncIterator[dict[str, Any]]:
                 status, answer = HTTPStatus.INTERNAL_SERVER_ERROR, {"error": repr(error)}
             return web.json_response(body=msgspec.json.encode(answer), status=status)
 
-        app, secret = web.Application(), secrets.token_hex(16)  # a web page cannot guess the path
+        app = web.Application(client_max_size=REQUEST_BYTES_MAX)
+        secret = secrets.token_hex(16)  # a web page cannot guess the path
+        app.router.add_post(f"/{secret}/turn", partial(_hold_turn, asyncio.Lock()))
         app.router.add_post(f"/{secret}/{{name}}", handle)
-        runner = web.AppRunner(app, access_log=None)
+        runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)  # some calls wait
         await runner.setup()
         stack.push_async_callback(runner.cleanup)
         await web.TCPSite(runner, LOOPBACK, 0).start()
         yield description | {"control": f"http://{LOOPBACK}:{runner.addresses[0][1]}/{secret}"}
+
+
+async def _hold_turn(turn: asyncio.Lock, request: web.Request) -> web.StreamResponse:
+    """The answer begins when it is the caller's turn, which lasts until its request ends."""
+    response = web.StreamResponse()
+    async with turn:
+        with suppress(ConnectionError):  # that is how a turn ends
+            await response.prepare(request)
+            while await request.content.readany():
+                pass
+    return response
+
+
+async def _control(controls: Controls, faults: Faults, name: str, given: dict[str, Any]) -> Any:
+    if name in _UNLOCKED:
+        return await _call(controls, name, given)
+    async with controls.lock:
+        if name not in {"set_up", "reset", "follow_clock"}:
+            await controls.catch_up()
+        answer = await _call(controls, name, given)
+        controls.is_changed |= name in CHANGES
+        if name in _NOTED:
+            faults.transcript.add_control(name, given)
+        return answer
 
 
 async def _call(controls: Controls, name: str, given: dict[str, Any]) -> Any:

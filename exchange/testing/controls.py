@@ -2,101 +2,157 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import asyncio
+from contextlib import nullcontext
 from decimal import Decimal
-from typing import Annotated, Any
+from itertools import count as count_from
+from typing import TYPE_CHECKING, Annotated, Any
 
 from msgspec import Meta
 from msgspec.structs import replace
 
+from _lockstep_testing.control import PROTOCOL
 from exchange.backtest import messages as m
 from exchange.backtest.instruments import plain
-from exchange.backtest.live.paper import PaperMarket, in_time_order
+from exchange.backtest.live.paper import PaperMarket
 from exchange.files import documents
 from exchange.model.enums import OrdStatus
 from exchange.model.notation.decimals import decimal_of
 from exchange.model.reject import RejectReason
-from exchange.model.units import DAY_NS
-from exchange.model.venue.editions import library_edition
+from exchange.model.units import DAY_NS, NS_PER_S
+from exchange.model.venue.editions import default_of, library_edition
+from exchange.schedule.moments import show_moment
+from exchange.services.web.binance import intervals
 from exchange.sim import arguments as a
 from exchange.sim.results import SIDE_NAMES
+from exchange.testing.clock import EARLIEST_NS, LATEST_NS, moment_ns
 from exchange.testing.faults import Faults, OrderFault
-from exchange.testing.local_site import Site
+from exchange.testing.follower import Follower
+from exchange.testing.local_site import Site, issuing_again
+from exchange.testing.market import FUNDING_NS, Market
 from exchange.testing.relay import Relay
+from exchange.testing.route_faults import RouteFault
 from exchange.testing.venue_setup import Setup
+
+if TYPE_CHECKING:
+    from exchange.backtest import Recording
 
 Count = Annotated[int, Meta(ge=1, le=10_000)]
 Levels = Annotated[tuple[tuple[Any, Any], ...], Meta(max_length=10_000)]
+_Candles = Annotated[tuple[tuple[Any, ...], ...], Meta(min_length=1, max_length=10_000)]
+_Text = Annotated[str, Meta(max_length=1000)]
 ADVANCE_MAX_NS = 366 * DAY_NS
-_FUNDING_NS = DAY_NS // 3
+CHANGES = (
+    *("set_book", "trade", "add_candles", "step", "advance"),
+    *("reject_next", "time_out_next", "fail_next", "rate_limit_next", "drop_next"),
+)
+"""The controls whose effect a new start would lose."""
 NAMES = (
-    *("describe", "set_up", "reset", "set_book", "trade", "step", "advance", "orders", "balances"),
-    *("reject_next", "time_out_next", "rate_limit_next", "drop_next", "disconnect"),
+    *("describe", "set_up", "reset", "orders", "balances", "disconnect", *CHANGES),
+    *("now", "set_time", "follow_clock", "reading", "transcript"),
 )
 
 
 class Controls:
-    """Call one at a time. A bad argument raises ValueError, OperatorFault or ClientError."""
+    """A bad argument raises ValueError, OperatorFault or ClientError.
+
+    Attributes:
+        lock: the caller holds it, except for `reading` and `transcript`.
+        is_changed: one of CHANGES has been called since the reset.
+    """
 
     def __init__(self, site: Site, faults: Faults, relays: dict[str, Relay]) -> None:
         self._site, self._faults, self._relays = site, faults, relays
+        self._clock = site.clock = faults.clock
+        self.lock, self.is_changed = asyncio.Lock(), False
         self._setup: Setup | None = None
+        self._recordings: list[Recording] = []
+        self._start_ns = 0  # as the test gave it
         self._first_edition: str | None = None  # the default of later setups
+        self._follower: Follower | None = None
+        self._follower_numbers = count_from(1)
+        faults.before_request, faults.before_order = self._before_request, self._before_order
 
     async def describe(self) -> dict[str, Any]:
         """Addresses, keys, symbols and the edition."""
         web, fix, grpc = (self._relays[name].address for name in ("http", "fix", "grpc"))
         places = {"url": f"http://{web}", "ws_url": f"ws://{web}", "fix": fix, "grpc": grpc}
         symbols = [contract.symbol for contract in self._contracts]
-        edition = self._site.node.core.directory.edition
-        return places | {"keys": self._keys, "symbols": symbols, "edition": edition}
+        versions = {"edition": self._site.node.core.directory.edition, "protocol": PROTOCOL}
+        return places | {"keys": self._keys, "symbols": symbols} | versions
 
     async def set_up(self, **given: Any) -> dict[str, Any]:
         """Start anew. If the venue refuses a setup, it starts with the one before."""
         given.setdefault("edition", self._first_edition)
-        setup, site = documents.convert(given, Setup), self._site
+        start = given.pop("start", None)
+        setup = documents.convert(given, Setup)
         edition = library_edition(setup.edition)
         self._first_edition = self._first_edition or edition
-        setup = replace(setup, edition=edition)
-        if setup == self._setup and not setup.replay:
+        setup, start_ns = replace(setup, edition=edition), 0
+        if start is not None:
+            _require_one_clock("start", edition)
+            start_ns = moment_ns("start", start)
+        if (setup, start_ns) == (self._setup, self._start_ns) and not setup.replay:
             await self.reset()
-            return await self.describe()
-        recordings = setup.recordings()
+        else:
+            await self._build(setup, start_ns)
+        return await self.describe()
+
+    async def _build(self, setup: Setup, start_ns: int, *, keeps_keys: bool = False) -> None:
+        """Make the copy that resets start from."""
+        site, edition = self._site, str(setup.edition)
+        recordings = self._recordings if keeps_keys else setup.recordings()
         listings = setup.listings(recordings)
+        first_ns = start_ns
+        if recordings and not start_ns and default_of(edition, "test_one_clock"):
+            first_ns = max(min(one.first_ns for one in recordings), 1)
         try:
             await self.stop()
+            self._restart_clock(edition, first_ns, is_running=False)
             site.configure(setup.web_settings())
             await site.start_node(from_copy=False, edition=edition)
-            keys = await setup.apply(site.operator, listings)
+            with issuing_again(self._keys) if keeps_keys else nullcontext():
+                keys = await setup.apply(site.operator, listings)
             await PaperMarket(site.operator, site.maker).open([one.symbol for one in listings])
             await site.start_services()
             await site.stop()
             site.keep_copy()
             self._setup, self._recordings, self._contracts = setup, recordings, list(listings)
             self._keys: dict[str, dict[str, str]] = keys
+            self._start_ns, self._first_ns, self._edition = start_ns, first_ns, edition
         finally:
             if self._setup is not None:
                 site.configure(self._setup.web_settings())
                 await self.reset()
-        return await self.describe()
+
+    def _restart_clock(self, edition: str, start_ns: int, *, is_running: bool) -> None:
+        self._clock.is_shared = bool(default_of(edition, "test_one_clock"))
+        self._clock.restart(start_ns, is_running=is_running)
 
     async def reset(self) -> None:
         """Start from the copy."""
         await self.stop()
+        self._restart_clock(self._edition, self._first_ns, is_running=False)
+        self._faults.times_out_changes = bool(default_of(self._edition, "test_cancels_time_out"))
         await self._site.start_node(from_copy=True)
-        self._paper: PaperMarket | None = None
-        self._messages = in_time_order(self._recordings)
-        self._next = next(self._messages, None)
-        self._played_ns = self._next[0][0] if self._next else 0
+        self._market = Market(self._site, self._contracts, self._recordings)
         addresses = await self._site.start_services()
-        for protocol, relay in self._relays.items():
-            relay.forward_to(addresses[protocol])
+        try:
+            await self._market.begin()
+        finally:
+            if self._first_ns and not self._recordings:
+                self._clock.set(self._first_ns, is_running=True)
+            for protocol, relay in self._relays.items():
+                relay.forward_to(addresses[protocol])
 
     async def stop(self) -> None:
         """Disconnect the clients, and stop the venue."""
         for relay in self._relays.values():
             relay.forward_to("")
             relay.disconnect()
+        if self._follower:
+            self._follower.stop()
+        self._follower, self.is_changed = None, False
         self._faults.clear()
         await self._site.stop()
 
@@ -106,42 +162,143 @@ class Controls:
         buys, sells = ([_message(one, m.LEVEL, side, *x) for x in rows] for side, rows in sides)
         if buys and sells and (bid := max(buys)[4]) >= (ask := min(sells)[4]):
             raise ValueError(f"the bid {m.displayed(bid)} must be below the ask {m.displayed(ask)}")
-        await self._play((x, one.symbol) for x in [(0, m.CLEAR, 0, 0, 0, 0, 0), *buys, *sells])
+        clear = 0, m.CLEAR, 0, 0, 0, 0, 0
+        await self._market.play((x, one.symbol) for x in [clear, *buys, *sells])
 
     async def trade(self, symbol: str, side: str, qty: Any, price: Any) -> None:
         """Mirror a trade."""
         one, resting = self._contract(symbol), m.BID + m.ASK - a.SIDES(side)
-        await self._play([(_message(one, m.TRADE, resting, price, qty), one.symbol)])
+        await self._market.trade(_message(one, m.TRADE, resting, price, qty), one.symbol)
+
+    async def add_candles(self, symbol: str, interval: str, candles: _Candles) -> None:
+        """Write candles that end where the present interval begins."""
+        one = self._contract(symbol)
+        a.check_names("interval", [interval], intervals.NAMES)
+        period, messages = intervals.Interval.of(interval), list[m.Message]()
+        first = period.number(self._clock.now_ns()) - len(candles)
+        if first < period.number(EARLIEST_NS):
+            raise ValueError(f"candles: {len(candles)} of {interval} would begin before 1971")
+        for number, row in enumerate(candles):
+            start_ns, end_ns = period.start_ns(first + number), period.start_ns(first + number + 1)
+            try:
+                messages += _bar(one, row, start_ns, end_ns)
+            except ValueError as error:
+                raise ValueError(f"candles[{number}]: {error}") from None
+        await self._market.add_past(one, messages)
 
     async def step(self, duration: str | None = None) -> bool:
         """Mirror more of the recordings."""
         if not self._recordings:
             raise ValueError("step needs a recording; set the venue up with replay=[FILE]")
-        if self._next is None:
+        if self._market.has_ended:
             return False
-        self._played_ns = (
-            self._played_ns + a.nanoseconds(duration) if duration else self._next[0][0]
-        )
-        await self._play(self._due())
+        if not self._clock.is_shared:
+            await self._market.step_alone(a.nanoseconds(duration) if duration else None)
+        elif duration:
+            await self._move_to(self._clock.now_ns() + a.nanoseconds(duration))
+        else:
+            await self._move_to(self._market.next_ns())
         return True
-
-    def _due(self) -> Iterator[tuple[m.Message, str]]:
-        while self._next and self._next[0][0] <= self._played_ns:
-            yield self._next
-            self._next = next(self._messages, None)
 
     async def advance(self, duration: str) -> str:
         """Move the clock, and stop at each funding on the way."""
         if (left_ns := a.nanoseconds(duration)) > ADVANCE_MAX_NS:
             raise ValueError(f"duration: {duration} is above 366d")
+        if self._clock.is_shared:
+            await self._move_to(self._clock.now_ns() + left_ns)
+            return await self.now()
         has_funding = any(one.kind == "perpetual" for one in self._contracts)
         while True:
-            step_ns = min(left_ns, _FUNDING_NS) if has_funding else left_ns
-            self._faults.offset_ns += step_ns
-            now_ns = await self._site.set_clock(self._faults.offset_ns)
-            await self._play(())
+            step_ns = min(left_ns, FUNDING_NS) if has_funding else left_ns
+            now_ns = await self._site.set_clock(self._clock.offset_ns + step_ns)
+            await self._market.play(())
             if not (left_ns := left_ns - step_ns):
                 return str(now_ns)
+
+    async def _move_to(self, end_ns: int) -> None:
+        if self._follower:
+            raise ValueError("the venue follows the test's clock; move that one instead")
+        if end_ns >= LATEST_NS:
+            raise ValueError("duration: the clock cannot pass the year 2199")
+        await self._market.move_to(end_ns)
+
+    async def now(self) -> str:
+        """The clock's time."""
+        return str(self._clock.now_ns())
+
+    async def set_time(self, time: Any, *, running: bool = False) -> None:
+        """Move the clock. If it cannot walk there, the venue starts again at that time."""
+        _require_one_clock("set_time", self._edition)
+        end_ns, clock = moment_ns("time", time), self._clock
+        if running and self._recordings:
+            raise ValueError("running: with a recording, only the test moves the clock")
+        if self._follower:
+            raise ValueError("the venue follows the test's clock; move that one instead")
+        if not self._can_reach(end_ns):
+            if self.is_changed or self._faults.has_writes or self._setup is None:
+                raise ValueError(
+                    f"time: the market has changed, so from {show_moment(clock.now_ns())} the "
+                    f"clock can go forward by up to 366 days, but not to {show_moment(end_ns)}. "
+                    "Set the time first, or give the setup a `start`"
+                )
+            await self._build(self._setup, end_ns, keeps_keys=True)
+        clock.set(max(min(clock.now_ns(), end_ns), self._logged_ns()), is_running=False)
+        await self._market.move_to(end_ns)
+        clock.set(clock.now_ns(), is_running=running)
+
+    def _logged_ns(self) -> int:
+        return self._site.node.core._engine.now_ns  # noqa: SLF001
+
+    def _can_reach(self, end_ns: int) -> bool:
+        """A time just before the market's last event counts as the time of that event."""
+        return self._logged_ns() - NS_PER_S <= end_ns <= self._clock.now_ns() + ADVANCE_MAX_NS
+
+    async def follow_clock(self, time: Any) -> int:
+        """Stop the clock at the test's time, and return the number for `reading`."""
+        _require_one_clock("follow_clock", self._edition)
+        if self._follower:
+            self._follower.stop()
+            self._follower = None
+        await self.set_time(time)
+        self._clock.followed_ns = moment_ns("time", time)
+        self._follower = Follower(next(self._follower_numbers), self.lock, self._follow)
+        return self._follower.number
+
+    async def reading(self, number: int, ns: int) -> bool:
+        """See `Follower.reading`."""
+        follower = self._follower
+        return await follower.reading(ns) if follower and follower.number == number else False
+
+    async def catch_up(self) -> None:
+        """Take the test's time, if the clock follows it."""
+        if self._follower:
+            await self._follower.catch_up()
+
+    async def _follow(self, ns: int) -> None:
+        """The test's clock also jumps when its freeze ends, so no reading is an error."""
+        before_ns, self._clock.followed_ns = self._clock.followed_ns, ns
+        try:
+            if not self._can_reach(ns):
+                if self._can_reach(before_ns):
+                    raise ValueError(f"it cannot go back, or far ahead, to {show_moment(abs(ns))}")
+            elif ns > self._clock.now_ns():
+                await self._market.move_to(ns)
+        except ValueError as error:
+            self._faults.transcript.add("FAULT", f"following the test's clock: {error}")
+
+    async def _before_request(self) -> None:
+        if self._follower:
+            async with self.lock:
+                await self.catch_up()
+
+    async def _before_order(self, symbol: str, side: int | None) -> None:
+        if symbol in self._market.quoted:
+            async with self.lock:
+                await self._market.offer_to(symbol, side)
+
+    async def transcript(self) -> list[str]:
+        """The lines for a failed test's report."""
+        return self._faults.transcript.lines()
 
     async def orders(self, trader: str = "") -> list[dict[str, Any]]:
         """A trader's orders."""
@@ -174,10 +331,34 @@ class Controls:
         self._faults.orders += [fault] * count
 
     async def time_out_next(
-        self, count: Count = 1, *, accepted: bool = True, silent: bool = False
+        self,
+        count: Count = 1,
+        *,
+        accepted: bool = True,
+        silent: bool = False,
+        method: _Text = "",
+        path: _Text = "",
     ) -> None:
         """Queue time-outs."""
-        self._faults.orders += [OrderFault(None, accepted, silent)] * count
+        if method or path:
+            self._faults.add_for_route(RouteFault(method, path, accepted, silent), count)
+        else:
+            self._faults.orders += [OrderFault(None, accepted, silent)] * count
+
+    async def fail_next(
+        self,
+        count: Count = 1,
+        *,
+        method: _Text = "",
+        path: _Text = "",
+        status: Annotated[int, Meta(ge=400, le=599)] = 503,
+        code: Annotated[int, Meta(ge=-(10**9), le=10**9)] | None = None,
+        message: _Text = "",
+        accepted: bool = False,
+    ) -> None:
+        """Queue error answers."""
+        fault = RouteFault(method, path, accepted, status=status, code=code, message=message)
+        self._faults.add_for_route(fault, count)
 
     async def rate_limit_next(self, count: Count = 1) -> None:
         """Queue refusals."""
@@ -190,15 +371,6 @@ class Controls:
     async def disconnect(self) -> int:
         """Cut the connections."""
         return sum(relay.disconnect() for relay in self._relays.values())
-
-    async def _play(self, messages: Iterable[tuple[m.Message, str]]) -> None:
-        if self._paper is None:
-            self._paper = PaperMarket(self._site.operator, self._site.maker)
-            await self._paper.open([one.symbol for one in self._contracts], self._contracts)
-        reasons = await self._paper.play(messages)
-        await self._site.caught_up()
-        if reasons:
-            raise ValueError(f"the engine rejects these orders with {', '.join(sorted(reasons))}")
 
     async def _qty_decimals(self) -> dict[str, int]:
         return {x.symbol: x.qty_decimals for x in await self._site.operator.list_instruments()}
@@ -214,6 +386,24 @@ class Controls:
     def _trader(self, name: str) -> str:
         a.check_names("trader", filter(None, [name]), self._keys)
         return name or next(iter(self._keys))
+
+
+def _require_one_clock(what: str, edition: str) -> None:
+    if not default_of(edition, "test_one_clock"):
+        raise ValueError(f'{what} needs edition="0.5", and this venue has {edition}')
+
+
+def _bar(one: m.Contract, row: tuple[Any, ...], start_ns: int, end_ns: int) -> list[m.Message]:
+    if len(row) != len(m.BARS) + 1:
+        raise ValueError(f"it has {len(row)} values; give open, high, low, close and volume")
+    first, high, low, last = prices = [_message(one, 0, 0, x, one.lot)[4] for x in row[:-1]]
+    if not low <= min(first, last) <= max(first, last) <= high:
+        raise ValueError("its open and close must lie between its low and its high")
+    volume = _message(one, 0, 0, one.tick, row[-1])[5] if a.number("volume", row[-1]) else 0
+    return [
+        (start_ns if kind == m.OPEN else end_ns, kind, 0, m.BID, price, volume, 0)
+        for kind, price in zip(m.BARS, prices, strict=True)
+    ]
 
 
 def _message(one: m.Contract, kind: int, side: int, price: Any, qty: Any) -> m.Message:

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from contextlib import AsyncExitStack
+import sqlite3
+from collections.abc import Iterator, Mapping
+from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from unittest.mock import patch
 
@@ -14,13 +17,19 @@ from msgspec.structs import replace
 
 from exchange.backtest.mirror import MAKER
 from exchange.client import AsyncClient
-from exchange.config.node_config import ChaosConfig, NodeConfig
+from exchange.config.node_config import NodeConfig
+from exchange.gateway.services.access import access_servicer
 from exchange.model.venue.editions import LIBRARY_EDITION
 from exchange.node.composition import Node
+from exchange.node.market import host
+from exchange.rpc.access.identities import KEY_PREFIX
+from exchange.services.marketdata import service as marketdata
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
 from exchange.services.web.http import console_files
+from exchange.testing.candles import RecordedTape
+from exchange.testing.clock import Clock
 
 SERVICES = ("marketdata", "orders", "web", "fix")
 TIMEOUT_S, POLL_S = 60.0, 0.002
@@ -30,9 +39,9 @@ _ANY_PORT = "127.0.0.1:0"
 class Site:
     """Its data is in a folder that the caller removes."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, clock: Clock | None = None) -> None:
         self._data, self._copy = folder / "data", folder / "copy"
-        self._clock_file = self._data / "clock"
+        self.clock = clock or Clock()
         self._running = AsyncExitStack()
         self.configure({})
 
@@ -55,10 +64,10 @@ class Site:
             listen=_ANY_PORT,
             edition=edition,
             order_path="python",  # it reads the clock for each entry
-            chaos=ChaosConfig(str(self._clock_file)),
         )
-        self.node, enter = Node(config), self._running.enter_async_context
-        await self.node.start()
+        with patch.object(host, "clock_of", lambda _: self.clock):
+            self.node, enter = Node(config), self._running.enter_async_context
+            await self.node.start()
         self._running.push_async_callback(self.node.stop)
         endpoint = self.node.endpoint
         self.operator = await enter(AsyncClient(endpoint, operator="test", timeout=TIMEOUT_S))
@@ -69,11 +78,18 @@ class Site:
         settings = replace(self._plan.settings, endpoints=self.node.endpoint)
         self._host = ServiceHost(self._plan._replace(settings=settings))
         self._running.push_async_callback(self._host.stop)
-        with patch.object(console_files, "install", _install_console):
+        with (
+            patch.object(console_files, "install", _install_console),
+            patch.object(marketdata, "Tape", self._new_tape),
+        ):
             await self._host.start()
             await self._host.settle(TIMEOUT_S)
         await self.caught_up()
         return self._host.endpoints | {"grpc": self.node.endpoint}
+
+    def _new_tape(self, db: sqlite3.Connection) -> RecordedTape:
+        self.tape = RecordedTape(db)
+        return self.tape
 
     async def caught_up(self) -> None:
         """Wait until the services have all events so far. Raises what made one of them fail."""
@@ -88,9 +104,11 @@ class Site:
 
     async def set_clock(self, offset_ns: int) -> int:
         """Put the market's time ahead, run what is due, and return that time."""
-        new = self._clock_file.with_suffix(".new")
-        new.write_text(str(offset_ns))
-        new.replace(self._clock_file)
+        self.clock.offset_ns = offset_ns
+        return await self.run_timers()
+
+    async def run_timers(self) -> int:
+        """Run what is due, and return the market's time."""
         return (await self.node.core.submit(b"", 0)).batch.head.ts_ns
 
     async def stop(self) -> None:
@@ -103,6 +121,19 @@ class Site:
             shutil.rmtree(self._copy)
         self._data.rename(self._copy)
         (self._copy / "node" / "ballast").unlink(missing_ok=True)  # faster made than copied
+
+
+@contextmanager
+def issuing_again(keys: Mapping[str, Mapping[str, str]]) -> Iterator[None]:
+    """The next API keys are these, so that clients outlast a venue that is built anew."""
+    ids = (one["key"].removeprefix(KEY_PREFIX) for one in keys.values())
+    secrets = (one["secret"] for one in keys.values())
+    with patch.multiple(
+        access_servicer,
+        derived_id=lambda *_: next(ids),
+        secrets=SimpleNamespace(token_hex=lambda _: next(secrets)),
+    ):
+        yield
 
 
 def _install_console(app: web.Application) -> None:

@@ -19,7 +19,7 @@ from inspect import Parameter
 from pathlib import Path
 from types import MemberDescriptorType
 
-PACKAGES = ("chaos", "cli", "exchange", "replication", "storage")
+PACKAGES = ("_lockstep_testing", "chaos", "cli", "exchange", "replication", "storage")
 SPECIAL_METHODS = """
 __aenter__ __aexit__ __aiter__ __anext__ __await__ __call__ __contains__ __delitem__ __enter__
 __exit__ __getitem__ __iter__ __len__ __next__ __setitem__

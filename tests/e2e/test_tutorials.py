@@ -52,7 +52,7 @@ def install_wheel(folder: Path) -> Path:
 
 def install_built_wheel(folder: Path) -> Path:
     """Install into a new environment that borrows this one's dependencies; return its `bin`."""
-    [wheel] = folder.glob("*.whl")
+    [wheel] = folder.glob("lockstep_exchange-*.whl")
     venv.create(folder / "env", symlinks=True)
     install = (*PIP, "--python", "env/bin/python", "install", *OFFLINE, "--no-compile", wheel)
     subprocess.check_call(install, cwd=folder, env=NO_COMPILER)
@@ -120,7 +120,8 @@ def test_make_demo_compiles_nothing_and_fills_the_first_trade_of_the_readme(tmp_
 
 def test_the_wheel_of_make_wheel_trades_natively_with_its_own_openssl(tmp_path):
     subprocess.check_call([ROOT / "tools/make-wheel", tmp_path])
-    [wheel] = tmp_path.glob("*.whl")
+    wheel, small = sorted(tmp_path.glob("*.whl"))
+    assert small.name.startswith("lockstep_testing-")
     assert "manylinux" in wheel.name
     shell = Shell(tmp_path / "venue", install_built_wheel(tmp_path))
     try:

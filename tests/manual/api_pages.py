@@ -68,7 +68,7 @@ def _members(owner, package):
     found, hidden = {}, INTERNAL if owner is AsyncClient else set()
     for base in reversed(owner.__mro__) if inspect.isclass(owner) else ():
         has_entry = base is not owner and getattr(package, base.__name__, None) is base
-        if base.__module__.startswith("exchange.") and not has_entry:
+        if base.__module__.startswith(("exchange.", "_lockstep_testing.")) and not has_entry:
             keys = vars(base).keys() - hidden
             found |= {key: getattr(owner, key) for key in keys if not key.startswith("_")}
     return [(k, v) for k, v in sorted(found.items()) if callable(v) or isinstance(v, property)]

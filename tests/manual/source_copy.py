@@ -11,7 +11,7 @@ from tests.tidy_source import PACKAGES, ROOT
 def copy_source(target: Path) -> Path:
     """Copy the sources, without compiled files, and return `target`."""
     compiled = shutil.ignore_patterns("*.so", "__pycache__")
-    for folder in (*PACKAGES, "proto"):
+    for folder in (*PACKAGES, "proto", "_lockstep_testing"):
         shutil.copytree(ROOT / folder, target / folder, ignore=compiled)
     for file in (
         "pyproject.toml",

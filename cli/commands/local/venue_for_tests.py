@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import click
@@ -16,10 +17,13 @@ from cli.framework.strategies import Refusal
 )
 @click.option("--until-input-ends", is_flag=True, help="Also stop when standard input is closed.")
 @click.option("--edition", type=EDITION, help="Selects defaults: else that of SETUP, or 0.4.")
-def venue_command(setup: Path | None, until_input_ends: bool, edition: str | None) -> None:
+@click.option("--json-errors", is_flag=True, help="Print a bad setup's error as JSON on stdout.")
+def venue_command(
+    setup: Path | None, until_input_ends: bool, edition: str | None, *, json_errors: bool = False
+) -> None:
     """Run a throwaway venue on free ports, and print its addresses and keys as a line of JSON.
 
-    SETUP is a TOML or JSON file with markets, traders, funds, replay, symbols, fees and edition.
+    SETUP is a TOML or JSON file with markets, traders, funds, replay, start, edition and so on.
     Tests set the book, inject faults and reset by POST requests to the printed control URL.
 
     \b
@@ -38,4 +42,7 @@ def venue_command(setup: Path | None, until_input_ends: bool, edition: str | Non
             given["edition"] = edition
         run(given, until_input_ends=until_input_ends)
     except (ValueError, OperatorFault) as error:
+        if json_errors:
+            click.echo(json.dumps({"error": str(error)}))
+            raise SystemExit(Refusal.exit_code) from error
         raise Refusal(printable(str(error))) from error

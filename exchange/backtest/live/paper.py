@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.backtest import messages as m
+from exchange.backtest.live.quotes import Guest, Quotes, guests_of
 from exchange.backtest.messages import Levels, level_changes, merged
 from exchange.backtest.mirror import MAKER, ORDERS_PER_ACCOUNT, TAKER, UNLIMITED, Mirror
 from exchange.client import (
@@ -217,6 +218,8 @@ class PaperMarket:
         self._operator, self._member = operator, member
         self._queue: list[Any] = []
         self._mirrors: dict[str, Mirror] = {}
+        self._venues: dict[str, QueuedOrders] = {}
+        self._quotes: dict[str, Quotes] = {}
         self._contracts: dict[str, m.Contract] = {}
         self._warned: set[str] = set()
         self._indexed: dict[str, tuple[float, int]] = {}  # time and price, by perpetual
@@ -240,36 +243,78 @@ class PaperMarket:
             new_account = partial(self._new_account, symbol) if symbol in perpetuals else None
             orders = QueuedOrders(listed, self._queue, contract.unit, new_account)
             self._contracts[symbol], self._mirrors[symbol] = contract, Mirror(orders, contract)
+            self._venues[symbol] = orders
             if new_account:
                 self._indexed[symbol] = -INDEX_EVERY_S, 0
                 self._unfunded.append((symbol, TAKER))
             await self._member.mass_cancel(symbol=symbol)
             await self._set_open(symbol, is_open=True)
 
+    async def quote(self, symbols: Sequence[str], *, prints_volume: bool = True) -> None:
+        """Give opened instruments whose data has no book a bid and an ask; see `Quotes`."""
+        for symbol in symbols:
+            listed, contract = await self._operator.get_instrument(symbol), self._contracts[symbol]
+            read = partial(self._guests, listed, contract)
+            venue = self._venues[symbol]
+            self._quotes[symbol] = Quotes(venue, contract, read, prints_volume=prints_volume)
+
+    async def offer_to(self, symbol: str, side: int | None) -> None:
+        """See `Quotes.offer_to`."""
+        async with self._member.order_session() as session:
+            self._send = session.send
+            await self._quotes[symbol].offer_to(side)
+            await self._flush(session.send)
+
+    async def _guests(self, listed: Instrument, contract: m.Contract) -> list[Guest]:
+        if self._queue:
+            await self._flush(self._send, 0)
+        orders = await self._operator.list_orders(symbol=listed.symbol, live_only=True)
+        unit = Decimal(10 ** (m.DECIMALS - listed.qty_decimals)) / contract.unit
+        return guests_of([x for x in orders if x.member != MAKER], PriceScale.of(listed), unit)
+
+    async def _apply(self, message: m.Message, symbol: str) -> None:
+        """A book without a time, which a test sets, replaces the quotes until a recorded price."""
+        mirror, quotes, kind = self._mirrors[symbol], self._quotes.get(symbol), message[1]
+        is_price = kind in m.TRADES or kind in m.BARS
+        if quotes and is_price and mirror.is_open and (message[0] or not quotes.is_withdrawn):
+            if quotes.is_withdrawn:
+                mirror.apply((0, m.CLEAR, 0, 0, 0, 0, 0))
+            await quotes.follow(message)
+            return
+        if quotes and kind == m.CLEAR:
+            quotes.withdraw()
+        mirror.apply(message)
+
+    async def _finish(self, index_every_s: float = INDEX_EVERY_S) -> None:
+        for quotes in self._quotes.values():
+            await quotes.finish()
+        await self._flush(self._send, index_every_s)
+
     async def replay(self, recordings: Sequence[Recording], speed: float = 1.0) -> None:
         """Send recordings at a multiple of their pace. The last book stays."""
         now = asyncio.get_running_loop().time
         async with self._member.order_session() as session:
-            last_ns, due = 0, now()
+            last_ns, due, self._send = 0, now(), session.send
             for number, (message, symbol) in enumerate(in_time_order(recordings)):
                 if last_ns and any(one.is_open for one in self._mirrors.values()):
                     due += min((message[0] - last_ns) / NS_PER_S, GAP_MAX_S) / speed
                 if (message[0] != last_ns and due > now()) or not number % BATCH:
-                    await self._flush(session.send)
+                    await self._finish()
                     await asyncio.sleep(due - now())
                 last_ns = message[0]
-                self._mirrors[symbol].apply(message)
-            await self._flush(session.send, 0)
+                await self._apply(message, symbol)
+            await self._finish(0)
 
     async def play(self, messages: Iterable[tuple[m.Message, str]]) -> set[str]:
         """Send messages at once, and return the reasons for which any were rejected."""
         self._warned = set()
         async with self._member.order_session() as session:
+            self._send = session.send
             for message, symbol in messages:
-                self._mirrors[symbol].apply(message)
+                await self._apply(message, symbol)
                 if len(self._queue) >= BATCH:
                     await self._flush(session.send, 0)
-            await self._flush(session.send, 0)
+            await self._finish(0)
         return self._warned
 
     async def follow(self) -> None:
@@ -335,6 +380,8 @@ class PaperMarket:
         for symbol, (since, before) in self._indexed.items():
             mirror = self._mirrors[symbol]
             price = mirror.midpoint() or mirror.last_price or mirror.lone_price()
+            if (quotes := self._quotes.get(symbol)) and not quotes.is_withdrawn:
+                price = quotes.price
             if price and (
                 abs(price - before) > before * FAR if only_far else now >= since + every_s
             ):

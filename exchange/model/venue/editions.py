@@ -214,6 +214,15 @@ DEFAULTS: Final = {
     "paper_single_listing": Default(
         _FROM_04, "a paper venue does not also list a recorded perpetual as a spot market"
     ),
+    "paper_quotes": Default(
+        _since("0.5"), "on a paper venue, bars and trades without a book get a bid and an ask"
+    ),
+    "test_one_clock": Default(
+        _since("0.5"), "a test venue has one clock for its gateways, its market and its recordings"
+    ),
+    "test_cancels_time_out": Default(
+        _since("0.5"), "a test venue's `time_out_next()` also applies to cancels and amendments"
+    ),
     "sim_rules": Default(
         ("9", "10", "newest", "newest"), "a simulation or backtest runs the newest rules version"
     ),
@@ -233,7 +242,7 @@ DEFAULTS: Final = {
 }
 """A key with a dot is TABLE.KEY of services.toml or, for `ouch`, of node.toml."""
 VENUE_KEYS: Final = tuple(
-    key for key in DEFAULTS if not key.startswith(("init_", "paper_", "sim_", "backtest_"))
+    key for key in DEFAULTS if not key.startswith(("init_", "paper_", "test_", "sim_", "backtest_"))
 )
 """The settings that a running venue follows."""
 
