@@ -24,6 +24,7 @@ from exchange.node.composition import Node
 from exchange.node.market import host
 from exchange.rpc.access.identities import KEY_PREFIX
 from exchange.services.marketdata import service as marketdata
+from exchange.services.orders import follower as orders_follower
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
@@ -33,6 +34,7 @@ from exchange.testing.clock import Clock
 
 SERVICES = ("marketdata", "orders", "web", "fix")
 TIMEOUT_S, POLL_S = 60.0, 0.002
+_LINGER_MS = 5  # each control waits for the orders service, which usually reads twice a second
 _ANY_PORT = "127.0.0.1:0"
 
 
@@ -76,6 +78,7 @@ class Site:
     async def start_services(self) -> dict[str, str]:
         """Returns the addresses by protocol."""
         settings = replace(self._plan.settings, endpoints=self.node.endpoint)
+        self._running.enter_context(patch.object(orders_follower, "LINGER_MS", _LINGER_MS))
         self._host = ServiceHost(self._plan._replace(settings=settings))
         self._running.push_async_callback(self._host.stop)
         with (
@@ -95,7 +98,7 @@ class Site:
         """Wait until the services have all events so far. Raises what made one of them fail."""
         seq = self.node.core.last_seq
         async with asyncio.timeout(TIMEOUT_S):
-            await self._host.shared.reference.reach(seq)
+            await self._host.shared.reference.hurry_to(seq)
             for one in self._host.runners.values():
                 while not one.error and one.context.seq is not None and one.context.seq < seq:  # noqa: ASYNC110
                     await asyncio.sleep(POLL_S)
