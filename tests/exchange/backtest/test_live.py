@@ -15,6 +15,7 @@ from exchange.backtest.live.traders import add_trader
 from exchange.backtest.live.trading import trade
 from exchange.backtest.loading import load_strategy
 from exchange.backtest.mirror import MAKER
+from exchange.client import Terms
 from exchange.client.messages import AccountLimits
 from exchange.model.enums import Phase
 from exchange.model.reject import RejectReason
@@ -37,6 +38,7 @@ from tests.backtest_rig import (
     replayed,
     tardis,
 )
+from tests.binance_bot import bars
 from tests.service_rig import venue
 from tests.waiting import eventually
 
@@ -96,6 +98,24 @@ async def test_the_example_sends_the_same_orders_on_a_paper_venue(tmp_path):
         assert [order for _, order in live.sent] == [order for _, order in tested.sent]
         assert (len(live.sent), len(results.fills), live.session.fills) == (6, 2, 2)
         assert await alice.list_orders(live_only=True) == []
+
+
+async def test_a_market_order_and_a_stop_fill_on_a_paper_venues_bars(tmp_path):
+    (recording,) = open_recordings(bars(tmp_path, [(100, 101, 99, 100, 8), (100, 100, 80, 85, 8)]))
+    parts = [Part(list(recording)[at : at + 4]) for at in (0, 4)]
+    for part in parts:
+        part.contract = recording.contract
+    async with venue(tmp_path / "venue") as rig:
+        paper, alice = await paper_of(rig, [recording]), rig.client("alice")
+        await add_trader(rig.operator(), "alice", [recording.contract])
+        await paper.quote(["ETH-USDT"])
+        await paper.replay(parts[:1], speed=10**6)
+        await alice.submit_order("ETH-USDT", "buy", 1)
+        stop = Terms(stop="93")
+        await alice.submit_order("ETH-USDT", "sell", 1, ord_type="stop", terms=stop)
+        await paper.replay(parts[1:], speed=10**6)
+
+        assert [order.avg_px // 10**9 for order in await alice.list_orders()] == [101, 93]
 
 
 async def test_a_strategy_that_raises_leaves_no_order(tmp_path):

@@ -177,7 +177,8 @@ def test_a_test_adds_a_past(lockstep_process):
 @slow
 def test_honest_clocks_can_sign_and_a_stale_one_cannot(lockstep_process):
     venue, bot = lockstep_process, bot_at(lockstep_process, start="2024-03-04")
-    assert 0 <= (synced_ms := bot.server_ms()) - MARCH_4_MS < 60_000
+    synced_ms = bot.server_ms()
+    assert 0 <= synced_ms - MARCH_4_MS < 60_000
     offset_ms = synced_ms - int(time.time() * 1000)
 
     moved_ms = venue.advance("8h") // 10**6
