@@ -214,6 +214,9 @@ DEFAULTS: Final = {
     "paper_single_listing": Default(
         _FROM_04, "a paper venue does not also list a recorded perpetual as a spot market"
     ),
+    "paper_binance_profile": Default(
+        _since("0.5"), "a paper or test venue with a crypto market has Binance's rules and fees"
+    ),
     "sim_rules": Default(
         ("9", "10", "newest", "newest"), "a simulation or backtest runs the newest rules version"
     ),

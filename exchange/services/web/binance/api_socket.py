@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from collections.abc import Callable
 from decimal import Decimal
 from functools import cache
 from typing import Any, NamedTuple
@@ -95,17 +96,26 @@ class ApiSession:
             request = convert(message, Request)
             method, fields = request.method.removeprefix("v3/"), request.params or {}
             shows_limits = convert(fields, Options).return_rate_limits
-            endpoint = _endpoints().get((self._call.style.is_futures, method))
+            endpoint = self._endpoint(method)
             reply = {"status": 200, "result": await self._answer(method, endpoint, fields)}
         except Exception as failure:  # outermost: the client gets an error message
             status, error = binance_error(problem_of(failure), endpoint.rejected if endpoint else 0)
             reply = {"status": status, "error": error}
         if self._shows_limits if shows_limits is None else shows_limits:
-            reply["rateLimits"] = [self._call.weight_limit() | {"count": self._call.weight_used()}]
+            reply["rateLimits"] = self._rate_limits()
         self._peer.send({"id": request_id, **reply})
         while self._ended:
             ended = {"e": "eventStreamTerminated", "E": self._call.style.now()}
             self._peer.send({"subscriptionId": self._ended.pop(0), "event": ended})
+
+    def _endpoint(self, method: str) -> Endpoint | None:
+        return _endpoints().get((self._call.style.is_futures, method))
+
+    def _rate_limits(self) -> list[Json]:
+        return [self._call.weight_limit() | {"count": self._call.weight_used()}]
+
+    async def _perform(self, endpoint: Endpoint, fields: Json) -> object:
+        return await endpoint.answer(self._call, fields)
 
     async def _answer(self, method: str, endpoint: Endpoint | None, fields: Json) -> object:
         payload = "&".join(
@@ -121,7 +131,7 @@ class ApiSession:
                     check_fresh(fields)
             else:
                 self._call = await endpoint.caller(self._call, fields, key, payload)
-            return await endpoint.answer(self._call, fields)
+            return await self._perform(endpoint, fields)
         if method in {"session.logon", "userDataStream.subscribe.signature"}:
             self._call = await authenticate(self._call, fields, key, payload)
         meter(self._call, self._peer)
@@ -215,13 +225,15 @@ def _signed_text(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-async def handle(request: web.Request) -> web.StreamResponse:
+async def handle(
+    request: web.Request, new_session: Callable[..., ApiSession] = ApiSession
+) -> web.StreamResponse:
     """Serve one connection."""
     call = Caller.anonymous(request, request.query.get("timeUnit", ""))
     meter(call)
     shows_limits = convert(dict(request.query), Options).return_rate_limits is not False
     async with call.gateway.hub.connection(request, is_native=False) as peer:
-        session = ApiSession(call, peer, shows_limits=shows_limits)
+        session = new_session(call, peer, shows_limits=shows_limits)
         async for data in peer.requests():
             if not call.gateway.hub.keeps_up(peer):
                 break

@@ -25,13 +25,16 @@ from exchange.services.web.streaming.topic import Topic, Update
 from exchange.services.web.streaming.upstream import paced
 
 DEPTH = 1000
+"""The most levels of a side that a node gives in one answer."""
+
+SPOT_DEPTH = 5000
 
 Place = tuple[int, int]
 """A side and a price."""
 
 
 class Depth(Params, frozen=True):
-    """Levels per side; at most DEPTH are returned."""
+    """Levels per side; at most SPOT_DEPTH are returned, or DEPTH of a perpetual."""
 
     symbol: Name
     limit: Annotated[int, msgspec.Meta(ge=1)] = 100
@@ -68,12 +71,16 @@ async def depth(call: Caller, params: Depth) -> Json:
         await shard.if_up(shard.sync())
         reached = shard.directory_position.seq  # the book's own number is that of its last change
         book = await call.ctx.client.order_book(pair.symbol, depth=min(params.limit, DEPTH))
+        seq, bids, asks = book.seq, levels_view(pair, book.bids), levels_view(pair, book.asks)
+        most = min(params.limit, DEPTH if pair.style.is_futures else SPOT_DEPTH)
+        if most > DEPTH and DEPTH in {len(bids), len(asks)}:
+            async with call.ctx.client.watch_book(pair.symbol) as stream:  # it starts with all
+                whole = await anext(stream)
+            seq = whole.seq
+            bids, asks = (levels_view(pair, side[:most]) for side in (whole.bids(), whole.asks()))
         if moves == await call.pairs.moves(pair.symbol, fresh=True):
-            return {
-                "lastUpdateId": _update_id(moves, max(book.seq, reached)),
-                "bids": levels_view(pair, book.bids),
-                "asks": levels_view(pair, book.asks),
-            }
+            last_id = _update_id(moves, max(seq, reached))
+            return {"lastUpdateId": last_id, "bids": bids, "asks": asks}
 
 
 async def diffs(pairs: Pairs, symbol: str, topic: Topic) -> Updates:

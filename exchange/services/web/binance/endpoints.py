@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
@@ -18,7 +19,7 @@ from exchange.services.runtime import Permission, Principal
 from exchange.services.web.binance.errors import futures_problem, is_futures_path
 from exchange.services.web.binance.gateway import DIALECT, DialectGateway
 from exchange.services.web.binance.pairs import Pairs, Style
-from exchange.services.web.decoding import Params, convert
+from exchange.services.web.decoding import Params, convert, form_fields
 from exchange.services.web.gateway import Call
 from exchange.services.web.problems import Problem
 from exchange.services.web.rate_limit import BURST_S
@@ -26,6 +27,7 @@ from exchange.services.web.rate_limit import BURST_S
 CLOCK_AHEAD_MS = 1000
 NS_PER_US = 1000
 SIGNING_FIELDS = ("timestamp", "recvWindow", "signature")
+SIGNATURE = re.compile(rb"^signature=[^&]*&?|&signature=[^&]*")
 
 Moment = Annotated[int, msgspec.Meta(ge=0, lt=TIMESTAMP_MAX_NS // NS_PER_US)]
 """Milliseconds, or microseconds if it is too large for that."""
@@ -181,6 +183,13 @@ def endpoint(
         return function
 
     return register
+
+
+def signed_fields(request: web.Request, body: bytes) -> tuple[Json, bytes]:
+    """Parameters come in the query, the body or both, and are signed exactly as they were sent."""
+    query = request.raw_path.partition("?")[2]
+    fields = form_fields(body.decode(errors="replace")) | form_fields(query)
+    return fields, SIGNATURE.sub(b"", query.encode(errors="replace")) + SIGNATURE.sub(b"", body)
 
 
 async def authenticate(call: Caller, fields: Json, key: str, payload: bytes | None) -> Caller:

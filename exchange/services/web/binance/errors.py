@@ -90,6 +90,11 @@ FUTURES_CODES = {
 }
 NO_PRICE = "has no price to value the order at"
 """The engine rejects that as a lack of funds, which would mislead a client."""
+UNKNOWN_OUTCOME = (
+    "Timeout waiting for response from backend server. "
+    "Send status unknown; execution status unknown."
+)
+QUERY_FIRST = "the request may have taken effect; query the order before you send it again"
 BY_STATUS = {400: -1102, 401: -2015, 403: -2015, 429: -1003, 503: -1001}
 BAD_REQUESTS = (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY)
 
@@ -120,7 +125,12 @@ FIELD_CODES = [
 
 
 class Refusal(Problem):
-    """A problem that names its Binance code itself. `data` goes into the error object."""
+    """A problem that names its Binance code itself. `data` goes into the error object.
+
+    If its text is Binance's exact message, `cause` says more.
+    """
+
+    cause = ""
 
     def __init__(
         self, number: int, reason: str, detail: str, *, status: int = 400, data: object = None
@@ -145,8 +155,9 @@ def binance_error(problem: Problem, rejected: int = 0) -> tuple[int, dict[str, o
     code, message = _code(problem, rejected)
     error = {"code": code, "msg": message or problem.detail, "reason": problem.code}
     if message:
-        error["detail"] = problem.detail
+        error["detail"] = QUERY_FIRST if message == UNKNOWN_OUTCOME else problem.detail
     if isinstance(problem, Refusal):
+        error |= {"detail": problem.cause} if problem.cause else {}
         return problem.status, error | ({} if problem.data is None else {"data": problem.data})
     return 400 if problem.status in BAD_REQUESTS else problem.status, error
 
@@ -161,6 +172,8 @@ def _code(problem: Problem, rejected: int) -> tuple[int, str]:
         return -1022, ""
     if reason == "UNKNOWN_ORDER" and not rejected:
         return -2013, "Order does not exist."
+    if reason == "OUTCOME_UNKNOWN" and "clientOrderId" in problem.extra:
+        return -1007, UNKNOWN_OUTCOME
     if reason in BY_REASON:
         return BY_REASON[reason]
     if reason in SENTENCES or problem.status == HTTPStatus.UNPROCESSABLE_ENTITY:

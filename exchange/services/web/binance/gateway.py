@@ -24,7 +24,11 @@ COUNTDOWNS_PER_S = 10
 
 
 class DialectGateway(Gateway):
-    """The running web service, as the dialect's endpoints see it."""
+    """The running web service, as the dialect's endpoints see it.
+
+    Attributes:
+        takes_no_retries: a repeated order is a duplicate or a new order, as on Binance.
+    """
 
     def __init__(self, ctx: Context[Config], url: str) -> None:
         super().__init__(ctx, url)
@@ -34,6 +38,7 @@ class DialectGateway(Gateway):
         self.futures_movements = Movements[FuturesChange](ctx, *get_args(FuturesChange))
         self.liquidations = Liquidations(ctx)
         self.countdowns = RateLimit(COUNTDOWNS_PER_S)
+        self.takes_no_retries = False
 
 
 DIALECT = web.AppKey("dialect", DialectGateway)

@@ -147,8 +147,8 @@ async def _place(
     pair = await call.pairs.get(symbol)
     request = ListRequest(fields, pair, call.account())
     legs = [
-        Linked(leg.command, leg.parent, leg.other, leg.params.new_client_order_id, leg.params.tags)
-        for leg in read(request)
+        Linked(command, parent, other, params.new_client_order_id, orders.own_tags(call, command))
+        for params, command, parent, other in read(request)
     ]
     for leg in legs:
         await check_order(call, pair, leg.command)

@@ -88,6 +88,8 @@ def order_fields(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
         since, cancel_reason, more = updated, row.cancel_reason, {"transactTime": updated}
     if terms.trail_unit == api.TRAIL_UNIT_BASIS_POINTS:
         more["trailingDelta"] = terms.trail
+    if tags.take:
+        kind = kind.replace("STOP_LOSS", "TAKE_PROFIT")
     for name, value in (("strategyId", tags.sid), ("strategyType", tags.stype)):
         if value is not None:
             more[name] = value
@@ -105,7 +107,7 @@ def order_fields(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
         "timeInForce": "GTC" if is_market else LIFETIMES.get(row.time_in_force, "GTC"),
         "type": kind,
         "side": Side(row.side).name,
-        "stopPrice": pair.price_or_zero(terms.stop_price),
+        "stopPrice": pair.price_or_zero(tags.act if tags.take else terms.stop_price),
         "icebergQty": pair.quantity(terms.display_qty),
         "origQuoteOrderQty": style.amount(terms.cash_qty),
         "workingTime": -1 if is_waiting and style.is_strict else since,

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from secrets import token_hex
 from typing import Literal
+
+from msgspec.structs import replace
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
@@ -24,8 +27,10 @@ from exchange.services.web.market.order_entry import Reports
 from exchange.services.web.market.units import transact_ns
 from exchange.services.web.trading import retries
 from exchange.services.web.trading.orders import is_recent, send_order, withdraw
+from exchange.services.web.trading.tags import Tags, read_tags
 
-SAME_TERMS = ("side", "ord_type", "order_qty", "price")
+SAME_TERMS = ("side", "ord_type", "order_qty")
+ONCE_BYTES = 6
 
 Restriction = Literal["ONLY_NEW", "ONLY_PARTIALLY_FILLED"]
 
@@ -41,12 +46,24 @@ class OrderRef(OneSymbol, frozen=True):
 
 def is_retry_of(command: pb.NewOrder, order: Order) -> bool:
     """Whether an earlier attempt of a command has placed this order."""
+    has_trailed = bool(command.terms.activation_price) and command.tags == order.tags
+    prices = (command.price, command.terms.stop_price), (order.price, order.terms.stop_price)
     return (
-        all(getattr(command, name) == getattr(order, name) for name in SAME_TERMS)
-        and command.terms.stop_price == order.terms.stop_price
+        not read_tags(order.tags).once
+        and all(getattr(command, name) == getattr(order, name) for name in SAME_TERMS)
+        and (has_trailed or prices[0] == prices[1])
         and (order.ord_status != api.ORD_STATUS_CANCELED or order.cum_qty > 0)
         and is_recent(order)
     )
+
+
+def own_tags(call: Caller, command: AnyOrder) -> Tags:
+    """A command's tags. Under the Binance profile they make it differ from every other request.
+
+    The engine then refuses its id while an order is open under it, and frees it afterwards (R10.5).
+    """
+    tags = read_tags(command.tags)
+    return replace(tags, once=token_hex(ONCE_BYTES)) if call.gateway.takes_no_retries else tags
 
 
 def record_fields(pair: Pair, record: OrderRecord) -> Json:
@@ -79,6 +96,8 @@ def entry_times(pair: Pair, reports: Reports, *names: str) -> Json:
 async def submit(call: Caller, pair: Pair, command: AnyOrder, *, is_named: bool) -> Reports:
     """Place an order. If the client has named it, it may take the id of a finished one."""
     reuses_id = is_named and call.follows_binance("binance_reuses_ids")
+    if is_named and call.gateway.takes_no_retries:
+        command.tags = own_tags(call, command).text()
     return await send_order(
         call, pair, command, reuses_id=reuses_id, is_strict=pair.style.is_strict
     )

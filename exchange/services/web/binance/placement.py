@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Literal
 
 import msgspec
+from msgspec.structs import replace
 
 from exchange.errors import invalid
 from exchange.link.conversions import AnyOrder
@@ -65,15 +66,20 @@ class Placement(OneSymbol, frozen=True):
         ):
             raise invalid("quoteOrderQty", f"{amount} must be greater than 0")
         own_type, mode = ORDER_TYPES[kind], self.self_trade_prevention_mode
+        start = self.stop_price if self.trailing_delta else None
+        if self.trailing_delta:
+            pair.price_units(start, "stopPrice")  # for the field's name in errors
+            own_type = "TRAILING_STOP_LIMIT" if "LIMIT" in kind else "TRAILING_STOP"
         command = NewOrder(
             symbol=pair.symbol,
             side=side,
-            order_type=f"TRAILING_{own_type}" if self.trailing_delta else own_type,
+            order_type=own_type,
             time_in_force="IOC" if kind == "MARKET" and lifetime == "GTC" else lifetime,
             quantity=self.quantity,
             cash_amount=self.quote_order_qty,
             price=self.price,
-            stop_price=self.stop_price,
+            stop_price=None if self.trailing_delta else self.stop_price,
+            activation_price=start,
             trail_basis_points=self.trailing_delta,
             display_quantity=self.iceberg_qty or None,
             client_order_id=self.new_client_order_id,
@@ -82,7 +88,10 @@ class Placement(OneSymbol, frozen=True):
             if mode
             else None,
         ).compact_command(pair, account)
-        if self.strategy_id is not None or self.strategy_type is not None:
+        if self.trailing_delta and kind.startswith("TAKE"):
+            units = pair.price_units(start, "stopPrice")
+            command.tags = replace(self.tags, act=units, take=1).text()
+        elif self.strategy_id is not None or self.strategy_type is not None:
             command.tags = self.tags.text()
         return command
 
@@ -100,8 +109,11 @@ class Placement(OneSymbol, frozen=True):
         if not (has_trigger and self.trailing_delta):
             terms.append(("stopPrice", self.stop_price, has_trigger))
             terms.append(("trailingDelta", self.trailing_delta or None, False))
-        elif self.stop_price is not None or kind.startswith("TAKE"):
-            detail = "trailingDelta: only a stop-loss without stopPrice trails, from its entry on"
+        elif self.stop_price is not None and kind.startswith("STOP"):
+            detail = (
+                "trailingDelta: a stop-loss trails from its entry on, so leave stopPrice out; "
+                "a take-profit order can start to trail at a stopPrice"
+            )
             raise Refusal(UNSUPPORTED_COMBINATION, "INVALID_FIELD", detail)
         check_given(kind, *terms)
 

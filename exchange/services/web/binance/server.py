@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from functools import partial
 
 from aiohttp import web
@@ -19,7 +18,7 @@ from exchange.services.web.binance import (  # noqa: F401 - importing declares t
     trading,
     wallet,
 )
-from exchange.services.web.binance.endpoints import ENDPOINTS, Caller, Endpoint
+from exchange.services.web.binance.endpoints import ENDPOINTS, Caller, Endpoint, signed_fields
 from exchange.services.web.binance.errors import error_response
 from exchange.services.web.binance.futures import (  # noqa: F401 - as above
     account,
@@ -31,12 +30,14 @@ from exchange.services.web.binance.futures import (  # noqa: F401 - as above
     records,
 )
 from exchange.services.web.binance.gateway import DIALECT
-from exchange.services.web.decoding import form_fields, read_body
+from exchange.services.web.binance.profile import transports
+from exchange.services.web.binance.profile.state import Profile
+from exchange.services.web.binance.profile.visit import own_endpoints
+from exchange.services.web.decoding import read_body
 from exchange.services.web.http.responses import json_response
 from exchange.services.web.problems import problem_of
 from exchange.services.web.rate_limit import BURST_S
 
-SIGNATURE = re.compile(rb"^signature=[^&]*&?|&signature=[^&]*")
 WEIGHT_HEADERS = (f"X-MBX-USED-WEIGHT-{BURST_S}S", "X-MBX-USED-WEIGHT-1M", "X-MBX-USED-WEIGHT")
 """The first names the true window. Many programs read only one of the others."""
 
@@ -44,13 +45,18 @@ WEIGHT_HEADERS = (f"X-MBX-USED-WEIGHT-{BURST_S}S", "X-MBX-USED-WEIGHT-1M", "X-MB
 def install(app: web.Application) -> None:
     """Add the REST and WebSocket routes, and watch the countdowns."""
     app.on_startup.append(_watch)
-    for endpoint in ENDPOINTS:
-        app.router.add_route(endpoint.method, endpoint.path, partial(_handle, endpoint))
+    profile = Profile.of(app[DIALECT])
+    for endpoint in [*ENDPOINTS, *own_endpoints(profile)] if profile else ENDPOINTS:
+        handle = partial(_handle, endpoint)
+        if profile and transports.covers(endpoint):
+            handle = partial(transports.rest, profile, endpoint)
+        app.router.add_route(endpoint.method, endpoint.path, handle)
     for path in ("/ws", "/ws/{streams:.*}", "/stream"):
         for prefix in ("", "/{futures:public|market|private}"):
             app.router.add_get(prefix + path, stream_socket.handle)
     for path in ("/ws-api/v3", "/ws-fapi/v1"):
-        app.router.add_get(path, api_socket.handle)
+        socket = partial(transports.socket, profile) if profile else api_socket.handle
+        app.router.add_get(path, socket)
 
 
 async def _watch(app: web.Application) -> None:
@@ -60,12 +66,9 @@ async def _watch(app: web.Application) -> None:
 
 
 async def _handle(endpoint: Endpoint, request: web.Request) -> web.StreamResponse:
-    """Parameters come in the query, the body or both, and are signed exactly as they were sent."""
     call = Caller.anonymous(request, request.headers.get("X-MBX-TIME-UNIT", ""))
     try:
-        query, body = request.raw_path.partition("?")[2], await read_body(request)
-        fields = form_fields(body.decode(errors="replace")) | form_fields(query)
-        payload = SIGNATURE.sub(b"", query.encode(errors="replace")) + SIGNATURE.sub(b"", body)
+        fields, payload = signed_fields(request, await read_body(request))
         call = await endpoint.caller(call, fields, request.headers.get("X-MBX-APIKEY", ""), payload)
         response = json_response(await endpoint.answer(call, fields))
     except Exception as failure:  # outermost: the client gets an error object

@@ -7,6 +7,8 @@ from contextlib import suppress
 from http import HTTPStatus
 from typing import Literal
 
+from exchange.api.v1.common_pb2 import ORD_TYPE_MARKET_IF_TOUCHED, OrderTerms
+from exchange.api.v1.order_service_pb2 import NewOrder
 from exchange.client import ClientError, new_id
 from exchange.client.messages import ExecutionReport, Order
 from exchange.errors import invalid
@@ -70,12 +72,20 @@ class Reduction(OneSymbol, frozen=True):
     new_client_order_id: ClientId = ""
 
 
+def _first_trigger(command: NewOrder) -> NewOrder:
+    """Until it is activated, a trailing take-profit order waits like an if-touched one."""
+    if not (start := command.terms.activation_price):
+        return command
+    terms = OrderTerms(stop_price=start)
+    return NewOrder(side=command.side, ord_type=ORD_TYPE_MARKET_IF_TOUCHED, terms=terms)
+
+
 async def _check_stop(call: Caller, pair: Pair, command: AnyOrder, name: str) -> Json | None:
     """Refuse a stop that the market has passed, or return it if a first attempt has placed it."""
     if isinstance(command, PlainOrder) or not call.follows_binance("binance_checks_stops"):
         return None
     try:
-        await check_trigger(call, pair, command)
+        await check_trigger(call, pair, _first_trigger(command))
     except Problem:
         earlier = await last_use(call, pair.symbol, name) if name else None
         if earlier and orders.is_retry_of(command, earlier.order):

@@ -29,7 +29,9 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
             order ids are consecutive.
         digest: of the terms of the whole list, by which a retry is recognised.
         stp: the self-trade prevention mode of a futures order, which reports do not carry.
-        act: the `activatePrice` of a futures order in price units; the term ends at activation.
+        act: where a trailing stop starts, in price units; that term ends at activation.
+        take: 1 for a trailing stop that was sent as a take-profit order.
+        once: a random text, by which no other request counts as a retry of this one.
     """
 
     sid: int | None = None
@@ -42,6 +44,8 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
     stp: int = 0
     act: int = 0
     name: str = ""
+    take: int = 0
+    once: str = ""
 
     def text(self) -> str:
         """As it is stored."""
