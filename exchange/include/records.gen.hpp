@@ -24,6 +24,7 @@ inline constexpr uint32_t kManyRequests = 100000;
 inline constexpr uint32_t kDarkTrade = 4;
 inline constexpr uint32_t kFirstOfBuy = 8;
 inline constexpr uint32_t kFirstOfSell = 16;
+inline constexpr uint32_t kFeeInBase = 32;
 inline constexpr uint32_t kRules8 = 8;
 inline constexpr uint32_t kRules9 = 9;
 inline constexpr uint32_t kRules10 = 10;
@@ -90,6 +91,7 @@ inline constexpr std::string_view kCurrenciesByDecimals[] = {
 
 inline constexpr std::string_view kExDates = "clearing.ex_date", kClearingProgress = "clearing.progress", kHeldThrough = "held_through", kExercisedPrefix = "exercised ", kCollectsInterest = "interest", kInterestPrefix = "interest:";
 inline constexpr std::string_view kClearingDue = "clearing.due", kExpiryDelay = "expiry_delay", kInterestDue = "interest", kClearingPrefix = "clr-", kCommissions = "clearing.commission", kAccruedCommission = "accrued:commission";
+inline constexpr std::string_view kFeeOperator = "fee conversion";
 inline constexpr std::string_view kPayoffPrefix = "payoff ", kUnsettledPrefix = "unsettled ";
 inline constexpr std::string_view kDeliverables = "clearing.deliverable";
 inline constexpr std::string_view kPolicies = "auth.policy", kEditionKey = "edition";
@@ -1950,9 +1952,21 @@ struct FeeSchedule {
   int64_t auction_per_unit{};
   int64_t per_order{};
   uint8_t rounds_to_minor_unit{};
-  [[gnu::always_inline]] bool is_extended() const { return maker_per_unit != int64_t{} || taker_per_unit != int64_t{} || auction_per_unit != int64_t{} || per_order != int64_t{} || rounds_to_minor_unit != uint8_t{}; }
+  [[gnu::always_inline]] bool is_extended() const { return maker_per_unit != int64_t{} || taker_per_unit != int64_t{} || auction_per_unit != int64_t{} || per_order != int64_t{} || rounds_to_minor_unit != uint8_t{} || is_extended2(); }
+  uint8_t in_received_asset{};
+  [[gnu::always_inline]] bool is_extended2() const { return in_received_asset != uint8_t{}; }
   bool operator==(const FeeSchedule&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension2(Pen& out, const FeeSchedule& r) {
+  out.u8(r.in_received_asset);
+}
+inline bool get_extension2(In& in, FeeSchedule& r) {
+  if (!in.need(1, "FeeSchedule")) return false;
+  r.in_received_asset = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put_extension1(Pen& out, const FeeSchedule& r) {
   out.i64(r.maker_per_unit);
@@ -1960,6 +1974,9 @@ struct FeeSchedule {
   out.i64(r.auction_per_unit);
   out.i64(r.per_order);
   out.u8(r.rounds_to_minor_unit);
+  if (!r.is_extended2()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension2(out, r);
 }
 inline bool get_extension1(In& in, FeeSchedule& r) {
   if (!in.need(33, "FeeSchedule")) return false;
@@ -1969,6 +1986,8 @@ inline bool get_extension1(In& in, FeeSchedule& r) {
   r.per_order = load<int64_t>(in.at() + 24);
   r.rounds_to_minor_unit = load<uint8_t>(in.at() + 32);
   in.skip(33);
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension2(in, r) && (r.is_extended2() || in.empty_extension("FeeSchedule"));
   return true;
 }
 

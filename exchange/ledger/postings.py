@@ -10,7 +10,7 @@ its own order, so an event whose two sides do not fit each other does not sum to
 | TradeBusted       | the trade and its fees, taken back                                           |
 | TradeCorrected    | the former trade and fees taken back, those of now booked                    |
 | VariationSettled  | to the account from CLEARING                                                 |
-| CashAdjusted      | to the account from BANK                                                     |
+| CashAdjusted      | to the account from BANK; in a fee conversion (R13.5) from FEES              |
 | PositionAdjusted  | to the account from DEPOSITORY                                               |
 """
 
@@ -25,6 +25,7 @@ from exchange.model.enums import AssetClass
 from exchange.model.event import Event, OrderState, Trade
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.perpetual import PaymentCause
+from exchange.model.money.risk import FEE_OPERATOR
 from exchange.model.money.risk_event import (
     CashAdjusted,
     PositionAdjusted,
@@ -115,9 +116,10 @@ def transaction_of(event: Event, terms: TermsOf) -> Transaction | None:
             cause = PaymentCause(event.cause).name.lower().replace("_", " ") if event.cause else ""
             return Transaction(EntryKind.VARIATION, 0, cause, paid)
         case CashAdjusted(account_id=account_id, amount=amount, currency=currency):
+            source = Kind.FEES if event.operator == FEE_OPERATOR else Kind.BANK
             moved = (
                 money(Kind.MEMBER, currency, amount, account_id),
-                money(Kind.BANK, currency, -amount),
+                money(source, currency, -amount),
             )
             return Transaction(EntryKind.CASH, 0, event.reason, moved)
         case PositionAdjusted(account_id=account_id, instrument_id=number, qty=qty):

@@ -178,7 +178,7 @@ COMMANDS: dict[str, Form] = {
         "fees SYMBOL|market [maker=-1bp] [taker=3bp]",
         (1, 1),
         _set("maker taker auction tier maker_per_unit taker_per_unit auction_per_unit per_order"),
-        _set("round"),
+        _set("round in_received_asset"),
     ),
     "split": Form("split SYMBOL NEW:OLD [reason=WHY]", (2, 2), _OPERATOR),
     "limits": Form(

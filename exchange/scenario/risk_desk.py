@@ -170,6 +170,7 @@ class RiskDesk:
             *(_ppm(words.keys.get(key, "0bp")) for key in ("maker", "taker", "auction")),
             *(to_integer(words.keys.get(key, "0"), FIXED_FEE_DECIMALS) for key in _FIXED_FEES),
             int("round" in words.flags),
+            int("in_received_asset" in words.flags),
         ]
         schedule = FeeSchedule(*values)
         return self._venue.apply(SetFeeSchedule(schedule, self._fresh(), OPERATOR))

@@ -38,8 +38,9 @@ CALLS_AT_ONCE = 48
 NEWER_FEES = {
     **dict.fromkeys(("maker_per_unit", "taker_per_unit", "auction_per_unit", "per_order"), 0),
     "round_to_minor_unit": False,
+    "in_received_asset": False,
 }
-"""The fee keys of rules version 10, with their defaults."""
+"""The fee keys of rules versions 10 and 12, with their defaults."""
 
 
 def _defaults() -> tuple[pb.TradingRules, pb.DarkRules]:

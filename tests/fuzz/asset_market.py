@@ -323,8 +323,13 @@ class AssetMarket:
             SetQuoteProtection(guard, *by),
             rc.SetAccountLimits(limits, *by),
             SetTradingRules(rules, *by),
-            rc.SetFeeSchedule(FeeSchedule(0, 0, self.pick(-100, 0, 200), 750, 300), *by),
+            rc.SetFeeSchedule(self.fee_schedule(), *by),
         )
+
+    def fee_schedule(self):
+        schedule = FeeSchedule(0, 0, self.pick(-100, 0, 200), 750, 300)
+        is_in_coin = self.engine().rules_version >= RULES_12 and self.names % 3 > 0
+        return replace(schedule, in_received_asset=int(is_in_coin))
 
     def update(self, number):
         choices = {

@@ -109,8 +109,10 @@ def show(app: App) -> None:
 
 
 def _extras(row: FeeSchedule) -> dict[str, str]:
-    """The fixed fees and the rounding, where they are set."""
+    """The fixed fees, the asset and the rounding, where they are set."""
     cells = {name.replace("_", " "): getattr(row, name) for name in FIXED if getattr(row, name)}
+    if row.in_received_asset:
+        cells["paid in"] = "received asset"
     return cells | ({"round": "minor-unit"} if row.round_to_minor_unit else {})
 
 

@@ -80,7 +80,7 @@ class MemberLimits(_message.Message):
     def __init__(self, member: _Optional[str] = ..., fee_tier: _Optional[int] = ..., order_rate: _Optional[int] = ..., order_burst: _Optional[int] = ..., session_rate: _Optional[int] = ..., session_burst: _Optional[int] = ...) -> None: ...
 
 class FeeSchedule(_message.Message):
-    __slots__ = ("symbol", "tier", "maker_ppm", "taker_ppm", "auction_ppm", "maker_per_unit", "taker_per_unit", "auction_per_unit", "per_order", "round_to_minor_unit")
+    __slots__ = ("symbol", "tier", "maker_ppm", "taker_ppm", "auction_ppm", "maker_per_unit", "taker_per_unit", "auction_per_unit", "per_order", "round_to_minor_unit", "in_received_asset")
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     TIER_FIELD_NUMBER: _ClassVar[int]
     MAKER_PPM_FIELD_NUMBER: _ClassVar[int]
@@ -91,6 +91,7 @@ class FeeSchedule(_message.Message):
     AUCTION_PER_UNIT_FIELD_NUMBER: _ClassVar[int]
     PER_ORDER_FIELD_NUMBER: _ClassVar[int]
     ROUND_TO_MINOR_UNIT_FIELD_NUMBER: _ClassVar[int]
+    IN_RECEIVED_ASSET_FIELD_NUMBER: _ClassVar[int]
     symbol: str
     tier: int
     maker_ppm: int
@@ -101,7 +102,8 @@ class FeeSchedule(_message.Message):
     auction_per_unit: str
     per_order: str
     round_to_minor_unit: bool
-    def __init__(self, symbol: _Optional[str] = ..., tier: _Optional[int] = ..., maker_ppm: _Optional[int] = ..., taker_ppm: _Optional[int] = ..., auction_ppm: _Optional[int] = ..., maker_per_unit: _Optional[str] = ..., taker_per_unit: _Optional[str] = ..., auction_per_unit: _Optional[str] = ..., per_order: _Optional[str] = ..., round_to_minor_unit: _Optional[bool] = ...) -> None: ...
+    in_received_asset: bool
+    def __init__(self, symbol: _Optional[str] = ..., tier: _Optional[int] = ..., maker_ppm: _Optional[int] = ..., taker_ppm: _Optional[int] = ..., auction_ppm: _Optional[int] = ..., maker_per_unit: _Optional[str] = ..., taker_per_unit: _Optional[str] = ..., auction_per_unit: _Optional[str] = ..., per_order: _Optional[str] = ..., round_to_minor_unit: _Optional[bool] = ..., in_received_asset: _Optional[bool] = ...) -> None: ...
 
 class Restriction(_message.Message):
     __slots__ = ("member", "account", "symbol")

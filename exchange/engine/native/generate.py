@@ -31,12 +31,13 @@ from exchange.model.money import (
     risk,
     valuation,
 )
+from exchange.model.money.risk import FEE_OPERATOR
 from exchange.model.money.transfer import LEGS_MAX, OBLIGATIONS_MAX
 from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.model.orders import identity
 from exchange.model.orders.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECENT_MAX
 from exchange.model.orders.term_table import MORE_FLAGS, TERMS, Unit
-from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL
+from exchange.model.orders.trade_record import DARK_TRADE, FEE_IN_BASE, FIRST_OF_BUY, FIRST_OF_SELL
 from exchange.model.store import shard_transfer
 from exchange.model.store.namespaces import (
     CLEARING_DUE,
@@ -135,6 +136,7 @@ _CONSTANTS = {
     "kDarkTrade": DARK_TRADE,
     "kFirstOfBuy": FIRST_OF_BUY,
     "kFirstOfSell": FIRST_OF_SELL,
+    "kFeeInBase": FEE_IN_BASE,
     **{f"kRules{version}": version for version in range(RULES_8, NEWEST_RULES + 1)},
     "kNewestRules": NEWEST_RULES,
     "kRecordsMax": RECORDS_MAX,
@@ -257,6 +259,7 @@ def _editions() -> str:
         f'kExpiryDelay = "{fences.EXPIRY_DELAY}", kInterestDue = "{fences.INTEREST_DUE}", '
         f'kClearingPrefix = "{fences.CLEARING_PREFIX}", kCommissions = "{COMMISSIONS}", '
         f'kAccruedCommission = "{commissions.ACCRUED}";\n'
+        f'inline constexpr std::string_view kFeeOperator = "{FEE_OPERATOR}";\n'
         f'inline constexpr std::string_view kPayoffPrefix = "{fences.PAYOFF_PREFIX}", '
         f'kUnsettledPrefix = "{clearing_holds.UNSETTLED_PREFIX}";\n'
         f'inline constexpr std::string_view kDeliverables = "{DELIVERABLES}";\n'

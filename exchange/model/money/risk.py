@@ -23,6 +23,8 @@ MARKET_COLLAR_BP = 500
 
 RETAIL_COLLAR_BP = 500
 BASIS_POINTS = 10_000
+FEE_OPERATOR = "fee conversion"
+"""The operator of the balance changes with which a buyer pays its fee in the coin."""
 FEE_SCALE = 1_000_000
 """Fee rates are in millionths of the notional: 100 = one basis point."""
 
@@ -209,6 +211,8 @@ class FeeSchedule(msgspec.Struct, frozen=True, gc=False):
     From rules version 10, fixed fees in 1e-9 of the currency come on top: the `_per_unit` ones for
     each displayed share or contract, and `per_order` on an order's first execution. With
     `rounds_to_minor_unit` each fee is rounded towards zero to the ISO 4217 minor unit.
+
+    From rules version 12, `in_received_asset` makes the buyer of a spot pair pay in the coin.
     """
 
     instrument_id: int
@@ -221,6 +225,7 @@ class FeeSchedule(msgspec.Struct, frozen=True, gc=False):
     auction_per_unit: int = 0
     per_order: int = 0
     rounds_to_minor_unit: int = 0
+    in_received_asset: int = 0
 
     @property
     def has_fixed_fees(self) -> bool:
@@ -248,6 +253,7 @@ class FeeSchedule(msgspec.Struct, frozen=True, gc=False):
             ("auction_per_unit", 0 <= self.auction_per_unit <= FIXED_FEE_MAX),
             ("per_order", 0 <= self.per_order <= FIXED_FEE_MAX),
             ("rounds_to_minor_unit", self.rounds_to_minor_unit <= 1),
+            ("in_received_asset", self.in_received_asset <= int(not self.has_fixed_fees)),
         )
         return next((name for name, valid in checks if not valid), "")
 

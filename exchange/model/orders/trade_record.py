@@ -13,6 +13,8 @@ DARK_TRADE: Final = 4
 FIRST_OF_BUY: Final = 8
 FIRST_OF_SELL: Final = 16
 """Bits of the same field: that side paid its fee per order with this trade."""
+FEE_IN_BASE: Final = 32
+"""Bit of the same field: the buyer's fee was converted into the base asset."""
 
 
 class TradeRecord(msgspec.Struct, gc=False):

@@ -10,7 +10,7 @@ from exchange.model.layout import Layout
 from exchange.model.money import risk, risk_event
 from exchange.model.money import risk_command as c
 from exchange.model.orders.order_record import ORDER_STATE
-from exchange.model.versions.rules_version import RULES_10
+from exchange.model.versions.rules_version import RULES_10, RULES_12
 
 ACCOUNT_LIMITS = Layout(
     risk.AccountLimits,
@@ -27,8 +27,8 @@ FEE_SCHEDULE = Layout(
     risk.FeeSchedule,
     "instrument_id u32, tier u16, maker_ppm i64, taker_ppm i64, auction_ppm i64"
     "| maker_per_unit i64, taker_per_unit i64, auction_per_unit i64, per_order i64,"
-    "rounds_to_minor_unit u8",
-    since=RULES_10,
+    "rounds_to_minor_unit u8 | in_received_asset u8",
+    since=[RULES_10, RULES_12],
 )
 RISK_REFERENCE = Layout(risk.RiskReference, "instrument_id u32, adv_qty i64")
 RESTRICTION = Layout(risk.Restriction, "member_id u32, account_id u32, instrument_id u32")

@@ -89,6 +89,7 @@ def fee_schedule_of(message: pb.FeeSchedule, directory: Directory) -> risk.FeeSc
         taker_ppm=message.taker_ppm,
         auction_ppm=message.auction_ppm,
         rounds_to_minor_unit=int(message.round_to_minor_unit),
+        in_received_asset=int(message.in_received_asset),
         **{
             name: field_units(getattr(message, name) or None, risk.FIXED_FEE_DECIMALS, name)
             for name in _FIXED_FEES
@@ -230,6 +231,7 @@ def _fee_schedule(row: risk.FeeSchedule, directory: Directory) -> pb.FeeSchedule
         taker_ppm=row.taker_ppm,
         auction_ppm=row.auction_ppm,
         round_to_minor_unit=bool(row.rounds_to_minor_unit),
+        in_received_asset=bool(row.in_received_asset),
     )
     for name in _FIXED_FEES:
         if fee := getattr(row, name):

@@ -36,6 +36,7 @@ from exchange.model.money.perpetual import (
     MarginWarning,
     PerpetualChanged,
 )
+from exchange.model.money.risk import FEE_OPERATOR
 from exchange.model.money.transfer import ObligationChanged, WithdrawalHoldChanged
 from exchange.model.money.valuation import ValuationChanged
 from exchange.model.store.namespaces import (
@@ -503,9 +504,13 @@ class _Command:
                 books.holds_on(self._shard).put(balance, (hold.amount, manual))
 
     def _adjust_cash(self, event: risk.CashAdjusted) -> None:
+        books, leg = self._books, Leg(event.account_id, event.currency, event.amount)
+        if event.operator == FEE_OPERATOR:
+            books.record(FEE_OPERATOR, event.reason, leg, books.market.cost(*leg[1:]))
+            return
         is_payment = event.operator == FUNDING_OPERATOR
-        with payments.cash_event(self._books, event) if is_payment else nullcontext():
-            self._adjust(Leg(event.account_id, event.currency, event.amount), event.reason)
+        with payments.cash_event(books, event) if is_payment else nullcontext():
+            self._adjust(leg, event.reason)
 
     def _adjust(self, leg: Leg, reason: str) -> None:
         books, security = self._books, self._books.market.security(leg.unit)

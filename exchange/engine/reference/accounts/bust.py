@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from exchange.engine.reference.accounts.fee_conversion import convert_fee, note_fee_asset
 from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
 from exchange.engine.reference.accounts.trade_booking import book_trade, unbook_trade
 from exchange.engine.reference.book.last_price import revise_last_price
@@ -63,6 +64,7 @@ def _set_fees(state: State, record: TradeRecord) -> None:
     )
     instrument = state.listings[record.instrument_id].instrument
     record.buy_fee, record.sell_fee = trade_fees(buyer, seller, instrument, record)
+    note_fee_asset(record, instrument, buyer)
 
 
 def _judge_exercised(state: State, record: TradeRecord, qty: int) -> Verdict:
@@ -151,6 +153,7 @@ def _bust(state: State, out: Emitter, command: BustTrade) -> None:
     record = _record(state, command.trade_id)
     record.status = TradeStatus.BUSTED.value
     note_change(state, out, record.instrument_id)
+    convert_fee(state, out, record, -1)
     with revising(state, out, record):
         unbook_trade(state, out, record)
     count_pnl(state, record, -1)
@@ -202,6 +205,7 @@ def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
     former = (record.price, record.qty)
     former_fees = (record.buy_fee, record.sell_fee)
     note_change(state, out, record.instrument_id)
+    convert_fee(state, out, record, -1)
     with revising(state, out, record):
         unbook_trade(state, out, record)
         count_pnl(state, record, -1)
@@ -231,6 +235,7 @@ def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
             int(state.rules_version >= RULES_10),
         )
     )
+    convert_fee(state, out, record, 1)
     revise_last_price(state, out, record, former)
     _follow_orders(state, out, record, record.qty - former[1])
     schedule_sweep(state)

@@ -14,6 +14,7 @@ import msgspec
 
 from exchange.engine.reference.accounts.accrued_interest import keep_interest
 from exchange.engine.reference.accounts.commissions import accrue_commission
+from exchange.engine.reference.accounts.fee_conversion import convert_fee, note_fee_asset
 from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
@@ -108,6 +109,7 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
                 instrument.currency,
             )
         )
+        convert_fee(state, out, record, 1)
     state.reserve(buy)
     state.reserve(sell)
     if risk.guards or not listing.perpetual:
@@ -139,6 +141,7 @@ def _charge(state: State, listing: Listing, record: TradeRecord, buy: Order, sel
         if schedule and schedule.per_order and order.cum_qty == record.qty:
             record.day_trades |= bit
     record.buy_fee, record.sell_fee = trade_fees(buyer, seller, listing.instrument, record)
+    note_fee_asset(record, listing.instrument, buyer)
 
 
 def book_trade(state: State, out: Emitter, record: TradeRecord) -> None:

@@ -311,10 +311,13 @@ def _pair_flow(
     """How much of one of its assets the open orders in a pair would spend and receive."""
     pair = listing.instrument
     buy_qty, sell_qty, buys, sells = exposure_with(state, account_id, pair.instrument_id, change)
-    if asset == pair.base_asset:
-        return sell_qty * pair.base_scale, buy_qty * pair.base_scale
     schedule = schedule_of(state.risk, pair.instrument_id, state.accounts[account_id].member_id)
-    if schedule is None:
+    if asset == pair.base_asset:
+        bought = buy_qty * pair.base_scale
+        if schedule and schedule.in_received_asset:
+            bought -= worst_fee(schedule, pair, bought, 0, 0)
+        return sell_qty * pair.base_scale, bought
+    if schedule is None or schedule.in_received_asset:
         return buys, sells
     orders = _buy_orders(state, account_id, listing, schedule, change)
     return buys + worst_fee(schedule, pair, buys, buy_qty, orders), sells

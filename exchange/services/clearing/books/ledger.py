@@ -19,6 +19,7 @@ from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.market.fences import CLEARING_PREFIX
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.perpetual import PaymentCause
+from exchange.model.money.risk import FEE_OPERATOR
 from exchange.model.money.transfer import LEGS_MAX
 from exchange.model.versions.rules_version import RULES_10, RULES_11, RULES_12
 from exchange.services.clearing.amounts import ONE, unit_of, unit_size
@@ -76,6 +77,7 @@ _OTHER_SIDES = {
     AWAY_TRADE: chart.AWAY,
     "cash in lieu": chart.ISSUERS,
     "correction": chart.FEES,
+    FEE_OPERATOR: chart.FEES,
 }
 """In the general ledger, of the journal kinds whose rows need not sum to zero."""
 

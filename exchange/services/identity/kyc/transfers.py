@@ -19,6 +19,7 @@ from exchange.model.batches.event_scan import kinds_of
 from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.money.payments import FUNDING_OPERATOR, REFUND, REVERSAL
 from exchange.model.money.perpetual import MarginWarning
+from exchange.model.money.risk import FEE_OPERATOR
 from exchange.model.money.risk_event import CashAdjusted, MarginCall
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
@@ -132,7 +133,7 @@ def _window_start(rules: AmlConfig, now: int) -> int:
 
 
 def _transfers(rules: AmlConfig, directory: Directory, batch: EventBatch) -> Iterator[_Transfer]:
-    ignored = {SHARD_OPERATOR, *rules.ignore_operators}
+    ignored = {SHARD_OPERATOR, FEE_OPERATOR, *rules.ignore_operators}
     for seq, _, event in batch.of_kinds(CASH):
         if not isinstance(event, CashAdjusted) or event.operator in ignored:
             continue

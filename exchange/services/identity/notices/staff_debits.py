@@ -9,6 +9,7 @@ from exchange.errors import ClientFault
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.money.payments import FUNDING_OPERATOR
+from exchange.model.money.risk import FEE_OPERATOR
 from exchange.model.money.risk_event import CashAdjusted
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.units import DAY_NS
@@ -26,7 +27,13 @@ async def report_debits(
     ctx: Context[Config], outbox: Outbox, batch: EventBatch, own_name: str
 ) -> None:
     """Queue a batch's notices, unless they are older than a day, as in a rebuild."""
-    services = {own_name, FUNDING_OPERATOR, SHARD_OPERATOR, *ctx.config.aml.ignore_operators}
+    services = {
+        own_name,
+        FUNDING_OPERATOR,
+        SHARD_OPERATOR,
+        FEE_OPERATOR,
+        *ctx.config.aml.ignore_operators,
+    }
     if batch.head.ts_ns < time.time_ns() - DAY_NS or not is_in_force(ctx.directory):
         return
     for seq, _, event in batch.of_kinds(_CASH):

@@ -49,6 +49,19 @@ async def test_spending_a_coin_closes_its_lot(desk):
     assert await desk.lots("alice", "asset pnl currency", closed=True) == ["ETH 500 USD"]
 
 
+async def test_a_fee_in_the_coin_is_booked_and_a_bust_returns_it(desk):
+    await desk.add("ETH/USD", "crypto", "3000", base_asset="ETH")
+    await desk.admin.set_fee_schedule(FeeSchedule(taker_ppm=1000, in_received_asset=True))
+    await desk.trade("alice bob 2 ETH/USD 3000")
+    await desk.reconcile()
+    assert await desk.balances("alice") == {"ETH": "1.998", "USD": "-6000"}
+    assert await desk.entries("fee conversion") == ["alice -0.002", "alice 6"]
+    assert await desk.entries("withdrawal") == []
+    await desk.admin.bust_trade(1, reason="wrong price")
+    await desk.reconcile()
+    assert await desk.balances("alice") == {}
+
+
 async def test_a_deposit_does_not_count_as_return(desk):
     await desk.cash("alice", "1000")
     await desk.trade("alice bob 10 ABC 100")

@@ -131,6 +131,7 @@ inline void effect(State& s, Emitter& out, const BustTrade& c) {
   r.status = kBusted;
   note_change(s, out, r.instrument_id);
   s.trades.change(r);
+  convert_fee(s, out, r, -1);
   perp::revising(s, out, r, [&] { unbook_trade(s, out, r); });
   count_pnl(s, r, -1);
   give_back_opened(s, r);
@@ -157,6 +158,7 @@ inline Verdict judge(State& s, const CorrectTrade& c) {
 inline void effect(State& s, Emitter& out, const CorrectTrade& c) {
   TradeRecord former = *s.trades.find(c.trade_id), r = former;
   note_change(s, out, r.instrument_id);
+  convert_fee(s, out, r, -1);
   perp::revising(s, out, r, [&] {
     unbook_trade(s, out, r);
     count_pnl(s, r, -1);
@@ -176,6 +178,7 @@ inline void effect(State& s, Emitter& out, const CorrectTrade& c) {
   e.former_buy_fee = former.buy_fee;
   e.former_sell_fee = former.sell_fee;
   tell_revised(s, out, e, r, c);
+  convert_fee(s, out, r, 1);
   revise_last_price(s, out, r, former.price, former.qty);
   follow_revision(s, out, r, r.qty - former.qty);
 }

@@ -48,6 +48,8 @@ inline void set_fees(TradeRecord& r, const Listing& l, const FeeSchedule* buyer,
     return f->is_extended() ? with_fixed_fees(fee, *f, l, r, side) : fee;
   };
   Int256 buy = r.buy_fee = fee_of_side(buyer, Side::BUY_), sell = r.sell_fee = fee_of_side(seller, Side::SELL_);
+  r.day_trades &= static_cast<uint8_t>(~kFeeInBase);
+  if (buyer && buyer->in_received_asset && l.is_pair && buy && !buy.negative()) r.day_trades |= kFeeInBase;
   if (!buy.negative() && !sell.negative()) return;
   r.buy_fee = max(buy, -max(sell, 0));
   r.sell_fee = max(sell, -max(buy, 0));

@@ -91,6 +91,19 @@ inline void pay_fees(State& s, const TradeRecord& r, int sign) {
   s.add_cash(0, currency, buy + sell);
 }
 
+// R13.5: exchanges the coin for the buyer's fee (1), or takes that exchange back (-1).
+[[gnu::noinline]] inline void convert_fee(State& s, Emitter& out, const TradeRecord& r, int sign) {
+  if (!(r.day_trades & kFeeInBase)) return;
+  const Listing& l = s.at(r.instrument_id);
+  Int256 coins = floor_div(times(r.buy_fee, l.base_scale), static_cast<u128>(r.price) * r.scale);
+  std::string reason = "fee of trade " + std::to_string(r.trade_id);
+  for (auto [asset, amount] : {std::pair{l.base_id, -coins}, {l.currency_id, r.buy_fee}}) {
+    Int256 change = sign > 0 ? amount : -amount;
+    s.add_cash(0, asset, -change);
+    book_cash(s, out, r.buy_account_id, asset, change, {kFeeOperator, reason});
+  }
+}
+
 inline Int256 value_of(const TradeRecord& r) {
   return product(static_cast<i128>(r.price) * r.qty, r.scale);
 }
@@ -243,6 +256,7 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   if (has_fees) {
     pay_fees(s, r, 1);
     out.emit(TradeFees{trade_id, buy->account_id, sell->account_id, r.buy_fee, r.sell_fee, r.currency});
+    convert_fee(s, out, r, 1);
   }
   schedule_sweep(s);
 }

@@ -80,7 +80,7 @@ class TradeLog {
       write(8 + 2 * i, words[0]);
       write(9 + 2 * i, words[1]);
     }
-    uint32_t rest = currency << 10 | (r.day_trades & 31u) << 5 |
+    uint32_t rest = currency << 11 | (r.day_trades & 63u) << 5 |
                     static_cast<uint32_t>(r.is_future != 0) << 4 |
                     static_cast<uint32_t>(r.status & 3) << 2 | (r.aggressor & 3u);
     std::memcpy(head, &lengths, 8);
@@ -185,10 +185,10 @@ class TradeLog {
     r.aggressor = rest & 3;
     r.status = rest >> 2 & 3;
     r.is_future = rest >> 4 & 1;
-    r.day_trades = rest >> 5 & 31;
+    r.day_trades = rest >> 5 & 63;
     r.executed_price = r.price;
     r.executed_qty = r.qty;
-    r.currency = currencies_[rest >> 10];
+    r.currency = currencies_[rest >> 11];
     if (r.status == kStands && !finals_.empty())
       if (auto found = finals_.find(r.instrument_id); found != finals_.end() && id < found->second)
         r.status = kFinal;

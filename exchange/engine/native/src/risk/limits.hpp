@@ -94,6 +94,8 @@ inline const char* fault_of(const FeeSchedule& f) {
   if (f.auction_per_unit < 0 || f.auction_per_unit > fixed_max) return "auction_per_unit";
   if (f.per_order < 0 || f.per_order > fixed_max) return "per_order";
   if (f.rounds_to_minor_unit > 1) return "rounds_to_minor_unit";
+  bool has_fixed_fees = f.maker_per_unit || f.taker_per_unit || f.auction_per_unit || f.per_order;
+  if (f.in_received_asset > (has_fixed_fees ? 0 : 1)) return "in_received_asset";
   return "";
 }
 inline Verdict judge(State& s, const SetFeeSchedule& c) {

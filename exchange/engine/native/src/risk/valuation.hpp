@@ -99,7 +99,7 @@ inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || l
   const Account& owner = stake.owner->row;
   const FeeSchedule* f = schedule_of(s, l.id(), owner.member_id);
   stake.fee_ppm = worst_fee_ppm(f);
-  stake.fixed = f && (worst_per_unit(*f) || f->per_order) ? f : nullptr;
+  stake.fixed = f && (worst_per_unit(*f) || f->per_order || f->in_received_asset) ? f : nullptr;
   static constexpr FeeSchedule no_fees{};
   stake.accrues = accrues_interest(s, l);
   if (stake.accrues && !stake.fixed) stake.fixed = &no_fees;
@@ -122,8 +122,12 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   i128 buy_qty = line.buy_qty, sell_qty = line.sell_qty;
   (c.side == Side::BUY_ ? buys : sells) += c.value;
   (c.side == Side::BUY_ ? buy_qty : sell_qty) += c.qty;
-  Int256 fee = worst_buy_fee(stake, l, buys, buy_qty, &c);
-  return {{product(sell_qty, l.base_scale), product(buy_qty, l.base_scale)}, {buys + fee, sells}};
+  Int256 bought = product(buy_qty, l.base_scale);
+  if (stake.fixed && stake.fixed->in_received_asset)
+    bought -= fee_of(bought, stake.fee_ppm);
+  else
+    buys += worst_buy_fee(stake, l, buys, buy_qty, &c);
+  return {{product(sell_qty, l.base_scale), bought}, {buys, sells}};
 }
 
 // Brings an account's flows and unlinked written options up to date with a stake; true for a spot pair.
