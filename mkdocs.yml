@@ -110,6 +110,7 @@ nav:
       - research/backtesting.md
       - research/market-data.md
       - research/paper-trading.md
+      - research/binance-profile.md
       - research/bot-testing.md
       - research/simulation.md
       - research/history.md

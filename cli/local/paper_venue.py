@@ -15,10 +15,12 @@ from cli.framework.strategies import Refusal, refusing_bad_input
 from cli.local.own_clients import own_client
 from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import SETTINGS
+from exchange.model.venue.editions import default_of
 from storage.durable import write_durably
 
 if TYPE_CHECKING:
     from exchange.backtest import Contract, Recording
+    from exchange.backtest.live.binance_profile import Plan
     from exchange.client import AsyncClient
 
 MARK_FILE = "paper"
@@ -36,6 +38,9 @@ class PaperVenue:
     speed: float | None
     tick: str | None
     lot: str | None
+    binance_profile: bool | None = None
+    exchange_info: tuple[Path, ...] = ()
+    without: tuple[str, ...] = ()
 
     def __bool__(self) -> bool:
         return bool(self.arguments())
@@ -43,11 +48,22 @@ class PaperVenue:
     def arguments(self) -> list[str]:
         """The same options, for a process in the background."""
         given = {name: getattr(self, name) for name in self.__dataclass_fields__}
+        flags = {True: ["--binance-profile"], False: ["--no-binance-profile"]}
+        flag = flags.get(given.pop("binance_profile"), [])
         lists = {k: v if isinstance(v, tuple) else [v] for k, v in given.items() if v is not None}
-        return [f"--{name}={value}" for name, values in lists.items() for value in values]
+        return flag + [
+            f"--{k.replace('_', '-')}={x}" for k, values in lists.items() for x in values
+        ]
 
     def check(self, data: Path, *, is_new: bool, is_plain: bool) -> None:
         """Refuse bad options and files before anything starts."""
+        if self._asks_for_profile and not (self.replay or self.follow):
+            raise click.UsageError(
+                "the Binance profile is only for paper and test venues, because a repeated order "
+                "trades twice under it; add --replay or --follow, or run `exchange test-venue`"
+            )
+        if self._asks_for_profile and self.binance_profile is False:
+            raise click.UsageError("--exchange-info and --without need the Binance profile")
         if bool(self.replay) == bool(self.follow):
             raise click.UsageError("a paper venue needs either --replay or --follow")
         if not is_plain:
@@ -57,6 +73,8 @@ class PaperVenue:
         with refusing_bad_input():
             if not self._listings:
                 raise Refusal(f"{self.follow} has no [[consolidator.feeds]] with such symbols")
+            if self._asks_for_profile:
+                self._planned()
             for one in self._recordings:
                 click.echo(f"{one.contract.symbol}: {one.describe()}{_listed_as(one)}", err=True)
 
@@ -65,19 +83,43 @@ class PaperVenue:
 
         `edition` is the one that the venue is about to get if it names none.
         """
+        from exchange.backtest.live.binance_profile import set_paper_profile
         from exchange.backtest.live.paper import list_contracts
         from exchange.backtest.live.traders import add_trader
         from exchange.model.venue.venue_settings import BINANCE_STRICT
 
         write_durably(data / MARK_FILE, b"")
         async with own_client(endpoints, timeout=TIMEOUT_S) as client:
-            await list_contracts(client, self._listings)
+            is_wanted = self._wants_profile(await _edition(client, edition))
+            plan, listings = self._planned() if is_wanted else (None, self._listings)
+            await list_contracts(client, listings)
+            await set_paper_profile(client, plan, listings)
+            if plan:
+                click.echo("the Binance dialect has the Binance profile", err=True)
             members = {one.name for one in await client.list_members()}
             if not members:
                 await client.put_record(SETTINGS, BINANCE_STRICT, b"true")
             for name in TRADERS:
                 await add_trader(client, name, self._listings)
             await self._list_companions(client, edition, is_new=members.isdisjoint(TRADERS))
+
+    @property
+    def _asks_for_profile(self) -> bool:
+        return bool(self.binance_profile or self.exchange_info or self.without)
+
+    def _wants_profile(self, edition: str) -> bool:
+        from exchange.backtest.live.binance_profile import is_crypto
+
+        is_default = self.binance_profile is None and default_of(edition, "paper_binance_profile")
+        return self._asks_for_profile or bool(is_default and any(map(is_crypto, self._listings)))
+
+    def _planned(self) -> tuple[Plan, dict[Contract, Decimal]]:
+        """The Binance profile, and the listings with the steps that its filters need."""
+        from exchange.backtest.live.binance_profile import Plan
+
+        plan = Plan(self.exchange_info, self.without)
+        stated = {name: step for name, step in (("tick", self.tick), ("lot", self.lot)) if step}
+        return plan, {plan.add(one, stated): price for one, price in self._listings.items()}
 
     async def _list_companions(
         self, client: AsyncClient, edition: str | None, *, is_new: bool
@@ -109,10 +151,7 @@ class PaperVenue:
             return []
         from exchange.backtest.live.companions import companions_of
 
-        present = await client.get_edition()
-        if present.is_named or not edition:
-            edition = present.edition
-        return await companions_of(client, self._recordings, edition)
+        return await companions_of(client, self._recordings, await _edition(client, edition))
 
     async def run(self, endpoints: str) -> None:
         """Fill the books until the data ends."""
@@ -181,6 +220,12 @@ class PaperVenue:
                 contract = Contract(symbol, *steps, quote or "USD", base_asset=quote and base)
                 listings[contract] = Decimal(0)
         return listings
+
+
+async def _edition(client: AsyncClient, coming: str | None) -> str:
+    """The venue's own, or else the one that it is about to get."""
+    present = await client.get_edition()
+    return coming if coming and not present.is_named else present.edition
 
 
 def _listed_as(recording: Recording) -> str:

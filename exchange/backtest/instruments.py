@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from exchange.backtest import messages as m
+from exchange.backtest.pair_names import USUAL_PAIR, split_pair
 from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.model.notation.spelling import choose
@@ -22,9 +23,7 @@ METADATA_KEY = b"lockstep.instruments.1"
 TRUTH = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
 Terms = dict[str, Any]
 
-_QUOTES = "FDUSD|USDT|USDC|USD|EUR|GBP|JPY|BTC|ETH"
-_PAIR = re.compile(rf"([A-Z0-9]{{2,}}?)[-_/]?({_QUOTES})")
-_LINEAR = re.compile(rf"([A-Z0-9]{{2,}}?)[-_/]?({_QUOTES})[-_:](SWAP|PERP|PERPETUAL|\2|\d{{6}})")
+_SUFFIXED = re.compile(r"(.+)[-_:]([A-Z0-9]+)")
 _INVERSE = re.compile(
     r"bitmex:(XBT)(?:USD|[A-Z]\d\d)|deribit:([A-Z]+)-(?:PERPETUAL|\d+[A-Z]{3}\d\d)"
     r"|bybit:([A-Z]+)USD|binance-delivery:([A-Z]+)USD_\w+|okex-\w+:([A-Z]+)-USD-\w+"
@@ -69,6 +68,10 @@ def listable(name: str) -> str:
     return re.sub(r"[^A-Z0-9.-]", "-", name.upper())
 
 
+def _split(venue: str, symbol: str) -> tuple[str, str] | None:
+    return split_pair(symbol, is_binance=venue in {"binance", "binance-futures"})
+
+
 def guess_terms(key: Key) -> Terms:
     """What the names of a crypto venue and symbol suggest."""
     symbol = key.symbol.upper()
@@ -78,11 +81,14 @@ def guess_terms(key: Key) -> Terms:
         if key.venue.startswith(("binance", "okex", "huobi")):  # these count contracts
             size = 100 if coin == "BTC" else 10
         return {"inverse": True, "base_asset": coin, "kind": kind, "multiplier": size}
-    if found := _LINEAR.fullmatch(symbol):
-        return {"base_asset": found[1], "currency": found[2], "kind": kind}
+    found = _SUFFIXED.fullmatch(symbol)
+    pair = found and _split(key.venue, found[1])
+    if found and pair and re.fullmatch(rf"SWAP|PERP|PERPETUAL|{pair[1]}|\d{{6}}", found[2]):
+        return {"base_asset": pair[0], "currency": pair[1], "kind": kind}
     is_derivative = _PERPETUAL_VENUES.fullmatch(key.venue)
-    if found := _PAIR.fullmatch(symbol):
-        names = {"symbol": "-".join(found.groups()), "base_asset": found[1], "currency": found[2]}
+    if pair := _split(key.venue, symbol):
+        names = {"symbol": "-".join(pair)} if USUAL_PAIR.fullmatch(symbol) else {}
+        names |= {"base_asset": pair[0], "currency": pair[1]}
         return names | {"kind": kind if is_derivative else "spot"}
     return {"kind": kind} if is_derivative else {}
 
@@ -94,8 +100,8 @@ def guess_basic_terms(key: Key) -> Terms:
     inverse = _INVERSE.fullmatch(f"{key.venue}:{symbol}")
     if inverse and not key.venue.startswith("huobi"):
         return terms | {"inverse": True, "base_asset": "".join(inverse.groups(""))}
-    if pair := _PAIR.fullmatch(symbol):
-        return terms | {"base_asset": pair[1], "currency": pair[2]}
+    if pair := _split(key.venue, symbol):
+        return terms | {"base_asset": pair[0], "currency": pair[1]}
     return terms
 
 

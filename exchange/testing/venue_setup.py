@@ -2,29 +2,44 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from decimal import Decimal
+from functools import cached_property
 from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
 
-from exchange.backtest.instruments import Key, checked_terms, guess_terms
+from exchange.backtest.instruments import Key, Terms, checked_terms, guess_terms, plain
+from exchange.backtest.live.binance_profile import TERMS as PROFILE_TERMS
+from exchange.backtest.live.binance_profile import Plan, is_crypto
 from exchange.backtest.live.paper import list_contracts, refuse_inverse
 from exchange.backtest.live.traders import add_trader
 from exchange.backtest.messages import Contract
+from exchange.backtest.pair_names import USUAL_PAIR
 from exchange.client import AsyncClient
 from exchange.client.messages import FeeSchedule
 from exchange.files.extras import install_hint
+from exchange.model.venue.editions import default_of, library_edition
+from exchange.sim.arguments import check_names
 
 if TYPE_CHECKING:
     from exchange.backtest import Recording
 
 USUAL_MARKETS = ("BTC-USDT", "ETH-USDT")
+STOCK = re.compile(r"[A-Z0-9]{1,5}([-./][A-Z]{1,2})?")
 Ppm = Annotated[int, msgspec.Meta(ge=-100_000, le=100_000)]
 
 
-class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """`markets` are symbols, or terms by symbol. `symbols` chooses among those of `replay`."""
+class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
+    """`markets` are symbols, or terms by symbol. `symbols` chooses among those of `replay`.
+
+    Attributes:
+        maker_ppm, taker_ppm: by default Binance's under the Binance profile, and else 0.
+        binance_profile: by default it is on under edition 0.5, or if a setting of it is given.
+        exchange_info: saved answers of Binance, from which it takes filters and limits.
+        without: the rules of it that are off.
+    """
 
     markets: dict[str, dict[str, Any]] | list[str] = []
     traders: Annotated[tuple[str, ...], msgspec.Meta(min_length=1, max_length=100)] = (
@@ -34,9 +49,12 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     funds: dict[str, Decimal] | None = None
     replay: tuple[str, ...] = ()
     symbols: tuple[str, ...] = ()
-    maker_ppm: Ppm = 0
-    taker_ppm: Ppm = 0
+    maker_ppm: Ppm | None = None
+    taker_ppm: Ppm | None = None
     edition: str | float | None = None
+    binance_profile: bool | None = None
+    exchange_info: tuple[str, ...] | str = ()
+    without: tuple[str, ...] | str = ()
 
     def web_settings(self) -> dict[str, Any]:
         """What the setup adds to the web service's configuration."""
@@ -54,19 +72,79 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def listings(self, recordings: list[Recording]) -> dict[Contract, Decimal]:
         """Each instrument with its first price, or 0. Raises ValueError."""
+        plan, stated = self._plan, self._stated()
         found = {one.contract: one.first_price for one in recordings}
-        for name in self.markets or (() if found else USUAL_MARKETS):
-            terms: dict[str, Any] = {"symbol": name.upper()} | guess_terms(Key("", name))
-            terms |= checked_terms(
-                self.markets[name] if isinstance(self.markets, dict) and self.markets else {}
-            )
-            lot = Decimal("0.00001" if terms.get("base_asset") else 1)
-            terms = {"tick": Decimal("0.01"), "lot": lot} | terms
-            found[Contract(**terms)] = Decimal(0)
+        if not (found or stated):
+            stated = {x: {} for x in (plan.usual_markets(USUAL_MARKETS) if plan else USUAL_MARKETS)}
+        terms = {}
+        for name, given in stated.items():
+            own = {key: value for key, value in given.items() if key not in PROFILE_TERMS}
+            same = [x.contract for x in recordings if plain(x.contract.symbol) == plain(name)]
+            contract = same[0] if same and not own else self._contract(name, checked_terms(own))
+            found.setdefault(contract, Decimal(0))
+            terms[contract] = given
         for contract in found:
             refuse_inverse(contract)
         self._check_funds(found)
-        return found
+        return {plan.add(x, terms.get(x)) if plan else x: price for x, price in found.items()}
+
+    def _stated(self) -> dict[str, Terms]:
+        """The terms of each market, in one spelling."""
+        given = self.markets if isinstance(self.markets, dict) else {x: {} for x in self.markets}
+        stated = {
+            name: {key.strip().lower().replace("-", "_"): value for key, value in terms.items()}
+            for name, terms in given.items()
+        }
+        for terms in stated.values():
+            check_names("term", terms, (*Contract.__struct_fields__, *PROFILE_TERMS))
+        return stated
+
+    @cached_property
+    def _plan(self) -> Plan | None:
+        """Of the Binance profile, unless that is off."""
+        files, without = (
+            [x] if isinstance(x, str) else x for x in (self.exchange_info, self.without)
+        )
+        asking = ["exchange_info"] * bool(files) + ["without"] * bool(without)
+        asking += [
+            key for terms in self._stated().values() for key in terms if key in PROFILE_TERMS
+        ]
+        if self.binance_profile is False and asking:
+            raise ValueError(f"{asking[0]} needs the Binance profile; leave binance_profile out")
+        is_default = self.binance_profile is None and self._is_strict
+        return Plan(files, without) if self.binance_profile or asking or is_default else None
+
+    @property
+    def _is_strict(self) -> bool:
+        return bool(default_of(library_edition(self.edition), "paper_binance_profile"))
+
+    def _contract(self, name: str, stated: Terms) -> Contract:
+        guessed = guess_terms(Key("", name))
+        if not (self._plan or USUAL_PAIR.match(name.upper())) and self._stays_a_stock(
+            guessed, stated
+        ):
+            guessed = {}
+        if self._plan:
+            is_suffixed = guessed.get("kind", "spot") != "spot"
+            kind = stated.get("kind") or (guessed["kind"] if is_suffixed else "")
+            short = guessed["base_asset"] + guessed["currency"] if is_suffixed else name
+            guessed |= self._plan.saved_terms(short, kind)
+            if guessed and not is_suffixed:
+                guessed["symbol"] = f"{guessed['base_asset']}-{guessed['currency']}"
+            if kind == "equity":
+                guessed = {key: guessed[key] for key in guessed.keys() & {"currency"}}
+        if (self._plan or self._is_strict) and not (guessed or STOCK.fullmatch(name.upper())):
+            _require_terms(name, stated)
+        terms: Terms = {"symbol": name.upper()} | guessed | stated
+        lot = Decimal("0.00001" if terms.get("base_asset") else 1)
+        return Contract(**{"tick": Decimal("0.01"), "lot": lot} | terms)
+
+    def _stays_a_stock(self, guessed: Terms, stated: Terms) -> bool:
+        """Release 0.4.0 took a pair with a rarer quote for a stock in USD. Setups rely on that."""
+        assets = {guessed.get("base_asset"), guessed.get("currency")}
+        held = {asset.upper() for asset in self.funds or ()}
+        is_in_usd = "USD" in held and held.isdisjoint(assets)
+        return is_in_usd or stated.get("kind") in {"equity", "future", "option"}
 
     def _check_funds(self, contracts: Iterable[Contract]) -> None:
         assets = {x for one in contracts for x in (one.currency, one.base_asset) if x}
@@ -82,13 +160,28 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     ) -> dict[str, dict[str, str]]:
         """Fill an empty venue, and return each trader's key."""
         await list_contracts(operator, listings)
-        if self.maker_ppm or self.taker_ppm:
-            await operator.set_fee_schedule(
-                FeeSchedule(maker_ppm=self.maker_ppm, taker_ppm=self.taker_ppm)
-            )
+        rates = self.maker_ppm, self.taker_ppm
+        fees = [FeeSchedule(maker_ppm=rates[0], taker_ppm=rates[1])] * any(rates)
+        if self._plan and (self.binance_profile or any(map(is_crypto, listings))):
+            await self._plan.store(operator)
+            fees = self._plan.fees(listings, *rates)
+        for schedule in fees:
+            await operator.set_fee_schedule(schedule)
         keys, funds = {}, {k.upper(): f"{v:f}" for k, v in (self.funds or {}).items() if v}
         for name in self.traders:
             await add_trader(operator, name, listings, None if self.funds is None else funds)
             made = await operator.create_api_key(member=name)
             keys[name] = {"key": made.key, "secret": made.secret}
         return keys
+
+
+def _require_terms(name: str, stated: Terms) -> None:
+    """Refuse a name that is neither a pair nor a stock's, unless its terms say what it is."""
+    is_pair = stated.get("kind", "spot") == "spot" and (
+        "kind" in stated or "currency" not in stated
+    )
+    if is_pair and not {"base_asset", "currency"} <= stated.keys():
+        raise ValueError(
+            f"markets: {name!r:.50} cannot be split into base and quote. Write it like BTC-USDT, "
+            'or state its base_asset and currency, or kind = "equity"'
+        )

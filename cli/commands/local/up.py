@@ -72,6 +72,18 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
 @click.option("--speed", type=click.FloatRange(0.001, 1e6), help="Replay speed; default 1.")
 @click.option("--tick", type=NUMBER, help="Price step of the instruments of a paper venue.")
 @click.option("--lot", type=NUMBER, help="Quantity step of a paper venue.")
+@click.option(
+    "--binance-profile/--no-binance-profile",
+    default=None,
+    help="Give a paper venue Binance's rules and fees; the default for crypto under edition 0.5.",
+)
+@click.option(
+    "--exchange-info",
+    type=SOURCE,
+    multiple=True,
+    help="Take that profile's filters and limits from a saved exchangeInfo; repeatable.",
+)
+@click.option("--without", multiple=True, help="Turn off this rule of that profile; repeatable.")
 @click.option("--no-demo-setup", is_flag=True, help="Leave a new exchange empty.")
 @click.option("--no-services", is_flag=True, help="Start only the nodes.")
 @click.option("--detached-log", type=click.Path(path_type=Path), hidden=True)

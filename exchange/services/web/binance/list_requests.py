@@ -143,7 +143,11 @@ class ListRequest:
 def _check_prices(loss: Leg, profit: Leg) -> None:
     stop, terms = loss.command.terms.stop_price, profit.command.terms
     target = terms.activation_price if terms.trail else terms.stop_price or profit.command.price
-    if stop and target and (target <= stop if loss.command.side == api.SIDE_SELL else target >= stop):
+    if (
+        stop
+        and target
+        and (target <= stop if loss.command.side == api.SIDE_SELL else target >= stop)
+    ):
         raise Problem(422, "OCO_PRICES", "the upper order's price must be above the lower one's")
 
 

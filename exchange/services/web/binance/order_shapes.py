@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
+
 from exchange.api.v1 import common_pb2 as api
 from exchange.client.messages import Order
 from exchange.link.reports import AnyReport
@@ -15,6 +17,8 @@ from exchange.model.enums import (
     TimeInForce,
 )
 from exchange.model.orders.forced import forced_cause
+from exchange.model.units import CASH_SCALE
+from exchange.rpc.translate.money import cash_text
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.market.account_views import client_order_id
@@ -135,6 +139,10 @@ def canceled_fields(pair: Pair, report: AnyReport, request_id: str, order: Order
 
 def fill_fields(pair: Pair, report: AnyReport) -> Json:
     """A fill, for `myTrades` and the `fills` of a new order."""
+    fee, asset = report.commission, report.commission_currency or pair.instrument.currency
+    if pair.has_coin_fees and report.side == api.SIDE_BUY and report.last_px and fee[:1] != "-":
+        coins = Fraction(fee or 0) * CASH_SCALE // Fraction(pair.price(report.last_px))
+        fee, asset = cash_text(coins), pair.base_asset
     return {
         "symbol": pair.name,
         "id": report.trade_id,
@@ -144,8 +152,8 @@ def fill_fields(pair: Pair, report: AnyReport) -> Json:
         "price": pair.price_or_zero(report.last_px),
         "qty": pair.quantity(report.last_qty),
         "quoteQty": pair.notional(report.last_px * report.last_qty, report.last_qty),
-        "commission": pair.style.amount(report.commission),
-        "commissionAsset": report.commission_currency or pair.instrument.currency,
+        "commission": pair.style.amount(fee),
+        "commissionAsset": asset,
         "time": pair.style.time(transact_ns(report)),
         "isBuyer": report.side == api.SIDE_BUY,
         "isMaker": report.liquidity == api.LIQUIDITY_MAKER,

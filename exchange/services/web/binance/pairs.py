@@ -69,7 +69,12 @@ class Pair(Market):
 
     On a strict venue all its prices have as many decimals as its tick, and all quantities as many
     as its lot, because clients take the precision from the text.
+
+    Attributes:
+        has_coin_fees: a buyer pays its fee in the base asset (R13.5).
     """
+
+    has_coin_fees = False
 
     def __init__(self, instrument: Instrument, name: str, style: Style, tick_places: int) -> None:
         super().__init__(instrument)
@@ -103,7 +108,9 @@ class Pair(Market):
 
     def _with(self, row: Instrument) -> Pair:
         name = self.name if self.style.is_strict else row.symbol
-        return Pair(row, name, self.style, self._tick_places)
+        then = Pair(row, name, self.style, self._tick_places)
+        then.has_coin_fees = self.has_coin_fees
+        return then
 
     def price(self, units: int) -> str:
         """A displayed price."""
@@ -190,6 +197,8 @@ class _PerpetualNames(_Names):
 class Pairs(Markets):
     """Finds instruments, in one style."""
 
+    has_coin_fees = False
+
     def __init__(self, ctx: Context[Any], style: Style, names: _Names) -> None:
         super().__init__(ctx)
         self.style, self._names = style, names
@@ -230,6 +239,7 @@ class Pairs(Markets):
         if pair is None or pair.instrument is not row or pair.name != name:
             places = decimal_places(decimal_text(row.tick_size, row.price_decimals))
             pair = self._pairs[row.symbol] = Pair(row, name, self.style, places)
+            pair.has_coin_fees = self.has_coin_fees and bool(row.base_asset)
         return pair
 
 
@@ -261,6 +271,11 @@ class Spellings:
         for unit in TIME_UNITS.values():
             style = Style(is_strict=True, unit_ns=unit, is_futures=True)
             self._pairs[style] = Perpetuals(ctx, style, _PerpetualNames(ctx))
+
+    def show_coin_fees(self) -> None:
+        """Before the first request, say that buyers pay in the coin. Reports do not show it."""
+        for pairs in self._pairs.values():
+            pairs.has_coin_fees = True
 
     def current(self, time_unit: str, *, is_futures: bool = False) -> Pairs:
         """For a client that asks for a unit of time; "" is milliseconds."""

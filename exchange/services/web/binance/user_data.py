@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from exchange.model.money.perpetual import MarginMoved
+from exchange.model.money.risk import FEE_OPERATOR
 from exchange.model.money.risk_event import CashAdjusted
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
@@ -117,6 +118,8 @@ async def _events(call: Caller, topic: Topic) -> Updates:
 async def _is_spot(call: Caller, movement: Movement[SpotChange]) -> bool:
     if isinstance(movement.change, MarginMoved):
         return not movement.change.isolated
+    if isinstance(movement.change, CashAdjusted) and movement.change.operator == FEE_OPERATOR:
+        return False  # the fill's event has that fee
     return not movement.symbol or bool(await call.pairs.served(movement.symbol))
 
 

@@ -68,7 +68,9 @@ def text_of(value: object) -> str:
 
 
 def _illegal(rule: str, name: str, value: object, form: re.Pattern[str]) -> Refusal:
-    message = f"Illegal characters found in parameter '{name:.40}'; legal range is '{form.pattern}'."
+    message = (
+        f"Illegal characters found in parameter '{name:.40}'; legal range is '{form.pattern}'."
+    )
     return refused(-1100, rule, message, f"{name:.40} is {text_of(value)!r:.60}")
 
 

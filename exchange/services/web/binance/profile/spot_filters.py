@@ -216,7 +216,9 @@ class SpotFilters:
     async def _check_position(self, buys: list[Draft], own: list[Order], most: Fraction) -> None:
         call, pair = self._call, self._pair
         (account,) = await call.client.portfolios(account=account_of(call))
-        rows = [x for x in await shapes.balances(call.pairs, account) if x["asset"] == pair.base_asset]
+        rows = [
+            x for x in await shapes.balances(call.pairs, account) if x["asset"] == pair.base_asset
+        ]
         total = sum(Fraction(row[part]) for row in rows for part in ("free", "locked"))
         total += Fraction(pair.quantity(sum(x.leaves_qty for x in own if x.side == Side.BUY)))
         total += sum([await self._quantity(draft) for draft in buys])

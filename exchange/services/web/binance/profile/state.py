@@ -33,6 +33,8 @@ class Profile:
         self._addresses: OrderedDict[tuple[str, bool], Address] = OrderedDict()
         self._accounts: dict[tuple[int, bool], Account] = {}
         gateway.takes_no_retries = settings.has("client_ids")
+        if settings.has("fee_asset"):
+            gateway.spellings.show_coin_fees()
 
     @classmethod
     def of(cls, gateway: DialectGateway) -> Profile | None:
@@ -75,5 +77,7 @@ class Profile:
         found = self._ctx.records.decoded(SETTINGS, market_key(pair.symbol), MarketRules)
         if found is None:
             return None
-        sizes = {kind: own | found.filters.get(kind, {}) for kind, own in size_filters(pair).items()}
+        sizes = {
+            kind: own | found.filters.get(kind, {}) for kind, own in size_filters(pair).items()
+        }
         return replace(found, filters=sizes | found.filters | sizes)
