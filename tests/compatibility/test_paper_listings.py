@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hmac
+import json
 import subprocess
 import sys
 import time
@@ -150,6 +151,24 @@ async def test_the_newest_edition_lists_only_the_perpetual(tmp_path):
         await bot.trade(FUTURES, "BUY", 1, 3000)
 
         assert await bot.symbols(SPOT) == []
+
+
+async def test_the_binance_profile_follows_the_options_of_each_start(tmp_path):
+    least = {"filterType": "NOTIONAL", "minNotional": "77", "maxNotional": "9000"}
+    row = {"symbol": "ETHUSDT", "baseAsset": "ETH", "quoteAsset": "USDT", "filters": [least]}
+    (info := tmp_path / "info.json").write_text(json.dumps({"symbols": [row]}))
+    options, name = ("--edition=0.5", f"--exchange-info={info}"), "binance,ETHUSDT"
+
+    async with paper_venue(tmp_path, 3000, *options, "--without=bans", name=name) as bot:
+        await bot.trade(SPOT, "BUY", 1, 3000)
+
+        assert least in (await bot.get(f"{SPOT}/exchangeInfo"))["symbols"][0]["filters"]
+        assert (await bot.balances())["ETH"] == Decimal("1000.999")
+
+    async with paper_venue(tmp_path, 3001, "--no-binance-profile", name=name) as bot:
+        await bot.trade(SPOT, "BUY", 1, 3001, symbol="ETH-USDT")
+
+        assert (await bot.balances())["ETH"] == Decimal("1001.999")
 
 
 async def test_a_stated_kind_wins(tmp_path):

@@ -183,7 +183,8 @@ class Plan:
         for term, (kind, least, step) in _STEPS.items():
             if term in terms and kind in filters:  # then the instrument's own hold
                 del filters[kind][least], filters[kind][step]
-                filters.pop("MARKET_LOT_SIZE" * (term == "lot"), None)
+                if term == "lot":
+                    filters.pop("MARKET_LOT_SIZE", None)
                 rules.fields.pop("pricePrecision" if term == "tick" else "quantityPrecision", None)
         if not isinstance(rows := terms.get("filters", []), list):
             raise ValueError("filters must be a list, as in exchangeInfo")  # noqa: TRY004

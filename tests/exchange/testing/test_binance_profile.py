@@ -1,7 +1,7 @@
 """The Binance profile, on one test venue.
 
-Spot values are from Binance's specification (rest-api.md, web-socket-api.md, filters.md, errors.md,
-its FAQs and its changelog), and futures values from its SDK and its published error codes.
+Spot values are from Binance's specification (binance/binance-spot-api-docs a5e0bc3), and futures
+values from its SDK and its published error codes.
 """
 
 from __future__ import annotations
@@ -108,10 +108,13 @@ def shared():
 
 def opened(venue, **setup):
     venue.set_up(**setup)
-    for symbol in (name for name in setup["markets"] if name.startswith("ETH-USDT")):
-        venue.trade(symbol, "buy", 1, 3000)
-        venue.set_book(symbol, bids=[(2999, 5)], asks=[(3000, 5)])
-    return Bot(venue)
+    return quoted(Bot(venue), "ETH-USDT")
+
+
+def quoted(bot, symbol):
+    bot.venue.trade(symbol, "buy", 1, 3000)
+    bot.venue.set_book(symbol, bids=[(2999, 5)], asks=[(3000, 5)])
+    return bot
 
 
 @pytest.fixture
@@ -121,7 +124,7 @@ def bot(shared):
 
 @pytest.fixture
 def futures(bot):
-    return Bot(bot.venue, "/fapi/v1/")
+    return quoted(Bot(bot.venue, "/fapi/v1/"), "ETH-USDT-PERP")
 
 
 REFUSED_ORDERS = [

@@ -42,7 +42,8 @@ class Account:
         try:
             if before:
                 with suppress(TimeoutError):
-                    await asyncio.wait_for(before.wait(), TURN_S)
+                    async with asyncio.timeout(TURN_S):
+                        await before.wait()
             yield
         finally:
             own.set()

@@ -71,7 +71,7 @@ class FuturesFilters:
         if value is None or not (bounds := self._numbers(kind)):
             return
         least, most, step = bounds
-        failures = value < least, 0 < most < value, step and value % step
+        failures = value < least, 0 < most < value, bool(step and value % step)
         for has_failed, bound, (number, message) in zip(failures, bounds, errors, strict=True):
             if has_failed:
                 raise refused(number, kind, message, f"{shown(value)} against {shown(bound)}")

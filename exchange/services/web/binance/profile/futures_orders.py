@@ -38,7 +38,7 @@ async def _check(profile: Profile, call: Caller, method: str, fields: Json, ahea
         return
     filters = FuturesFilters(call, pair, rules, profile.settings)
     if method == "PUT":
-        ids = {x: fields[x] for x in ("symbol", "orderId", "origClientOrderId") if x in fields}
+        ids = {x: fields[x] for x in fields.keys() & {"symbol", "orderId", "origClientOrderId"}}
         with suppress(Problem, ClientError):  # the dialect says why there is no such order
             order = await order_entry.query(call, convert(ids, order_entry.OrderRef))
             fields = {x: order[x] for x in ("type", "reduceOnly", "positionSide")} | fields

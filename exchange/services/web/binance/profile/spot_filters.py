@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import Any
 
+from exchange.api.v1.common_pb2 import SIDE_BUY
 from exchange.client.messages import Order
-from exchange.model.enums import Side
 from exchange.model.orders.order_limits import WHOLE_BP
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.endpoints import Caller, Json
@@ -220,7 +220,7 @@ class SpotFilters:
             x for x in await shapes.balances(call.pairs, account) if x["asset"] == pair.base_asset
         ]
         total = sum(Fraction(row[part]) for row in rows for part in ("free", "locked"))
-        total += Fraction(pair.quantity(sum(x.leaves_qty for x in own if x.side == Side.BUY)))
+        total += Fraction(pair.quantity(sum(x.leaves_qty for x in own if x.side == SIDE_BUY)))
         total += sum([await self._quantity(draft) for draft in buys])
         if total > most:
             detail = f"the position and the open buys would be {shown(total)}, above {shown(most)}"

@@ -51,7 +51,7 @@ class Profile:
             )
             return None
         settings = ctx.records.decoded(SETTINGS, KEY, Settings)
-        return settings and cls(gateway, settings)
+        return cls(gateway, settings) if settings else None
 
     def limits(self, call: Caller) -> tuple[Limit, ...]:
         """The rate limits of the caller's API."""
