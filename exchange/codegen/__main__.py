@@ -12,6 +12,7 @@ from pathlib import Path
 from exchange.codegen import native_codec, order_terms
 from exchange.codegen.client_methods import blocking_calls, plain_calls
 from exchange.codegen.declarations import Declaration, problems, read_declarations
+from exchange.codegen.protobuf_version import with_oldest_protobuf
 
 COMMON_PROTO = "proto/exchange/api/v1/common.proto"
 CODEC_HEADER = "exchange/native/src/codec/messages.gen.hpp"
@@ -42,6 +43,8 @@ def generate(root: Path, target: Path) -> None:
     plugin = Path(sys.executable).with_name("protoc-gen-mypy_grpc")
     outputs = (f"--{kind}_out={target}" for kind in ("python", "pyi", "grpc_python", "mypy_grpc"))
     _protoc(root, f"--plugin={plugin.name}={plugin}", *outputs)
+    for path in (target / "exchange/api").glob("**/*_pb2.py"):
+        _write(path, with_oldest_protobuf(path.read_text()))
 
 
 def generate_terms(root: Path, target: Path) -> None:

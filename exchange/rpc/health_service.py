@@ -10,13 +10,8 @@ import asyncio
 from typing import Any
 
 from grpc import StatusCode
-from grpc_health.v1 import health
-from grpc_health.v1.health_pb2 import (
-    HealthCheckRequest,
-    HealthCheckResponse,
-    HealthListRequest,
-    HealthListResponse,
-)
+from grpc_health.v1 import health, health_pb2
+from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 from exchange.rpc.access.callers import Callers
 from exchange.rpc.dispatch import strangers_call
@@ -54,10 +49,10 @@ class HealthService:
             await context.abort(StatusCode.NOT_FOUND, f"no service {request.service[:50]!r}")
         return HealthCheckResponse(status=status)
 
-    async def List(self, _request: HealthListRequest, _context: Any) -> HealthListResponse:
-        """The status of every service now."""
+    async def List(self, _request: Any, _context: Any) -> Any:
+        """The status of every service now. An older grpcio-health-checking has no such method."""
         statuses = self._statuses.items()
-        return HealthListResponse(
+        return health_pb2.HealthListResponse(
             statuses={name: HealthCheckResponse(status=status) for name, status in statuses}
         )
 
