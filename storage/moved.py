@@ -423,6 +423,7 @@ MOVED = {
     "exchange.services.web.binance.placement:require_untriggered": (
         "exchange.services.web.trading.checks"
     ),
+    "exchange.services.web.binance.server:SIGNATURE": ".endpoints",
     "exchange.services.web.binance.shapes:LIFETIMES ORDER_TYPES STP_MODES": ".order_shapes",
     "exchange.services.web.binance.shapes:TYPE_NAMES fill_fields order_fields": ".order_shapes",
     "exchange.services.web.binance.sockets": "exchange.services.web.binance.stream_socket",

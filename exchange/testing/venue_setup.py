@@ -137,8 +137,8 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
             _require_terms(name, stated)
         terms: Terms = {"symbol": name.upper()} | guessed | stated
         lot = Decimal("0.00001" if terms.get("base_asset") else 1)
-        terms = {"tick": Decimal("0.01"), "lot": lot} | terms
-        return Contract(**terms)
+        steps: Terms = {"tick": Decimal("0.01"), "lot": lot}
+        return Contract(**steps | terms)
 
     def _stays_a_stock(self, guessed: Terms, stated: Terms) -> bool:
         """Release 0.4.0 took a pair with a rarer quote for a stock in USD. Setups rely on that."""
