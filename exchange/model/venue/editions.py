@@ -223,6 +223,9 @@ DEFAULTS: Final = {
     "test_cancels_time_out": Default(
         _since("0.5"), "a test venue's `time_out_next()` also applies to cancels and amendments"
     ),
+    "paper_binance_profile": Default(
+        _since("0.5"), "a paper or test venue with a crypto market has Binance's rules and fees"
+    ),
     "sim_rules": Default(
         ("9", "10", "newest", "newest"), "a simulation or backtest runs the newest rules version"
     ),
