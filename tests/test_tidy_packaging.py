@@ -142,7 +142,7 @@ def test_each_package_resolves_to_this_tree(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=tmp_path, check=True, capture_output=True, text=True)
 
     assert json.loads(done.stdout) == {
-        name: str(ROOT.joinpath(*name.split("."), "__init__.py")) for name in names
+        name: str(ROOT.joinpath(*name.split("."), "__init__.py").resolve()) for name in names
     }, "not this tree's packages: make setup"
 
 

@@ -78,7 +78,9 @@ class Site:
     async def start_services(self) -> dict[str, str]:
         """Returns the addresses by protocol."""
         settings = replace(self._plan.settings, endpoints=self.node.endpoint)
-        self._running.enter_context(patch.object(orders_follower, "LINGER_MS", _LINGER_MS))
+        self._running.enter_context(
+            patch.multiple(orders_follower, LINGER_MS=_LINGER_MS, COLLECT_S=0)
+        )
         self._host = ServiceHost(self._plan._replace(settings=settings))
         self._running.push_async_callback(self._host.stop)
         with (

@@ -125,7 +125,8 @@ def test_a_perpetual_on_bars_is_liquidated_at_the_low(lockstep_process, tmp_path
     venue = lockstep_process
     venue.set_up(edition="0.5", replay=[bars(tmp_path, rows), terms], funds={"USDT": 1000})
     bot = Bot(venue, "/fapi/v1/")
-    assert float(bot.order(quantity=3)["avgPrice"]) == 3000
+    bot.order(quantity=3)
+    assert bot.fills("userTrades") == [(3000, 3)]
 
     venue.step("9h")
     assert len(bot.call("GET", "income", incomeType="FUNDING_FEE")) == 1
