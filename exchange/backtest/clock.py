@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import heapq
 import random
+from collections import deque
 from collections.abc import Callable
 from itertools import count
 from typing import Any
@@ -38,13 +39,43 @@ class Link:
         """`latency` is a duration, or a range such as "1ms..3ms" to draw from uniformly."""
         bounds = latency.split("..", 1) if isinstance(latency, str) else [latency]
         delays = [0 if bound == "0" else a.nanoseconds(bound) for bound in bounds]
-        self._low_ns, self._high_ns = min(delays), max(delays)
+        self._low_ns, self.longest_ns = min(delays), max(delays)
         self._clock, self._chance = clock, random.Random(seed)
         self.last_arrival_ns = 0
 
     def send(self, call: Callable[..., object], *arguments: Any) -> None:
         """Make a call when the delay has passed."""
-        low, high = self._low_ns, self._high_ns
+        low, high = self._low_ns, self.longest_ns
         arrival_ns = self._clock.now_ns + (low if low == high else self._chance.randint(low, high))
         self.last_arrival_ns = max(self.last_arrival_ns, arrival_ns)
         self._clock.at(self.last_arrival_ns, call, *arguments)
+
+
+class FlushableLink(Link):
+    """A link whose messages can also be delivered before their time."""
+
+    def __init__(self, clock: Clock, latency: a.Duration, seed: str) -> None:
+        super().__init__(clock, latency, seed)
+        self.in_flight: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
+        self._sent = 0
+
+    def send(self, call: Callable[..., object], *arguments: Any) -> None:
+        """Make a call when the delay has passed, or at the next flush."""
+        self._sent += 1
+        self.in_flight.append((call, arguments))
+        super().send(self._deliver, self._sent)
+
+    def flush(self) -> bool:
+        """Deliver all messages now, and return whether there were any."""
+        if not self.in_flight:
+            return False
+        self._deliver(self._sent)
+        if not self.in_flight:
+            self.last_arrival_ns = self._clock.now_ns
+        return True
+
+    def _deliver(self, number: int) -> None:
+        """Deliver the messages up to a number that are still on their way."""
+        while self.in_flight and self._sent - len(self.in_flight) < number:
+            call, arguments = self.in_flight.popleft()
+            call(*arguments)

@@ -14,13 +14,18 @@ _NONE = Decimal(0)
 
 
 class Marks:
-    """The midpoint; without one, whichever is newer of the last midpoint and the last trade."""
+    """The midpoint; without one, whichever is newer of the last midpoint and the last trade.
+
+    Attributes:
+        of_bars: the present price of each instrument that has only bars.
+    """
 
     def __init__(
         self, venue: SimulatedVenue, recorded: Mapping[str, Callable[[], tuple[int, int, int]]]
     ) -> None:
         """`recorded` has `Player.prices` by symbol."""
         self._venue, self._recorded, self._displayed = venue, recorded, Memo(displayed)
+        self.of_bars: dict[str, Decimal] = {}
         self._before: dict[str, tuple[Decimal, Decimal | None]] = {}
 
     def of(self, symbol: str) -> Decimal:
@@ -37,6 +42,8 @@ class Marks:
                 market.set_mark(one.symbol, round(mark, PriceScale.of(one).decimals), valid="1ms")
 
     def _of_others(self, symbol: str) -> Decimal:
+        if symbol in self.of_bars:
+            return self.of_bars[symbol]
         mark = traded = lone = _NONE
         if prices := self._recorded.get(symbol):
             mark, traded, lone = map(self._displayed.__getitem__, prices())

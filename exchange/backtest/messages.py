@@ -15,6 +15,7 @@ from exchange.model.notation.price_scale import PriceScale
 
 DECIMALS: Final = 9
 ONE: Final[int] = 10**DECIMALS
+COIN_PLACES: Final = 12
 
 Message = tuple[int, int, int, int, int, int, int]
 """Time in ns, kind, order reference, side, price, quantity, and the line or record in its file.
@@ -54,10 +55,13 @@ INDEX: Final = 16
 MARK: Final = 17
 FUNDING: Final = 18
 """Long positions pay the share of their value that stands in the place of the price."""
+DIVIDEND: Final = 19
+"""Each share that is held receives the price in cash. It comes before the ex-date's open."""
 
 KIND_NAMES: Final = (
     *("add", "reduce", "execute", "level", "trade", "hidden", "clear", "halt", "resume", "fill"),
     *("snapshot", "snapshot_end", "open", "high", "low", "close", "index", "mark", "funding"),
+    "dividend",
 )
 TRADES: Final = (EXECUTE, FILL, TRADE, HIDDEN)
 BARS: Final = (OPEN, HIGH, LOW, CLOSE)
@@ -94,6 +98,11 @@ class Contract(msgspec.Struct, frozen=True):
     def unit(self) -> int | Decimal:
         """The engine's quantity for one contract. Its multipliers are whole numbers."""
         return self.multiplier if self.multiplier % 1 else 1
+
+    def value(self, qty: Decimal, price: Decimal) -> Decimal:
+        """What a signed quantity costs at a price, in the currency that P&L is in."""
+        size = qty * self.multiplier
+        return round(-size / price, COIN_PLACES) if self.inverse else size * price
 
     @classmethod
     def of(cls, instrument: Any) -> Contract:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from decimal import Decimal
 from importlib import import_module
@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 
 from exchange.backtest import messages as m
-from exchange.backtest.messages import Contract
-from exchange.backtest.sharpe import PERIODS, PERIODS_MIN, Sharpe
-from exchange.backtest.simulated import COIN_PLACES, SimulatedVenue
+from exchange.backtest.messages import COIN_PLACES, Contract
+from exchange.backtest.performance import Valuations
+from exchange.backtest.simulated import SimulatedVenue
 from exchange.backtest.strategy import Fill
 from exchange.model.enums import AssetClass
 from exchange.model.notation.decimals import decimal_of, trimmed_text
@@ -25,6 +25,7 @@ from exchange.sim.arguments import check_names, nanoseconds
 from exchange.sim.results import CASH
 
 POINTS_MAX = 2_000
+_ZERO = Decimal(0)
 HORIZONS = {text: nanoseconds(text) for text in ("100ms", "1s", "10s", "60s")}
 
 
@@ -38,6 +39,15 @@ class Point(NamedTuple):
     marks: dict[str, Decimal]
 
 
+class Dividend(NamedTuple):
+    """A recorded cash dividend, and the signed quantity that was held for it."""
+
+    ts_ns: int
+    symbol: str
+    per_share: Decimal
+    qty: Decimal
+
+
 @dataclass
 class Results:
     """The outcome of a run. Money is in `currency`, and P&L is after fees.
@@ -49,12 +59,19 @@ class Results:
         unknown_orders: messages about orders that the data never showed.
         capital: the account's worth at the start, or else the largest value of its positions.
         turnover: the value of all fills.
-        sharpe: the annual Sharpe ratio of the P&L over periods of `sharpe_period`.
+        sharpe: the annual Sharpe ratio over periods of `sharpe_period`: of the returns, or without
+            a capital of the P&L.
         funding: received less paid; it is part of `pnl`.
         unfilled: the quantity of market orders that found nothing to trade with.
         settings: what is needed to repeat the run, as text.
         notes: what limits the meaning of the figures.
         swept: this run's values in a sweep.
+        max_drawdown_pct: the largest fall of the equity from its peak; None without a capital.
+        dividends: all that the data had while the strategy ran.
+        largest_exposure: the highest value of all positions, long and short.
+        bars: how many bars orders could fill against.
+        ambiguous_bars: in how many of them the assumed order of high and low decided the fills.
+        valuations: the P&L at every sample.
     """
 
     strategy: str
@@ -80,6 +97,12 @@ class Results:
     settings: dict[str, Any] = field(default_factory=dict, repr=False)
     notes: list[str] = field(default_factory=list)
     swept: dict[str, Any] = field(default_factory=dict)
+    max_drawdown_pct: float | None = None
+    dividends: list[Dividend] = field(default_factory=list, repr=False)
+    largest_exposure: Decimal = _ZERO
+    bars: int = 0
+    ambiguous_bars: int = 0
+    valuations: Valuations = field(default_factory=Valuations, repr=False, compare=False)
 
     @property
     def edition(self) -> str:
@@ -92,8 +115,12 @@ class Results:
         return float(100 * self.pnl / self.capital) if self.capital else None
 
     def frame(self, name: str = "curve", library: str = "pandas") -> Any:
-        """The "curve" or the "fills" as a table of "pandas", "polars" or "arrow", in floats."""
-        check_names("frame", [name], ("curve", "fills"))
+        """The "curve", "fills" or daily "returns" as a table of "pandas", "polars" or "arrow"."""
+        check_names("frame", [name], ("curve", "fills", "returns"))
+        if name == "returns":
+            times, returns = self.valuations.daily_returns(float(self.capital))
+            stamps = pa.array(times, pa.timestamp("ns", "UTC"))
+            return frame_of({"time": stamps, "return": returns}, library)
         rows: Sequence[Any] = getattr(self, name)
         names = Fill.__struct_fields__[1:] if name == "fills" else ("pnl", "drawdown")
         columns = {"time": pa.array([x.ts_ns for x in rows], pa.timestamp("ns", "UTC"))}
@@ -133,6 +160,10 @@ class Results:
             "sharpe_period": self.sharpe_period,
             "liquidations": sum(not fill.order for fill in self.fills),
             "unfilled": {key: trimmed_text(qty) for key, qty in self.unfilled.items()},
+            "max_drawdown_pct": self.max_drawdown_pct and round(self.max_drawdown_pct, 4),
+            "dividends": trimmed_text(sum((x.per_share * x.qty for x in self.dividends), _ZERO)),
+            "bars": self.bars,
+            "ambiguous_bars": self.ambiguous_bars,
             "settings": self.settings,
             "notes": self.notes,
         }
@@ -153,7 +184,11 @@ def frame_of(columns: Mapping[str, Any], library: str) -> Any:
 
 
 class Recorder:
-    """Follows a member's account and values it."""
+    """Follows a member's account and values it.
+
+    Attributes:
+        on_bars: the symbols that are valued at each close, and have no prices for mark-outs.
+    """
 
     def __init__(
         self, venue: SimulatedVenue, member: str, name: str, mark: Callable[[str], Decimal]
@@ -177,8 +212,8 @@ class Recorder:
         self._funding_marks: dict[str, Decimal] = {}
         self._gap_ns = 0
         self._mark_outs: dict[str, tuple[Decimal, Decimal]] = {}
+        self.on_bars: Collection[str] = ()
         self.read_account()
-        self._sharpes = [Sharpe(period) for period in PERIODS]
         venue.on_adjustment, venue.on_funding = self.read_account, self._on_funding
 
     def _on_funding(self, amount: Decimal) -> None:
@@ -188,6 +223,25 @@ class Recorder:
         """Deposit money before the run."""
         self._venue.market.deposit(self._member, amount, self.results.currency)
         self._cash += amount
+
+    @property
+    def cash(self) -> Decimal:
+        """Futures count as if they had been paid for."""
+        return self._cash + self._outside
+
+    def equity(self) -> Decimal:
+        """Cash and positions now."""
+        held = self.results.positions.items()
+        return self.cash + sum(self._value(x, qty, self._mark(x)) for x, qty in held if qty)
+
+    def follow_dividend(self, symbol: str, kind: int, price: Decimal, _: Decimal) -> None:
+        """Pay a recorded dividend. A short position pays it."""
+        results = self.results
+        if kind == m.DIVIDEND and results.curve:
+            qty = results.positions[symbol] * results.contracts[symbol].multiplier
+            results.dividends.append(Dividend(self._venue.clock.now_ns, symbol, price, qty))
+            self._outside += qty * price
+            self._venue.read_accounts()
 
     def follow_funding(self, symbol: str, kind: int, price: Decimal, _: Decimal) -> None:
         """Pay the recorded funding of a perpetual that has no margin in the engine."""
@@ -208,33 +262,40 @@ class Recorder:
         self.results.positions = held | {fill.symbol: held[fill.symbol] + fill.signed_qty}
         self.results.fees += fill.fee
         self.results.fills.append(fill)
+        if fill.symbol in self.on_bars:
+            return
         self._venue.clock.at(fill.ts_ns, self.sample)
         for name, delay_ns in HORIZONS.items():
             self._venue.clock.at(fill.ts_ns + delay_ns, self._mark_out, name, fill)
 
     def sample(self, *, is_last: bool = False) -> None:
-        """Value the account now."""
+        """Value the account now. On bars this runs for each one, so it avoids calls."""
         results, now_ns = self.results, self._venue.clock.now_ns
-        marks = {symbol: self._mark(symbol) for symbol in results.contracts}
-        held = results.positions.items()
-        values = [self._value(key, qty, marks[key]) for key, qty in held if qty]
-        worth = self._cash + self._outside + sum(values)
+        worth, exposure, marks = self._cash + self._outside, _ZERO, {}
+        for symbol, qty in results.positions.items():
+            marks[symbol] = mark = self._mark(symbol)
+            if qty:
+                value = results.contracts[symbol].value(qty, mark)
+                worth += value
+                exposure += abs(value)
         if self._opening is None:
             self._opening = worth
-        results.pnl = worth - self._opening
-        self._peak = max(self._peak, results.pnl)
-        self._worst = max(self._worst, self._peak - results.pnl)
-        results.max_drawdown = max(results.max_drawdown, self._worst)
-        exposure = sum(map(Decimal.copy_abs, values), Decimal(0))
-        results.capital = self._opening if self._opening > 0 else max(results.capital, exposure)
+            results.capital = max(worth, _ZERO)
+        results.pnl = pnl = worth - self._opening
+        if pnl > self._peak:
+            self._peak = pnl
+        elif self._peak - pnl > self._worst:
+            self._worst = self._peak - pnl
+            results.max_drawdown = max(results.max_drawdown, self._worst)
+        if exposure > results.largest_exposure:
+            results.largest_exposure = exposure
+            results.capital = self._opening if self._opening > 0 else exposure
+        results.valuations.times.append(now_ns)
+        results.valuations.pnls.append(float(pnl))
         curve = results.curve
-        elapsed_ns, pnl = now_ns - curve[0].ts_ns if curve else 0, float(results.pnl)
-        for one in self._sharpes:
-            one.add(elapsed_ns, pnl)
         if is_last:
-            best = next((x for x in self._sharpes if x.count >= PERIODS_MIN), self._sharpes[-1])
-            results.sharpe, results.sharpe_period = best.ratio(), best.period
-        if curve and now_ns - curve[-1].ts_ns < self._gap_ns and not is_last:
+            self._conclude(max(float(self._opening), 0))
+        elif curve and now_ns - curve[-1].ts_ns < self._gap_ns:
             return
         if len(curve) == POINTS_MAX - 1:
             pairs = zip(curve[1::2], curve[2::2], strict=True)
@@ -243,11 +304,17 @@ class Recorder:
         curve.append(Point(now_ns, results.pnl, self._worst, results.positions, marks))
         self._worst = Decimal(0)
 
-    def read_account(self) -> None:
-        """Take cash and positions from the engine, after something other than a fill moved them."""
+    def _conclude(self, capital: float) -> None:
+        results = self.results
+        results.sharpe, results.sharpe_period = results.valuations.sharpe(capital)
+        if capital:
+            results.max_drawdown_pct = results.valuations.max_drawdown_pct(capital)
+
+    def read_account(self) -> Decimal:
+        """Take cash and positions from the engine after anything but a fill. Returns `cash`."""
         portfolio = self._venue.market.engine.portfolio(self._account_id)
         if portfolio is None or self._is_inverse:
-            return
+            return self.cash
         cash = sum(x.cash for x in portfolio.balances if x.currency == self.results.currency)
         positions = self.results.positions = dict.fromkeys(self.results.contracts, Decimal(0))
         for holding in portfolio.holdings:
@@ -257,10 +324,10 @@ class Recorder:
             if one.asset_class == AssetClass.FUTURE:  # count it as if it had been paid for
                 cash -= holding.cost - holding.qty * one.price_offset * one.cash_scale
         self._cash = CASH.decimal(cash)
+        return self.cash
 
     def _value(self, symbol: str, qty: Decimal, price: Decimal) -> Decimal:
-        size = qty * self.results.contracts[symbol].multiplier
-        return round(-size / price, COIN_PLACES) if self._is_inverse else size * price
+        return self.results.contracts[symbol].value(qty, price)
 
     def _mark_out(self, name: str, fill: Fill) -> None:
         gain, value = self._mark_outs.get(name, (Decimal(0), Decimal(0)))

@@ -14,13 +14,15 @@ from msgspec.structs import replace
 
 from exchange.backtest import messages as m
 from exchange.backtest import run_notes
-from exchange.backtest.clock import Link
+from exchange.backtest.buying_power import BuyingPower
+from exchange.backtest.clock import FlushableLink, Link
 from exchange.backtest.events import blocks as b
 from exchange.backtest.feed import LATENCY_NS
 from exchange.backtest.marks import Marks
 from exchange.backtest.messages import Contract
 from exchange.backtest.mirror import UNLIMITED
 from exchange.backtest.readers.recording import Recording
+from exchange.backtest.replay.bar_replay import BarReplay, trades_on_bars
 from exchange.backtest.replay.bookless import Bookless, fills_without_book
 from exchange.backtest.replay.perpetual import MarginedPerpetual
 from exchange.backtest.replay.player import Player, blocks_of, player_for
@@ -29,6 +31,7 @@ from exchange.backtest.replay.shared_market import SharedMarket
 from exchange.backtest.results import Recorder, Results
 from exchange.backtest.simulated import MEMBER, SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import Strategy
+from exchange.model.enums import AssetClass
 from exchange.model.money.perpetual import LEVERAGE_MAX
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.orders.retirement import IdWindow, SetIdWindow
@@ -42,7 +45,8 @@ from exchange.sim.log import OPERATOR
 
 LOTS_MAX = 10**15
 MAINTENANCE_RATE = "0.004"
-_UNCOUNTED = (m.SNAPSHOT, m.SNAPSHOT_END, m.HIGH, m.LOW, m.CLOSE)
+_UNCOUNTED = (m.SNAPSHOT, m.SNAPSHOT_END)
+_DERIVATIVES = {AssetClass.FUTURE, AssetClass.OPTION}
 ENGINE_LAG_NS = 10 * NS_PER_S
 ID_WINDOW = IdWindow(ids_per_member=10_000, horizon_s=1, recent=1_024)
 """Nothing is retried in a backtest, so the engine need not remember many ids."""
@@ -60,7 +64,7 @@ class Backtest:
         terms: by symbol, further arguments of `Market.add_instrument` for a recording.
         seed: of the latencies and the agents' timers.
         engine: as for `Market`.
-        capital: the strategy's money at the start.
+        capital: the strategy's money at the start. Under edition 0.5 it limits the positions.
         leverage: makes the capital the cross margin of the perpetuals, which can be liquidated.
         edition: selects the defaults, such as "0.5". Without one they are those of 0.4.
 
@@ -104,6 +108,8 @@ class Backtest:
         self._links = self._connect(
             LATENCY_NS if feed_latency is None else feed_latency, order_latency
         )
+        self._bars: BarReplay | None = None
+        self._paying: set[str] = set()  # the symbols of `add_dividend`
         self._latencies, self._leverage = (feed_latency, order_latency), leverage
         a.money("capital", capital)
         self._capital = a.number("capital", capital)
@@ -148,6 +154,9 @@ class Backtest:
         named = replace(one, tick=listed.tick, currency=listed.currency, **sizes)
         self._venue.contracts[one.symbol] = named
         self._recorded[one.symbol] = RecordedOrders(self._venue, one.symbol, one)
+        is_protected = not is_margined and default_of(self._edition, "price_protection")
+        if is_protected and trades_on_bars(recording):
+            self._market.set_price_protection(one.symbol, 0)  # the engine sees few of the prices
 
     def add_instrument(
         self, symbol: str, tick: a.Number = "0.01", lot: a.Number = 1, /, **fields: Any
@@ -170,8 +179,9 @@ class Backtest:
         self._agents.append(SimulatedSession(agent, self._venue, member, self._connect(0, 0)))
 
     def add_dividend(self, ts_ns: int, symbol: str, amount: a.Number) -> None:
-        """Pay an amount per share at a time. Short positions pay it."""
+        """Pay an amount per share at a time, and none that the data has. Shorts pay it."""
         symbol = self._market.instrument(symbol).symbol
+        self._paying.add(symbol)
         a.money("amount", amount)
         adjust = symbol not in self._recorded  # a recording has its own adjustments
         self._schedule(ts_ns, partial(self._market.pay_dividend, symbol, amount, adjust=adjust))
@@ -216,6 +226,8 @@ class Backtest:
         }
         if self._capital:
             recorder.add_capital(self._capital)
+        self._give_account(own, recorder)
+        self._prepare_bars(own, recorder)
         for recording in self._recordings:
             self._prepare(recording, own, recorder)
         if self._margined and self._capital:
@@ -225,28 +237,69 @@ class Backtest:
             self._play(player, own, recorder, (start_ns, end_ns), progress)
             self._venue.stop_deferring()
             results.unknown_orders = sum(map(player.unknown, range(len(self._recorded))))
+        self._conclude(own, results)
+        return results
+
+    def _conclude(self, own: SimulatedSession, results: Results) -> None:
         results.orders, results.rejections = own.sent, dict(own.rejections)
         results.unfilled = own.unfilled
         results.notes = list(run_notes.notes(results, self._recordings, self._margined))
+        if bars := self._bars:
+            results.messages += bars.played
+            results.bars = bars.tradable
+            results.ambiguous_bars = sum(one.ambiguous_bars for one in bars.markets.values())
+            results.notes += run_notes.bar_notes(bars)
+        if self._capital and not self._leverage:
+            results.notes += run_notes.capital_notes(results, is_limited=self._is_limited())
         if not own.sent:
             results.notes += run_notes.idle_callbacks(own, [] if self._agents else self._recordings)
-        return results
+
+    def _give_account(self, own: SimulatedSession, recorder: Recorder) -> None:
+        own.cash, own.mark = recorder.cash, self._marks.of
+        if own.cash > 0:
+            equity, is_limited = recorder.equity, self._is_limited()
+            own.funds = BuyingPower(self._venue, own, equity, own.mark, is_limited=is_limited)
+
+    def _is_limited(self) -> bool:
+        """Futures and options are bought on margin, so the capital does not limit them."""
+        if self._leverage or not (self._capital and default_of(self._edition, "backtest_capital")):
+            return False
+        for symbol, contract in self._venue.contracts.items():
+            is_paid_for = self._market.instrument(symbol).asset_class not in _DERIVATIVES
+            if contract.inverse or contract.kind in {"future", "option"} or not is_paid_for:
+                return False
+        return True
+
+    def _prepare_bars(self, own: SimulatedSession, recorder: Recorder) -> None:
+        feed, requests, reports = self._links
+        if not (isinstance(requests, FlushableLink) and isinstance(reports, FlushableLink)):
+            return
+        reaction_ns = max(feed.longest_ns, reports.longest_ns) + requests.longest_ns
+        links, prices = (requests, reports), self._marks.of_bars
+        bars = self._bars = BarReplay(self._venue, own, links, prices, reaction_ns)
+        for recording in self._recordings:
+            if recording.has_bars:
+                bars.add(recording)
+        bars.on_close, recorder.on_bars = recorder.sample, bars.markets
 
     def _prepare(self, recording: Recording, own: SimulatedSession, recorder: Recorder) -> None:
-        """Connect what follows a recording's bars, trades and funding."""
+        """Connect what follows a recording's trades, funding and dividends."""
         venue, symbol = self._venue, recording.contract.symbol
         orders = self._recorded[symbol]
-        orders.followers.append(partial(venue.follow_bar, symbol))
+        on_bars = self._bars.markets.get(symbol) if self._bars else None
+        if symbol not in self._paying:
+            orders.followers.append(partial(recorder.follow_dividend, symbol))
         if fills_without_book(recording, self._edition):
-            self._bookless[symbol] = Bookless(
-                venue, own, orders, uses_bars=not recording.has_trades
-            )
+            if not on_bars:
+                self._bookless[symbol] = Bookless(venue, own, orders)
         elif not recording.has_book:
             orders.ignores_unsided_trades = True
         if view := self._market.engine.perpetual(self._market.instrument(symbol).instrument_id):
             price = partial(self._marks.of, symbol)
             one = MarginedPerpetual(venue, recording, orders, view.terms, price)
-            self._margined[symbol], one.bookless = one, self._bookless.get(symbol)
+            self._margined[symbol], one.bookless = one, on_bars or self._bookless.get(symbol)
+            if on_bars:
+                on_bars.on_price = one.supply
             for agent in self._agents:
                 one.fund(agent.member)
             one.supply()
@@ -282,17 +335,25 @@ class Backtest:
             agent.start_at(start_ns, chance.random())
         own.start_at(start_ns, 0)
 
-        def each_second() -> None:
-            self._venue.advance(ENGINE_LAG_NS)
-            for perpetual in self._margined.values():
-                perpetual.supply()
-            if results.curve:
-                recorder.sample()
+        is_sampled = not (self._recordings and all(map(trades_on_bars, self._recordings)))
+
+        def show_progress() -> None:
             if progress and end_ns:
                 progress(max(clock.now_ns - start_ns, 0) / (end_ns - start_ns))
             elif progress:
                 progress(sum(x.progress for x in self._recordings) / len(self._recordings))
 
+        def each_second() -> None:
+            self._venue.advance(ENGINE_LAG_NS)
+            for perpetual in self._margined.values():
+                perpetual.supply()
+            if results.curve and is_sampled:
+                recorder.sample()
+            show_progress()
+
+        if self._bars:
+            self._bars.on_block = show_progress
+            self._bars.start()
         results.messages = self._replay(player, end_ns, each_second)
         if self._is_exhausted and not (self._agents and end_ns):
             if clock.now_ns < start_ns:
@@ -321,6 +382,8 @@ class Backtest:
         self._run_to(own.feed.last_arrival_ns)
         for agent in self._agents:
             agent.is_stopped = True
+        if self._bars:
+            self._bars.end()
         for symbol, bookless in self._bookless.items():
             bookless.end(m.displayed(self._prices[symbol]()[1]))
         own.stop()
@@ -340,9 +403,7 @@ class Backtest:
             if ts_ns >= due_ns:
                 each_second()
                 due_ns = ts_ns + NS_PER_S
-                for perpetual in self._margined.values():  # its index must outlast a gap
-                    for day_ns in range(clock.now_ns + DAY_NS, ts_ns, DAY_NS):
-                        clock.at(day_ns, perpetual.supply)
+                self._keep_indexes(ts_ns)
             clock.run_before(ts_ns)
             clock.now_ns = ts_ns
             return due_ns
@@ -355,11 +416,27 @@ class Backtest:
                 break
         else:
             self._is_exhausted = bool(self._recordings)
+        if self._bars:
+            self._finish_bars(end_ns)
         venue.played_ns = clock.now_ns
         for perpetual in self._margined.values():
             perpetual.supply()
         venue.publish_books()
         return count
+
+    def _finish_bars(self, end_ns: int) -> None:
+        """Play the bars that come after all other events."""
+        last_ns = max(one.last_ns for one in self._recordings if one.has_bars)
+        if end_ns and end_ns < last_ns:
+            last_ns, self._is_exhausted = end_ns, False
+        self._keep_indexes(last_ns)
+        self._run_to(last_ns)
+
+    def _keep_indexes(self, until_ns: int) -> None:
+        """A perpetual's index must outlast a gap in the data."""
+        for perpetual in self._margined.values():
+            for day_ns in range(self._clock.now_ns + DAY_NS, until_ns, DAY_NS):
+                self._clock.at(day_ns, perpetual.supply)
 
     def _next_ns(self, default: int) -> int:
         return self._clock.queue[0][0] if self._clock.queue else default
@@ -370,10 +447,11 @@ class Backtest:
 
     def _connect(self, feed: a.Duration, orders: a.Duration) -> tuple[Link, Link, Link]:
         clock, seed = self._clock, self._seed
+        link = FlushableLink if any(one.has_bars for one in self._recordings) else Link
         return (
             Link(clock, feed, f"feed {seed}"),
-            Link(clock, orders, f"requests {seed}"),
-            Link(clock, orders, f"reports {seed}"),
+            link(clock, orders, f"requests {seed}"),
+            link(clock, orders, f"reports {seed}"),
         )
 
     def _schedule(self, ts_ns: int, action: Callable[[], Result]) -> None:

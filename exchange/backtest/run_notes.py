@@ -10,8 +10,10 @@ from typing import Any
 from msgspec.structs import asdict
 
 from exchange.backtest.readers.recording import Recording
+from exchange.backtest.replay.bar_replay import BarReplay
 from exchange.backtest.replay.bookless import fills_without_book
 from exchange.backtest.results import Results
+from exchange.backtest.simulated import NO_CASH
 from exchange.backtest.strategy import Session, Strategy
 from exchange.model.money.risk import FIXED_FEE_DECIMALS, FeeSchedule
 from exchange.model.notation.decimals import decimal_of, trimmed_text
@@ -73,7 +75,7 @@ def notes(
                 "if they are different instruments, give each a symbol column"
             )
         if fills_without_book(one, results.edition):
-            price = "the next trade's price" if one.has_trades else "the open of their bar"
+            price = "the next trade's price" if one.has_trades else "the next open"
             yield f"{symbol}: the data has no book, so market orders fill whole at {price}"
         elif not one.has_book:
             yield (
@@ -93,6 +95,45 @@ def notes(
             x.first_ns >= one.last_ns > one.first_ns for x in family
         ):
             yield f"{symbol}: the position was open at the roll, and is valued at its last price"
+
+
+def bar_notes(bars: BarReplay) -> Iterator[str]:
+    """Where the bars were too coarse or too small for the strategy."""
+    for symbol, market in bars.markets.items():
+        if count := market.ambiguous_bars:
+            yield (
+                f"{symbol}: in {_bars(count)} the fills depend on whether the high or the low came "
+                "first, which is assumed; use shorter bars to be sure"
+            )
+        if count := market.limited_bars:
+            yield (
+                f"{symbol}: in {_bars(count)} the volume left part of a limit order unfilled; if "
+                "it counts ticks, leave that column out"
+            )
+        if count := market.oversized_bars:
+            yield f"{symbol}: in {_bars(count)} the strategy traded more than the whole volume"
+    if count := bars.late_requests:
+        yield f"{count:,} of the requests arrived during a bar, and waited for the next open"
+
+
+def _bars(count: int) -> str:
+    return f"{count:,} bar{'s' * (count != 1)}"
+
+
+def capital_notes(results: Results, *, is_limited: bool) -> Iterator[str]:
+    """For a run with a capital and without leverage."""
+    if is_limited:
+        if count := results.rejections.get(NO_CASH):
+            yield (
+                f"the capital did not cover {count:,} of the orders, so they were rejected; "
+                "submit(symbol, side, share=1) sizes an order to fit"
+            )
+    elif results.largest_exposure > max(results.capital + point.pnl for point in results.curve):
+        yield (
+            f"the positions were worth up to {results.largest_exposure:,.0f} {results.currency}, "
+            "more than the account had, so the return is that of borrowed money; edition 0.5 "
+            "limits shares and coins to the capital"
+        )
 
 
 def idle_callbacks(session: Session, recordings: Sequence[Recording]) -> Iterator[str]:

@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-from collections import Counter, OrderedDict
+from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
 from exchange.backtest import messages as m
-from exchange.backtest.bars import BarBuilder
 from exchange.backtest.clock import Clock, Link
 from exchange.backtest.feed import Feed
-from exchange.backtest.messages import Contract
+from exchange.backtest.messages import COIN_PLACES, Contract
 from exchange.backtest.mirror import TAKER
 from exchange.backtest.strategy import Fill, OwnOrder, PublicTrade, Session, Strategy
 from exchange.model.enums import CancelReason, OrderFlag
 from exchange.model.event import Canceled, Triggered
 from exchange.model.money.perpetual import PaymentCause
 from exchange.model.money.risk_event import VariationSettled
+from exchange.model.notation.decimals import decimal_of
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.term_table import NAMED_TERMS, Unit
 from exchange.model.orders.terms import NO_TERMS
@@ -34,10 +34,10 @@ from exchange.sim.results import CASH, Order
 Depth = tuple[Sequence[tuple[int, int, int]], ...]
 """Price, quantity and order count of the bids and of the asks, in the engine's units."""
 MEMBER = "strategy"
-COIN_PLACES = 12
 ORDERS_AT_ONCE_MAX = 20_000
 LINKS_MAX = 10_000
 """`oco` and `parent` can name an open order, or one of so many that were filled last."""
+NO_CASH = RejectReason.INSUFFICIENT_CASH.name
 _HALTED = RejectReason.INSTRUMENT_HALTED.name
 _POST_ONLY = int(OrderFlag.POST_ONLY)
 _make: Any = tuple.__new__  # a named tuple, in a third of the time of its constructor
@@ -53,6 +53,24 @@ class Resting(msgspec.Struct):
     left: Decimal
     price: Decimal | None
     is_triggered: bool = False
+
+
+class Gate(NamedTuple):
+    """What takes a session's requests for one instrument when they arrive."""
+
+    enter: Callable[[OwnOrder], None]
+    cancel: Callable[[OwnOrder], None]
+    replace: Callable[[OwnOrder, dict[str, Any]], None]
+
+
+class Funds(Protocol):
+    """The money behind a session's orders. `price` is None where the order has no limit."""
+
+    def size(self, order: OwnOrder, price: Decimal | None) -> None:
+        """Set the quantity of an order for a share of the equity."""
+
+    def refuses(self, order: OwnOrder, qty: Decimal, price: Decimal | None) -> bool:
+        """Whether the order cannot be afforded with so much open."""
 
 
 class SimulatedVenue:
@@ -79,11 +97,10 @@ class SimulatedVenue:
         self.numbers: dict[str, int] = {}
         self.on_funding: Callable[[Decimal], None] = lambda _: None
         self._timer_ns = self.played_ns = 0
-        self._bars = BarBuilder()
         self.contracts: dict[str, Contract] = {}
         self.closed: set[str] = set()
         self.last_prices: dict[str, Decimal] = {}
-        self.on_adjustment: Callable[[], None] = lambda: None
+        self.on_adjustment: Callable[[], Decimal | None] = lambda: None
         self.expired: set[str] = set()
         self.resting: dict[int, tuple[SimulatedSession, OwnOrder]] = {}
         self.own: SimulatedSession | None = None
@@ -139,16 +156,19 @@ class SimulatedVenue:
     def route_adjustment(self, result: Result) -> None:
         """As `route`, for a liquidation or corporate action, which moves positions by itself."""
         self.route(result)
-        self._read_accounts()
+        self.read_accounts()
 
-    def _read_accounts(self) -> None:
-        self.on_adjustment()
+    def read_accounts(self) -> None:
+        """Send each session its positions, and the strategy its cash."""
+        cash = self.on_adjustment()
         for session in self.sessions:
             held = {
                 symbol: Decimal(self.market.position(session.member, symbol)) / one.unit
                 for symbol, one in self.contracts.items()
             }
-            session.reports.send(session.positions.update, held)
+            session.reports.send(
+                session.deliver_account, held, cash if session is self.own else None
+            )
 
     def route(self, result: Result) -> None:
         """As `route_orders`, and send the books."""
@@ -172,7 +192,7 @@ class SimulatedVenue:
             if found := self.resting.get(state.order_id):
                 found[0].follow(found[1], state, reasons.get(state.order_id, ""))
         if has_paid:
-            self._read_accounts()
+            self.read_accounts()
 
     def _await_timers(self) -> None:
         due_ns = self.has_terms and self.market.engine.next_timer_ns()
@@ -197,16 +217,10 @@ class SimulatedVenue:
             self.on_funding(amount)
             self.own.reports.send(self.own.deliver_funding, symbol, amount)
 
-    def follow_bar(self, symbol: str, kind: int, price: Decimal, volume: Decimal) -> None:
-        """Take a price of a recorded bar, and send the bar after its last."""
-        if kind in m.BARS:
-            self._bars.add(symbol, price, volume * (kind == m.CLOSE), self.clock.now_ns)
-        if kind == m.CLOSE:
-            bar = self._bars.finish(symbol, self.clock.now_ns)
-            for session in self.sessions:
-                if session.is_started and not session.bar_ns and session.wants("on_bar"):
-                    session.publish_books_soon()
-                    session.feed.send(symbol, session.deliver_bar, bar)
+    def largest_qty(self, symbol: str) -> Decimal:
+        """Of one order."""
+        listed = self.market.instrument(symbol)
+        return decimal_of(listed.max_order_qty, listed.qty_decimals) / self.contracts[symbol].unit
 
     def route_trades(self, trades: list[Trade]) -> None:
         """Report fills. The tape gets recorded trades from their recording."""
@@ -260,7 +274,12 @@ class SimulatedSession(Session):
     """A member's three links to the simulated venue.
 
     Attributes:
-        gates: by symbol, what takes an arriving order in the place of `enter`.
+        direct: gives requests to the engine.
+        gates: by symbol, what takes arriving requests in its place.
+        funds: sizes and limits the strategy's orders.
+        mark: an instrument's price where no book has arrived.
+        traded: by symbol, the quantity of all fills.
+        shows_orders: there were open orders when the last books were sent.
         held: the numbers of the orders that a gate holds back.
         watches: by symbol, `Player.watch`.
         unfilled: by symbol, the quantity of market orders that found nothing to trade with.
@@ -272,7 +291,12 @@ class SimulatedSession(Session):
         super().__init__(strategy, venue.contracts)
         self.member, self._venue, self._market = member, venue, venue.market
         self.feed, (self.requests, self.reports) = Feed(venue.clock, links[0]), links[1:]
-        self.gates: dict[str, Callable[[OwnOrder], None]] = {}
+        self.direct = Gate(self.enter, self._cancel, self._replace)
+        self.gates: dict[str, Gate] = {}
+        self.funds: Funds | None = None
+        self.mark: Callable[[str], Decimal] = super().price_without_book
+        self.traded: dict[str, Decimal] = defaultdict(Decimal)
+        self.shows_orders = False
         self.held: set[int] = set()
         self.watches: dict[str, Callable[[int, int], None]] = {}
         self.unfilled: dict[str, Decimal] = {}
@@ -318,20 +342,27 @@ class SimulatedSession(Session):
         """The simulated time."""
         return self._venue.clock.now_ns
 
+    def price_without_book(self, symbol: str) -> Decimal:
+        """The price that the results value it at."""
+        return self.mark(symbol)
+
     def send(self, order: OwnOrder) -> None:
         """Check the numbers here, where an error points at the strategy's line."""
-        units = self._units[order.symbol]
+        units, contract = self._units[order.symbol], self.contracts[order.symbol]
+        if order.share and (contract.inverse or not self.funds):
+            raise ValueError("share needs a linear instrument and a run with a capital")
+        is_unsized = order.share or ("parent" in order.terms and not order.qty)
+        qty = (contract.lot if is_unsized else order.qty) * contract.unit
         if order.terms:
             terms = self._in_engine_units(order, order.terms) | dict.fromkeys(order.links, "x")
-            qty = order.qty * self.contracts[order.symbol].unit
             basics = order.side, qty, order.price, order.tif, terms.pop("flags", 0), None
             commands.new_order(self._venue.log.directory.listing(order.symbol), basics, terms)
             self._venue.allow_terms()
         else:
             try:
-                units.qty[order.qty * self.contracts[order.symbol].unit]
+                units.qty[qty]
             except ValueError as error:
-                lot = self.contracts[order.symbol].lot
+                lot = contract.lot
                 if order.qty > 0 and order.qty / lot != (order.qty / lot).to_integral_value():
                     fix = f"round it to the lot of {order.symbol}, {lot:f}, or state a smaller lot"
                     raise ValueError(f"{error}; {fix}") from None
@@ -339,11 +370,11 @@ class SimulatedSession(Session):
             if order.price is not None:
                 units.price[order.price]
         self.sent += 1
-        self._request(self.gates.get(order.symbol, self.enter), order)
+        self._request(self.gates.get(order.symbol, self.direct).enter, order)
 
     def cancel(self, order: OwnOrder) -> None:
         """Cancel when the request arrives."""
-        self.requests.send(self._cancel, order)
+        self.requests.send(self.gates.get(order.symbol, self.direct).cancel, order)
 
     def replace(self, order: OwnOrder, changes: dict[str, Any]) -> None:
         """Check the values here, and amend when the request arrives."""
@@ -353,7 +384,7 @@ class SimulatedSession(Session):
         if terms:
             commands.changed_terms(units, terms | {"trail_bp": None}, NO_TERMS)
             self._venue.allow_terms()
-        self._request(self._replace, order, changes)
+        self._request(self.gates.get(order.symbol, self.direct).replace, order, changes)
 
     def _request(self, call: Callable[..., None], *arguments: Any) -> None:
         now_ns, (since_ns, count) = self._venue.clock.now_ns, self._burst
@@ -361,7 +392,7 @@ class SimulatedSession(Session):
         if self._burst[1] > ORDERS_AT_ONCE_MAX:
             raise ValueError(
                 f"the strategy sent {ORDERS_AT_ONCE_MAX} orders at one instant: it reacts to its "
-                "own orders without end. Give the run a latency"
+                "own orders without end. Give the run a latency, or on bars react in on_bar"
             )
         self.requests.send(call, *arguments)
 
@@ -384,6 +415,7 @@ class SimulatedSession(Session):
 
     def publish_books(self) -> None:
         """Send the books that changed since the last were sent."""
+        self.shows_orders = bool(self._venue.resting)
         for symbol, key in self._ids:
             if book := self._changed_book(symbol, key):
                 self.feed.send(symbol, self.deliver_book, symbol, book)
@@ -441,6 +473,10 @@ class SimulatedSession(Session):
         """An order, if it is open in the engine."""
         return self._open.get(order.number)
 
+    def was_filled(self, number: int) -> bool:
+        """Whether an order has lately been filled completely."""
+        return number in self._filled
+
     def resting(self, symbol: str, side: str) -> list[Resting]:
         """The open orders of a side."""
         return [x for x in self._open.values() if x.order.side == side and x.order.symbol == symbol]
@@ -466,6 +502,7 @@ class SimulatedSession(Session):
             self.reports.send(self.deliver_status, order, status, reason)
 
     def _report_fill(self, order: OwnOrder, fill: Fill) -> None:
+        self.traded[fill.symbol] += fill.qty
         if self.on_fill:
             self.on_fill(fill)
         self.publish_books_soon()
@@ -500,10 +537,24 @@ class SimulatedSession(Session):
         state = self._market.order(found.order_id if found else self._filled.get(order.number, 0))
         return state.cl_ord_id if state else "unknown"
 
-    def enter(self, order: OwnOrder) -> None:
-        """Give an order to the engine."""
+    def size(self, order: OwnOrder, price: Decimal | None) -> None:
+        """Give an order that has no quantity its own. `price` is known if it trades at once."""
+        if order.qty:
+            return
+        if order.share and self.funds:
+            self.funds.size(order, price or order.price)
+        elif "parent" in order.terms:
+            order.qty = order.terms["parent"].qty
+
+    def enter(self, order: OwnOrder, price: Decimal | None = None) -> None:
+        """Give an order to the engine. `price` is as for `size`."""
         if self._venue.would_collect(order.symbol):
             self._reject(order, _HALTED)
+            return
+        self.size(order, price)
+        is_refused = self.funds and self.funds.refuses(order, order.qty, price or order.price)
+        if is_refused or (order.share and not order.qty):
+            self._reject(order, NO_CASH)
             return
         self._venue.prepare(order, order.price)
         qty, flags = order.qty * self.contracts[order.symbol].unit, _POST_ONLY * order.post_only
@@ -533,9 +584,9 @@ class SimulatedSession(Session):
             self.reports.send(self.deliver_change, order, changes, "UNKNOWN_ORDER")
         if not (resting := self._open.get(order.number)):
             return
-        if "price" in changes and self._venue.would_collect(order.symbol):
-            self.rejections[_HALTED] += 1
-            self.reports.send(self.deliver_change, order, changes, _HALTED)
+        if reason := self._refusal_of_change(resting, changes):
+            self.rejections[reason] += 1
+            self.reports.send(self.deliver_change, order, changes, reason)
             return
         self._venue.prepare(order, changes.get("price", resting.price))
         before, terms = self._market.order(resting.order_id), self._in_engine_units(order, changes)
@@ -546,6 +597,14 @@ class SimulatedSession(Session):
             resting.left = (terms["qty"] - before.filled) / self.contracts[order.symbol].unit
         self.reports.send(self.deliver_change, order, changes, result.reason)
         self._venue.route(result)
+
+    def _refusal_of_change(self, resting: Resting, changes: dict[str, Any]) -> str:
+        order = resting.order
+        if "price" in changes and self._venue.would_collect(order.symbol):
+            return _HALTED
+        left = resting.left + changes.get("qty", order.qty) - order.qty
+        price = changes.get("price", resting.price)
+        return NO_CASH if self.funds and self.funds.refuses(order, left, price) else ""
 
     def _cancel(self, order: OwnOrder) -> None:
         if resting := self._open.get(order.number):

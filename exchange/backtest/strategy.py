@@ -7,8 +7,9 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from decimal import Decimal
 from functools import partial
+from importlib.util import find_spec
 from itertools import count
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -19,9 +20,16 @@ from exchange.sim import Book, Level
 from exchange.sim import arguments as a
 from exchange.sim.results import SIDE_NAMES
 
+if TYPE_CHECKING:
+    from exchange.backtest.past_bars import BarHistory, PastBars
+
 INTERVAL_MIN_NS = 1_000
+SHARE_MAX = 200
+STOP_TERMS = frozenset({"stop_price", "trail", "trail_bp"})
 _LINKS = ("oco", "parent")
-_WAITING = frozenset({"stop_price", "trail", "trail_bp", "peg"})
+_WAITING = STOP_TERMS | {"peg"}
+_ZERO = Decimal(0)
+_HAS_NUMPY = bool(find_spec("numpy"))  # trading on a running venue needs none
 _TIFS = a.Memo(lambda tif: TimeInForce(a.TIFS(tif)).name.lower())
 
 
@@ -33,6 +41,7 @@ class OwnOrder(msgspec.Struct):
         status: "pending", "open", "canceling", "filled", "canceled" or "rejected".
         reason: why it or its last amendment was rejected, or why the venue canceled it.
         terms: the further keywords of `Strategy.submit`.
+        share: of the equity that it is for. `qty` is 0 until the order is sized.
     """
 
     number: int
@@ -46,6 +55,7 @@ class OwnOrder(msgspec.Struct):
     status: str = "pending"
     reason: str = ""
     terms: dict[str, Any] = {}
+    share: Decimal = _ZERO
 
     @property
     def links(self) -> dict[str, OwnOrder]:
@@ -81,6 +91,16 @@ class PublicTrade(msgspec.Struct, frozen=True, gc=False):
     aggressor: str
 
 
+class _Reading:
+    """A read-only attribute that a strategy can still replace by one of its own."""
+
+    def __init__(self, read: Callable[[Any], Decimal]) -> None:
+        self._read, self.__doc__ = read, read.__doc__
+
+    def __get__(self, strategy: Strategy | None, owner: type) -> Any:
+        return self if strategy is None else self._read(strategy)
+
+
 class Strategy:
     """Override the `on_` methods. Class attributes are parameters, which keywords replace.
 
@@ -101,7 +121,8 @@ class Strategy:
     def parameters(cls) -> dict[str, Any]:
         """The parameters and their defaults."""
         public = {name: getattr(cls, name) for name in dir(cls) if not name.startswith("_")}
-        return {k: v for k, v in public.items() if not (callable(v) or isinstance(v, property))}
+        computed = property, _Reading
+        return {k: v for k, v in public.items() if not (callable(v) or isinstance(v, computed))}
 
     def on_start(self) -> None:
         """Called once, before the others."""
@@ -140,6 +161,21 @@ class Strategy:
         """The instruments of the run, by symbol."""
         return self.session.contracts
 
+    @_Reading
+    def cash(self) -> Decimal:
+        """The money at the start, less what the fills that have arrived cost, with payments."""
+        return self.session.cash
+
+    @_Reading
+    def equity(self) -> Decimal:
+        """`cash` and the positions at their present prices."""
+        return self.session.equity()
+
+    def history(self, symbol: str, count: int | None = None) -> PastBars:
+        """The newest `count` bars that have arrived, or all, as arrays: `history(x, 20).close`."""
+        session = self.session
+        return (session.histories.get(symbol) or session.history(self._listed(symbol))).last(count)
+
     def book(self, symbol: str) -> Book[Level]:
         """The last book that has arrived. It is empty outside continuous trading."""
         return self.session.books.get(self._listed(symbol)) or Book([], [])
@@ -158,22 +194,26 @@ class Strategy:
         if a.nanoseconds(length) < INTERVAL_MIN_NS:
             raise ValueError(f"length: {length!r} is below 1us; write it like '1m'")
         self.session.bar_ns = a.nanoseconds(length)
+        self.session.histories = {}
 
     def submit(
         self,
         symbol: str,
         side: str,
-        qty: a.Number | None,
+        qty: a.Number | None = None,
         price: a.Number | None = None,
         *,
         tif: str = "gtc",
         post_only: bool = False,
+        share: a.Number | None = None,
         **terms: Any,
     ) -> OwnOrder:
         """Send a limit order, or a market order without a price. `on_order` has the outcome.
 
         `terms` are `flags` and the order terms of `Market.submit`, such as `stop_price`.
         `oco` and `parent` take an order that this method returned.
+        In the place of `qty`, `share` sizes the order by that part of the equity, fee included.
+        An exit without either has the quantity of its `parent`.
         """
         session, kind = self.session, _TIFS(tif)
         if terms := terms and {k: v for k, v in terms.items() if v is not None}:
@@ -190,6 +230,7 @@ class Strategy:
             "ioc" if price is None and kind == "gtc" and _WAITING.isdisjoint(terms) else kind,
             post_only,
             terms=terms,
+            share=_ZERO if share is None else _share(share, qty),
         )
         session.send(order)
         session.orders[order.number] = order
@@ -227,6 +268,15 @@ def _number(name: str, value: a.Number) -> Decimal:
     return value if type(value) is Decimal and value.is_finite() else a.number(name, value)
 
 
+def _share(value: a.Number, qty: a.Number | None) -> Decimal:
+    share = _number("share", value)
+    if qty is not None:
+        raise ValueError("give an order a qty or a share, not both")
+    if not 0 < share <= SHARE_MAX:
+        raise ValueError(f"share: {value!r} must be above 0 and at most {SHARE_MAX}; half is 0.5")
+    return share
+
+
 class Session(ABC):
     """Connects a strategy to a venue, and keeps what the strategy knows."""
 
@@ -239,6 +289,10 @@ class Session(ABC):
         self.positions: dict[str, Decimal] = defaultdict(Decimal)
         self.orders: dict[int, OwnOrder] = {}
         self.numbers = count(1)
+        self.cash = _ZERO
+        self.histories: dict[str, BarHistory] = {}  # of the bars that `on_bar` gets
+        self._recorded = self.histories
+        self._fill_prices: dict[str, Decimal] = {}
         self.is_stopped = False
         self.bar_ns, self._bars, self._bars_until_ns = 0, BarBuilder(), dict[str, int]()
         strategy.session = self
@@ -262,6 +316,37 @@ class Session(ABC):
     @abstractmethod
     def after_trades(self, symbol: str, ts_ns: int, call: Callable[[], None]) -> None:
         """Make a call when the trades before a time have arrived."""
+
+    def price(self, symbol: str) -> Decimal:
+        """The midpoint of the book that has arrived, or else the last fill's price, or 0."""
+        bids, asks = self.books.get(symbol, ((), ()))
+        if bids and asks:
+            return (bids[0].price + asks[0].price) / 2
+        return self.price_without_book(symbol)
+
+    def price_without_book(self, symbol: str) -> Decimal:
+        """The price of an instrument whose book lacks a side."""
+        return self._fill_prices.get(symbol, _ZERO)
+
+    def equity(self) -> Decimal:
+        """Cash and positions."""
+        held = ((symbol, qty) for symbol, qty in self.positions.items() if qty)
+        return self.cash + sum(self.contracts[x].value(qty, self.price(x)) for x, qty in held)
+
+    def history(self, symbol: str) -> BarHistory:
+        """The bars of an instrument that `on_bar` gets."""
+        return self._history_in(self.histories, symbol)
+
+    def recorded_bars(self, symbol: str) -> BarHistory:
+        """The same, unless the strategy has asked for bars of the tape instead."""
+        return self._history_in(self._recorded, symbol)
+
+    def _history_in(self, histories: dict[str, BarHistory], symbol: str) -> BarHistory:
+        if symbol not in histories:
+            from exchange.backtest.past_bars import BarHistory  # noqa: PLC0415 - loads NumPy
+
+            histories[symbol] = BarHistory()
+        return histories[symbol]
 
     @property
     def wants_trades(self) -> bool:
@@ -304,12 +389,26 @@ class Session(ABC):
         self.deliver_bar(self._bars.finish(symbol, end_ns))
 
     def deliver_bar(self, bar: Bar | None) -> None:
-        """A bar arrives."""
+        """A bar of the tape arrives."""
         if bar and not self.is_stopped:
+            if _HAS_NUMPY:
+                self.history(bar.symbol).append(bar)
             self.strategy.on_bar(bar)
+
+    def deliver_recorded_bar(self, bar: Bar) -> None:
+        """A bar arrives that `recorded_bars` already stores."""
+        self._recorded[bar.symbol].shown += 1
+        if not (self.is_stopped or self.bar_ns):
+            self.strategy.on_bar(bar)
+
+    def deliver_account(self, positions: Mapping[str, Decimal], cash: Decimal | None) -> None:
+        """The account's state arrives, after something other than a fill has changed it."""
+        self.positions.update(positions)
+        self.cash = self.cash if cash is None else cash
 
     def deliver_funding(self, symbol: str, amount: Decimal) -> None:
         """The report of a funding payment arrives."""
+        self.cash += amount
         if not self.is_stopped:
             self.strategy.on_funding(symbol, amount)
 
@@ -327,6 +426,8 @@ class Session(ABC):
     def deliver_fill(self, order: OwnOrder, fill: Fill) -> None:
         """A fill arrives."""
         self.positions[fill.symbol] += fill.signed_qty
+        self.cash -= self.contracts[fill.symbol].value(fill.signed_qty, fill.price) + fill.fee
+        self._fill_prices[fill.symbol] = fill.price
         order.filled += fill.qty
         if 0 < order.qty <= order.filled:
             self.deliver_status(order, "filled")

@@ -67,6 +67,7 @@ class LiveSession(Session):
         """Queue an order."""
         if len(self._unsent) >= UNSENT_MAX:
             raise ValueError(f"{UNSENT_MAX} orders wait for the venue; send fewer")
+        self._size(order)
         units = self._units[order.symbol]
         terms = order.terms | {k: f"{self._prefix}{v.number}" for k, v in order.links.items()}
         basics = order.side, order.qty, order.price, order.tif, terms.pop("flags", 0), None
@@ -89,6 +90,19 @@ class LiveSession(Session):
         )
         self.sent += 1
         self._queue(order, command)
+
+    def _size(self, order: OwnOrder) -> None:
+        """An order for a share is sized at its limit or the midpoint, without the fee."""
+        if not order.share:
+            order.qty = order.qty or order.terms.get("parent", order).qty
+            return
+        contract, price = self.contracts[order.symbol], order.price or self.price(order.symbol)
+        if not price:
+            raise ValueError(f"share: {order.symbol} has no book yet; give a price or a qty")
+        lots = order.share * self.equity() // contract.value(contract.lot, price)
+        if lots < 1:
+            raise ValueError(f"share: {order.share} of {self.equity():f} buys less than one lot")
+        order.qty = lots * contract.lot
 
     def cancel(self, order: OwnOrder) -> None:
         """Queue a cancel."""
@@ -196,6 +210,27 @@ class LiveSession(Session):
         self._unsent.append((order, command))
         self._has_unsent.set()
 
+    def _change_of_cost(self, report: ExecutionReport) -> Decimal:
+        """What a bust or correction adds to the cost of a fill, without fees."""
+        units, contract = self._units[report.symbol], self.contracts[report.symbol]
+
+        def value(qty: int, price: int) -> Decimal:
+            return contract.value(Decimal(units.shown_qty[qty]), units.shown_price[price])
+
+        change = value(report.last_qty, report.last_px)
+        if int(report.exec_type) == ExecType.TRADE_CANCEL:
+            change = -change
+        else:
+            change -= value(report.former_last_qty, report.former_last_px)
+        return change if int(report.side) == Side.BUY else -change
+
+    async def read_cash(self, client: AsyncClient) -> None:
+        """Start with the account's free cash in the currency of the first instrument."""
+        currency = next(iter(self.contracts.values())).currency
+        portfolio = (await client.portfolios(account=self._account))[0]
+        rows = (row for row in portfolio.balances if row.currency == currency)
+        self.cash = sum((Decimal(row.cash) - Decimal(row.reserved) for row in rows), Decimal(0))
+
     def _on_report(self, number: int, report: ExecutionReport) -> None:
         kind, order = int(report.exec_type), self.orders.get(number)
         if kind in {ExecType.TRADE_CANCEL, ExecType.TRADE_CORRECT}:
@@ -203,6 +238,7 @@ class LiveSession(Session):
             change = -report.last_qty if is_bust else report.last_qty - report.former_last_qty
             change *= 1 if int(report.side) == Side.BUY else -1
             self.positions[report.symbol] += self._units[report.symbol].shown_qty[change]
+            self.cash -= self._change_of_cost(report)
         changes = self._changes.pop(report.cl_ord_id, None)
         if order is None:
             return
@@ -269,6 +305,7 @@ async def _run(client: AsyncClient, live: LiveSession, stop: asyncio.Event) -> N
         books = {x: await enter(client.watch_book(x)) for x in live.contracts}
         taped = live.contracts if live.wants("on_trade") or live.wants("on_bar") else ()
         tapes = {x: await enter(client.trades(x, follow_moves=True)) for x in taped}
+        await live.read_cash(client)
         live.strategy.on_start()
         work = [
             live.send_queued(session),

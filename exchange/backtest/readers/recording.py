@@ -52,7 +52,7 @@ class Recording:
         overlapping: those without a venue that have the same kinds of event at one time.
         first_ns, last_ns: the times of the first and the last event.
         first_price: a price from the start of the data.
-        has_book, has_trades, has_bars: what the data holds.
+        has_book, has_trades, has_bars, has_only_bars: what the data holds.
         has_arrivals: the data says when its events arrived.
         funding_step_ns: each recorded funding is at a multiple of this; 0 if there is none.
         progress: how much has been replayed, from 0 to 1.
@@ -68,6 +68,7 @@ class Recording:
         self.has_book = any(map(overlap.has_book, tracks))
         self.has_trades = any(track.count(*m.TRADES) for track in tracks)
         self.has_bars = any(track.count(*m.BARS) for track in tracks)
+        self.has_only_bars = all(x.count(*m.BARS) == x.counts.sum() for x in tracks)
         self.has_arrivals = any(track.has_arrivals for track in tracks)
         self.funding_step_ns = gcd(*(track.funding_step_ns for track in tracks))
         self.progress = 0.0

@@ -1,91 +1,69 @@
-"""Counterparties for a strategy's market orders and stops, where the data has no book."""
+"""Fill a strategy's market orders and stops where the data has trades but no book."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from decimal import ROUND_CEILING, ROUND_FLOOR, Decimal
+from decimal import Decimal
 
 from exchange.backtest import messages as m
-from exchange.backtest.mirror import MAKER, TAKER
 from exchange.backtest.readers.recording import Recording
+from exchange.backtest.replay.counterparty import Counterparty
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import SimulatedSession, SimulatedVenue
-from exchange.backtest.strategy import OwnOrder
+from exchange.backtest.strategy import STOP_TERMS, OwnOrder
+from exchange.model.enums import OrdStatus
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.units import NS_PER_S
 from exchange.model.venue.editions import default_of
-from exchange.sim import arguments as a
-
-OPEN_VALID_NS = NS_PER_S
-"""Data of other instruments from so long after a bar's open may reveal how that bar goes on."""
-_STOPS = {"stop_price", "trail", "trail_bp"}
-_OPPOSITE = {"buy": "sell", "sell": "buy"}
 
 
 def fills_without_book(recording: Recording, edition: str) -> bool:
-    """Whether a recording gets these counterparties. Bars get them under every edition."""
+    """Whether market orders fill although there is no book. On bars they do in every edition."""
     if recording.has_book:
         return False
     return recording.has_bars or bool(default_of(edition, "backtest_tape_fills"))
 
 
 class Bookless:
-    """An order that cannot rest fills whole at the next trade, or at the open of its bar.
-
-    A stop fills at the trade or the open that triggers it, and within a bar at its own price.
-    """
+    """An order that cannot rest fills whole at the next trade, and a stop at its trigger."""
 
     def __init__(
-        self,
-        venue: SimulatedVenue,
-        own: SimulatedSession,
-        orders: RecordedOrders,
-        *,
-        uses_bars: bool,
+        self, venue: SimulatedVenue, own: SimulatedSession, orders: RecordedOrders
     ) -> None:
-        self.uses_bars = uses_bars
         self._venue, self._own, self._contract = venue, own, orders.contract
+        self._counterparty = Counterparty(venue, self._contract)
         self._scale = PriceScale.of(venue.market.instrument(self._contract.symbol))
         self._waiting: list[OwnOrder] = orders.waiting  # those held back, and stops
-        self._price: Decimal | None = None  # at which orders fill now
-        self._priced_ns = 0
+        self._last_price: Decimal | None = None  # set when the data has ended
         orders.followers.append(self._follow)
-        own.gates[self._contract.symbol] = self._admit
+        own.gates[self._contract.symbol] = own.direct._replace(enter=self._admit)
 
     def end(self, last_price: Decimal) -> None:
         """No trade will come, so orders fill at the last price."""
-        self._price, self._priced_ns = last_price, self._venue.clock.now_ns
+        self._last_price = last_price
         self._release(last_price)
 
     @contextmanager
     def counterparty(self, side: str, price: Decimal, qty: Decimal) -> Iterator[Decimal]:
         """Offer a quantity to orders of a side for a moment. Gives the price on the tick."""
-        one, market = self._contract, self._venue.market
-        rounding = ROUND_CEILING if side == "buy" else ROUND_FLOOR
-        price = max((price / one.tick).to_integral_value(rounding) * one.tick, one.tick)
+        one, price = self._contract, self._counterparty.on_tick(side, price)
         for rival in self._own.resting(one.symbol, side):  # it must not take the offer
-            if rival.price and not self._stop_price(rival.order):
+            if rival.price and not (
+                self._stop_price(rival.order) or self._is_suspended(rival.order)
+            ):
                 beyond = rival.price + (one.tick if side == "buy" else -one.tick)
                 price = max((max if side == "buy" else min)(price, beyond), one.tick)
-        size = (qty // one.lot + 1) * one.lot * one.unit
-        result = market.submit(MAKER, one.symbol, _OPPOSITE[side], size, price, "gtc", "hidden")
-        self._venue.route_trades(result.trades)
-        yield price
-        if not result.reason:
-            market.cancel(MAKER, result.order_id)
+        with self._counterparty.offering(side, price, qty):
+            yield price
 
     def _admit(self, order: OwnOrder) -> None:
-        venue = self._venue
-        if len(venue.numbers) > 1 and venue.played_ns >= self._priced_ns + OPEN_VALID_NS:
-            self._price = None
-        is_stop = bool(_STOPS & order.terms.keys())
+        is_stop = bool(STOP_TERMS & order.terms.keys())
         is_immediate = not is_stop and (order.price is None or order.tif in {"ioc", "fok"})
         is_behind = any(one.number in self._own.held for one in order.links.values())
-        if self._price is None and (is_immediate or is_behind):
+        if self._last_price is None and (is_immediate or is_behind):
             self._own.held.add(order.number)
         else:
-            self._enter(order, self._price)
+            self._enter(order, self._last_price)
         if is_stop or order.number in self._own.held:
             self._waiting.append(order)
 
@@ -93,11 +71,9 @@ class Bookless:
         if not price or order.post_only:
             self._own.enter(order)
             return
-        qty = (
-            order.qty or a.number("cash_qty", order.terms["cash_qty"]) / price / self._contract.unit
-        )
-        with self.counterparty(order.side, price, qty):
-            self._own.enter(order)
+        self._own.size(order, price)
+        with self.counterparty(order.side, price, self._counterparty.qty_of(order, price)):
+            self._own.enter(order, price)
 
     def _release(self, price: Decimal) -> None:
         for order in self._waiting:
@@ -106,16 +82,14 @@ class Bookless:
                 self._enter(order, price)
 
     def _follow(self, kind: int, price: Decimal, _: Decimal) -> None:
-        if kind > m.CLOSE or (kind in m.BARS and not self.uses_bars):
+        if kind not in m.TRADES:
             return
-        self._price = price if kind == m.OPEN else None
-        self._priced_ns = self._venue.clock.now_ns
-        if kind <= m.OPEN:  # a trade or an open, not a bar's high, low or close
-            self._release(price)
+        self._release(price)
         for order in sorted(self._waiting, key=lambda one: -abs(self._stop_price(one) - price)):
             stop = self._stop_price(order)
-            if stop and (price >= stop if order.side == "buy" else price <= stop):
-                self._trigger(order, stop if kind > m.OPEN else price)
+            is_reached = stop and (price >= stop if order.side == "buy" else price <= stop)
+            if is_reached and not self._is_suspended(order):
+                self._trigger(order, price)
         self._waiting[:] = [
             x
             for x in self._waiting
@@ -128,10 +102,15 @@ class Bookless:
         view = found and not found.is_triggered and self._venue.market.engine.order(found.order_id)
         return self._scale.decimal(view.terms.stop_price) if view else Decimal(0)
 
+    def _is_suspended(self, order: OwnOrder) -> bool:
+        """Whether it is an exit whose entry has not filled."""
+        found = self._own.in_engine(order) if "parent" in order.terms else None
+        view = found and self._venue.market.engine.order(found.order_id)
+        return bool(view and view.order.ord_status == OrdStatus.SUSPENDED)
+
     def _trigger(self, order: OwnOrder, price: Decimal) -> None:
         """Print one lot at the price, with enough behind it for all stops of the side."""
-        one = self._contract
-        qty = sum((x.left for x in self._own.resting(one.symbol, order.side)), order.qty)
+        resting = self._own.resting(self._contract.symbol, order.side)
+        qty = sum((x.left for x in resting), order.qty)
         with self.counterparty(order.side, price, qty) as limit:
-            terms = one.symbol, order.side, one.lot * one.unit, limit, "ioc"
-            self._venue.route_orders(self._venue.market.submit(TAKER, *terms))
+            self._counterparty.trade_lot(order.side, limit)

@@ -11,6 +11,7 @@ from math import gcd
 from exchange.backtest import messages as m
 from exchange.backtest.mirror import MAKER, TAKER, UNLIMITED
 from exchange.backtest.readers.recording import Recording
+from exchange.backtest.replay.bar_market import BarMarket
 from exchange.backtest.replay.bookless import Bookless
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import MEMBER, SimulatedVenue
@@ -41,7 +42,7 @@ class MarginedPerpetual:
         self._venue, self._contract, self._price = venue, recording.contract, price
         self._recorded: dict[int, Decimal] = {}
         self._first_price = recording.first_price
-        self.bookless: Bookless | None = None
+        self.bookless: Bookless | BarMarket | None = None
         market, symbol, numbers = venue.market, self._contract.symbol, count(1)
         tiers = [
             (
@@ -97,8 +98,6 @@ class MarginedPerpetual:
         elif kind == m.FUNDING:
             market.set_perpetual(symbol, interest_rate=round(price, RATE_DECIMALS))
             self._venue.clock.at(self._venue.clock.now_ns, self._pay)
-        elif kind in m.BARS and self.bookless and self.bookless.uses_bars:
-            self.supply(price)
 
     def _pay(self) -> None:
         self._venue.advance()

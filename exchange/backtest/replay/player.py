@@ -112,11 +112,12 @@ def player_for(venue: SimulatedVenue, instruments: Sequence[RecordedOrders]) -> 
 
 
 def blocks_of(recordings: Sequence[Recording]) -> Iterator[b.Block]:
-    """The events of all recordings, for `Player.play`."""
+    """The events of all recordings but their bars, for `Player.play`."""
 
     def numbered(number: int) -> Iterator[b.Block]:
-        for block in recordings[number].in_lots():
+        recording = recordings[number]
+        for block in () if recording.has_only_bars else recording.in_lots():
             block[b.SOURCE] = number
-            yield block
+            yield b.where(block, ~b.is_kind(block, m.BARS)) if recording.has_bars else block
 
     return b.merge([numbered(number) for number in range(len(recordings))])

@@ -230,6 +230,9 @@ DEFAULTS: Final = {
         _FROM_04, "in data with only trades, market orders fill, and trades without a side count"
     ),
     "backtest_first_trades": Default(_FROM_04, "a strategy gets the trades of its first instant"),
+    "backtest_capital": Default(
+        _since("0.5"), "a backtest rejects orders for shares and coins beyond the equity"
+    ),
 }
 """A key with a dot is TABLE.KEY of services.toml or, for `ouch`, of node.toml."""
 VENUE_KEYS: Final = tuple(

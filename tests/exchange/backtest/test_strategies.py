@@ -221,14 +221,14 @@ def test_the_command_saves_events_sweeps_and_states_its_settings(tmp_path):
     assert command(saved, "--sweep=lots=3").splitlines()[1].split()[:2] == ["3", "-2.7"]
 
 
-def test_faster_data_of_another_instrument_cannot_buy_at_a_past_open():
+def test_an_order_during_a_bar_cannot_buy_at_its_open():
     slow = bars((100, 120, 90, 120), (121, 121, 121, 121), (130, 130, 130, 130))
     fast = {"time": [T0, T0 + 30], "symbol": ["B"] * 2, "price": [100, 120], "qty": [1, 1]}
 
     def bought(after):
         return trades_of(replayed(slow, fast, strategy=sends("buy", 1, interval=after))[1])
 
-    assert (bought("20s"), bought("40s")) == ([(1, 100)], [(1, 121)])
+    assert bought("20s") == bought("40s") == [(1, 121)]
 
 
 @pytest.mark.parametrize("shift_s", [0, 600])

@@ -1,0 +1,298 @@
+"""Fills, the account and the figures of a backtest on bars, against results worked out by hand."""
+
+from __future__ import annotations
+
+import statistics
+from decimal import Decimal
+from itertools import pairwise
+
+import numpy as np
+import pytest
+
+from exchange.backtest import Backtest, Strategy, open_recordings, past_bars
+from tests.backtest_rig import DAY, QUOTES, TRADES, tardis, trades_of
+
+MONDAY = 1_709_510_400
+
+
+def days(*prices, volume=10**6, skips_weekends=False):
+    """A price is a number, or open, high, low and close."""
+    rows = [x if isinstance(x, tuple) else (x,) * 4 for x in prices]
+    columns = dict(zip(("open", "high", "low", "close"), zip(*rows, strict=True), strict=True))
+    numbers = [n + n // 5 * 2 * skips_weekends for n in range(len(rows))]
+    return columns | {"time": [MONDAY + DAY * n for n in numbers], "volume": [volume] * len(rows)}
+
+
+class Steps(Strategy):
+    """Calls `steps[n](self)` after its nth bar, and `react(self, fill)` after each fill."""
+
+    steps, react = (), ()
+
+    def on_start(self):
+        self.todo = list(self.steps)
+
+    def on_bar(self, bar):
+        if bar.symbol == next(iter(self.contracts)) and self.todo:
+            self.todo.pop(0)(self)
+
+    def on_fill(self, fill):
+        if self.react:
+            self.react(self, fill)
+
+
+def order(*arguments, **terms):
+    return lambda s: s.submit("DATA", *arguments, **terms)
+
+
+def run(table, *steps, react=(), fees=None, **options):
+    backtest = Backtest(open_recordings(table), **options)
+    backtest.market.set_fees(**fees or {})
+    return backtest.run(Steps(steps=steps, react=react))
+
+
+def bracket(s, profit=101):
+    entry = s.submit("DATA", "buy", 100, 95)
+    target = s.submit("DATA", "sell", price=profit, parent=entry)
+    s.submit("DATA", "sell", stop_price=93, parent=entry, oco=target)
+
+
+@pytest.mark.parametrize(
+    ("bar", "trades", "is_ambiguous"),
+    [
+        ((100, 100, 85, 99), [(100, 95), (-100, 93)], False),
+        ((80, 82, 79, 81), [(100, 80), (-100, 80)], False),
+        ((100, 102, 94, 100), [(100, 95), (-100, 101)], True),  # not if the high came first
+        ((100, 102, 94, 99), [(100, 95)], True),  # the target fills if the low came first
+        ((100, 102, 94, 102), [(100, 95), (-100, 101)], False),
+        ((100, 102, 95, 100), [], False),  # others are ahead in the queue at 95
+    ],
+)
+def test_a_bracket_follows_the_path(bar, trades, is_ambiguous):
+    results = run(days(100, bar, 99), bracket)
+
+    assert (trades_of(results), results.ambiguous_bars) == (trades, is_ambiguous)
+    assert any("came first" in note for note in results.notes) == is_ambiguous
+
+
+def test_two_exits_in_one_bar_count_as_ambiguous_and_two_independent_orders_do_not():
+    def quotes(s):
+        s.submit("DATA", "buy", 1, 95), s.submit("DATA", "sell", 1, 105)
+
+    table = days(100, (96, 96, 94, 96), (96, 110, 90, 100), 100)
+
+    assert (run(table, bracket).ambiguous_bars, run(table, quotes).ambiguous_bars) == (1, 0)
+
+
+def test_a_stop_that_is_sent_on_a_fill_works_in_the_same_bar():
+    def guard(s, fill):
+        if fill.side == "buy":
+            s.submit("DATA", "sell", fill.qty, stop_price=93)
+
+    results = run(days(100, (100, 100, 85, 99), 99), order("buy", 1, 95), react=guard)
+
+    assert trades_of(results) == [(1, 95), (-1, 93)]
+    assert [x.ts_ns // 10**9 for x in results.fills] == [MONDAY + 2 * DAY - 1] * 2
+
+
+@pytest.mark.parametrize("edition", ["0.3", "0.4", "0.5"])
+def test_a_resting_order_and_a_stop_get_the_open_after_a_gap(edition):
+    table, wait = days(100, 100, (50, 52, 49, 51)), lambda _: None
+
+    assert trades_of(run(table, order("buy", 5, 95), wait, edition=edition)) == [(5, 50)]
+    assert trades_of(run(table, order("sell", 5, stop_price=95), edition=edition)) == [(-5, 50)]
+
+
+def test_a_cancel_during_a_bar_is_too_late_for_it():
+    class Timed(Steps):
+        interval = "30h"
+
+        def on_timer(self):
+            for one in self.orders():
+                self.cancel(one)
+
+    strategy = Timed(steps=[order("sell", 1, stop_price=95)])
+
+    results = Backtest(open_recordings(days(100, (100, 100, 90, 99), 99))).run(strategy)
+
+    assert trades_of(results) == [(-1, 95)]
+    assert "1 of the requests arrived during a bar" in results.notes[-1]
+
+
+def test_the_volume_limits_a_limit_order_and_the_notes_say_so():
+    limited = run(days(100, (100, 101, 90, 99), 99, volume=40), order("buy", 100, 95))
+    large = run(days(10, 10, 11, volume=100), order("buy", 500))
+
+    assert (trades_of(limited), trades_of(large)) == ([(10, 95)], [(500, 10)])
+    assert "in 1 bar the volume left part of a limit order unfilled" in limited.notes[-1]
+    assert "in 1 bar the strategy traded more than the whole volume" in large.notes[-1]
+
+
+def test_huge_volumes_do_not_end_a_run():
+    table = days(*[0.13] * 400) | {"volume": [123456.123456789] + [40_000_000.5] * 399}
+
+    assert trades_of(run(table, order("buy", 100))) == [(100, 0.13)]
+
+
+def test_agents_orders_fill_when_the_path_passes_them():
+    backtest = Backtest(open_recordings(days(100, (100, 101, 90, 99), 99)))
+    backtest.add_agent(agent := Steps(steps=[order("buy", 3, 95)]))
+
+    backtest.run(Strategy())
+
+    assert agent.position("DATA") == 3
+
+
+def test_a_share_is_sized_at_the_open_and_pays_its_fee():
+    seen = []
+    steps = order("buy", share=1), lambda s: seen.append((s.cash, s.equity))
+
+    results = run(
+        days(90, (100, 110, 100, 110), 120), *steps, capital=1000, fees={"taker_ppm": 1000}
+    )
+
+    assert trades_of(results) == [(9, 100)]  # ten would cost 1,001
+    assert seen == [(Decimal("99.1"), Decimal("1089.1"))]
+
+
+def test_a_sale_pays_for_a_purchase_at_the_same_open():
+    def rotate(s):
+        s.submit("B", "sell", s.position("B")), s.submit("A", "buy", share=1)
+
+    tables = {"A": days(10, 10, 10), "B": days(50, 50, 60)}
+
+    results = run(tables, lambda s: s.submit("B", "buy", 20), rotate, capital=1000, edition="0.5")
+
+    assert trades_of(results) == [(20, 50), (-20, 60), (120, 10)]
+
+
+@pytest.mark.parametrize(
+    ("orders", "rejected"),
+    [
+        ([order("buy", 10)], 0),
+        ([order("buy", 11)], 1),
+        ([order("sell", 11)], 1),
+        ([order("buy", None, cash_qty=1100)], 1),
+        ([order("buy", 6, 90), order("buy", 6, 90)], 1),
+        ([order("buy", 10), order("sell", 20)], 0),
+        ([order("buy", 10), order("sell", 10, 150), order("sell", 10, stop_price=50)], 0),
+        ([order("buy", share="0.05")], 1),
+    ],
+)
+def test_the_capital_limits_positions_under_the_newest_edition(orders, rejected):
+    results = run(
+        days(100, 100, 110), lambda s: [x(s) for x in orders], capital=1000, edition="0.5"
+    )
+
+    assert results.rejections == ({"INSUFFICIENT_CASH": 1} if rejected else {})
+    assert any("did not cover 1 of" in note for note in results.notes) == rejected
+
+
+def test_an_amendment_cannot_exceed_the_capital():
+    steps = order("buy", 10, 90), lambda s: s.replace(s.orders()[0], 12)
+
+    results = run(days(100, 100, 100, 80), *steps, capital=1000, edition="0.5")
+
+    assert (trades_of(results), results.rejections) == ([(10, 80)], {"INSUFFICIENT_CASH": 1})
+
+
+def test_a_losing_position_can_always_be_closed():
+    steps = order("sell", 10), lambda _: None, order("buy", 10)
+
+    results = run(days(100, 100, 300, 300), *steps, capital=1000, edition="0.5")
+
+    assert (results.pnl, results.positions, results.sharpe) == (-2000, {"DATA": 0}, None)
+
+
+def test_an_older_edition_notes_that_the_capital_was_exceeded():
+    results = run(days(100, 100, 110), order("buy", 1000), capital=1000)
+
+    assert results.return_pct == 1000
+    assert "worth up to 110,000 USD, more than the account had" in results.notes[-1]
+
+
+@pytest.mark.parametrize("name", ["q", "t"])
+def test_a_share_and_the_limit_also_work_on_quotes_and_trades(tmp_path, name):
+    class AllIn(Strategy):
+        def on_start(self):
+            self.submit("ETH-USDT", "buy", share=1, price=100 if name == "q" else None)
+            self.submit("ETH-USDT", "buy", 1)
+
+    cells = {"q": (QUOTES, "50,100,98,50"), "t": (TRADES, "1,buy,100,1")}[name]
+    path = tardis(tmp_path / name, cells[0], [(n, cells[1]) for n in (0, 1)])
+
+    results = Backtest(open_recordings(path), capital=1050, edition="0.5").run(AllIn())
+
+    assert (trades_of(results), results.rejections) == ([(10, 100)], {"INSUFFICIENT_CASH": 1})
+
+
+def test_a_wrong_share_names_the_fix():
+    for step, options, message in (
+        (order("buy", share=1), {}, "share needs .* a capital"),
+        (order("buy", 1, share=1), {"capital": 1}, "not both"),
+        (order("buy", share=0), {"capital": 1}, "half is 0.5"),
+    ):
+        with pytest.raises(ValueError, match=message):
+            run(days(1, 1), step, **options)
+
+
+def test_a_strategy_may_have_attributes_named_like_the_account():
+    class Own(Strategy):
+        equity = 5
+
+        def on_start(self):
+            self.cash, self.history = 7, []
+
+    Backtest(open_recordings(days(1, 1))).run(strategy := Own(equity=6))
+
+    assert (strategy.cash, strategy.equity, strategy.history) == (7, 6, [])
+    assert Own.parameters().keys() == {"depth", "interval", "equity"}
+
+
+def test_the_history_has_the_bars_before_the_start_and_none_of_the_future(monkeypatch):
+    seen = []
+
+    def look(s):
+        seen.append((s.history("DATA").close.tolist(), s.history("DATA", 2).high.tolist()))
+        with pytest.raises(ValueError, match="read-only"):
+            s.history("DATA").close[0] = 0
+
+    backtest = Backtest(open_recordings(days(1, 2, (3, 9, 3, 3), 4)))
+    backtest.run(Steps(steps=[look, look]), start_ns=(MONDAY + 2 * DAY + 1) * 10**9)
+
+    assert seen == [([1, 2, 3], [2, 9]), ([1, 2, 3, 4], [9, 4])]
+    monkeypatch.setattr(past_bars, "BARS_MAX", 3)
+    history = past_bars.BarHistory()
+    for number in range(20):
+        history.extend(np.array([number]), np.full((5, 1), float(number)))
+        history.shown += 1
+    assert history.last(None).close.tolist() == [17, 18, 19]
+
+
+@pytest.mark.parametrize(("skips_weekends", "per_year"), [(True, 252), (False, 365)])
+def test_the_figures_are_those_of_the_daily_returns(skips_weekends, per_year):
+    closes = [100, 100, *(100 + n * 7 % 11 for n in range(40))]
+
+    results = run(days(*closes, skips_weekends=skips_weekends), order("buy", 10), capital=1000)
+
+    returns = [0, *(b / a - 1 for a, b in pairwise(closes))]
+    assert results.frame("returns")["return"].tolist() == pytest.approx(returns)
+    ratio = statistics.mean(returns) / statistics.stdev(returns)
+    assert results.sharpe == pytest.approx(ratio * per_year**0.5)
+    assert results.max_drawdown_pct == pytest.approx(100 * 10 / 110)
+    assert (results.bars, results.mark_outs) == (42, {})
+
+
+@pytest.mark.parametrize("qty", [100, -100])
+def test_a_recorded_dividend_is_paid_once_to_who_held_before_the_open(qty):
+    def recordings():
+        bars = days(50, 50, 48, 48) | {"symbol": ["DATA"] * 4}
+        paid = {"time": [MONDAY + 2 * DAY], "event": ["dividend"], "side": [""], "price": [2]}
+        return open_recordings(bars, paid | {"qty": [0], "symbol": ["DATA"]})
+
+    step = order("buy" if qty > 0 else "sell", 100)
+    results = Backtest(recordings()).run(strategy := Steps(steps=[step]))
+    by_hand = Backtest(recordings())
+    by_hand.add_dividend((MONDAY + 2 * DAY) * 10**9, "DATA", 2)
+
+    assert (results.pnl, strategy.equity, results.summary()["dividends"]) == (0, 0, str(2 * qty))
+    assert by_hand.run(Steps(steps=[step])).pnl == 0
