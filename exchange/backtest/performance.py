@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from array import array
+from collections.abc import Sequence
 
 import numpy as np
 
@@ -40,10 +41,13 @@ class Valuations:
         is_last = _is_last_of_period((times - 1) // DAY_NS) & (times > times[0])
         return times[is_last], _returns(capital, equity[is_last])
 
-    def max_drawdown_pct(self, capital: float) -> float:
-        """The largest fall of the equity from its highest value so far."""
+    def drawdowns_pct(self, capital: float, until_ns: Sequence[int]) -> Column:
+        """For each time, the largest fall of the equity from its peak since the time before."""
         equity = capital + np.array(self.pnls)
-        return float(100 * (1 - equity / np.maximum.accumulate(equity)).max())
+        falls = 100 * (1 - equity / np.maximum.accumulate(equity))
+        stops = np.searchsorted(np.array(self.times), until_ns, "right")
+        starts = np.minimum(np.append(0, stops[:-1]), stops - 1)
+        return np.maximum.reduceat(falls[: stops[-1]], starts)
 
     def sharpe(self, capital: float) -> tuple[float | None, str]:
         """The annual ratio and its period: of returns, or without a capital of changes of P&L."""

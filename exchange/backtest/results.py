@@ -15,6 +15,7 @@ import pyarrow as pa
 from exchange.backtest import messages as m
 from exchange.backtest.messages import COIN_PLACES, Contract
 from exchange.backtest.performance import Valuations
+from exchange.backtest.round_trips import Dividend, RoundTrip, round_trips
 from exchange.backtest.simulated import SimulatedVenue
 from exchange.backtest.strategy import Fill
 from exchange.model.enums import AssetClass
@@ -37,15 +38,6 @@ class Point(NamedTuple):
     drawdown: Decimal
     positions: dict[str, Decimal]
     marks: dict[str, Decimal]
-
-
-class Dividend(NamedTuple):
-    """A recorded cash dividend, and the signed quantity that was held for it."""
-
-    ts_ns: int
-    symbol: str
-    per_share: Decimal
-    qty: Decimal
 
 
 @dataclass
@@ -114,9 +106,34 @@ class Results:
         """P&L in percent of the capital."""
         return float(100 * self.pnl / self.capital) if self.capital else None
 
+    @property
+    def round_trips(self) -> list[RoundTrip]:
+        """Each time that a position was opened and closed again."""
+        return round_trips(self.fills, self.dividends, self.contracts)
+
+    def buy_and_hold(self) -> list[float]:
+        """For each point of the curve, the gain of equal stakes in all instruments; 0.1 is 10 %."""
+        gains = [0.0] * len(self.curve)
+        for symbol in self.contracts:
+            first, paid = 0.0, 0.0
+            due = [x for x in reversed(self.dividends) if x.symbol == symbol]
+            for number, point in enumerate(self.curve):
+                while due and due[-1].ts_ns < point.ts_ns:
+                    paid += float(due.pop().per_share)
+                if mark := float(point.marks[symbol]):
+                    first = first or mark
+                    gains[number] += ((mark + paid) / first - 1) / len(self.contracts)
+        return gains
+
     def frame(self, name: str = "curve", library: str = "pandas") -> Any:
-        """The "curve", "fills" or daily "returns" as a table of "pandas", "polars" or "arrow"."""
-        check_names("frame", [name], ("curve", "fills", "returns"))
+        """The "curve", "fills", "round_trips" or daily "returns", in floats.
+
+        `library` is "pandas", "polars" or "arrow".
+        """
+        check_names("frame", [name], ("curve", "fills", "round_trips", "returns"))
+        if name == "round_trips":
+            trips = self.round_trips
+            return frame_of({k: [getattr(x, k) for x in trips] for k in RoundTrip._fields}, library)
         if name == "returns":
             times, returns = self.valuations.daily_returns(float(self.capital))
             stamps = pa.array(times, pa.timestamp("ns", "UTC"))
@@ -132,6 +149,8 @@ class Results:
 
     def summary(self) -> dict[str, Any]:
         """The figures as plain values."""
+        trips = self.round_trips
+        wins = sum(trip.pnl > 0 for trip in trips)
         return {
             "strategy": self.strategy,
             "instruments": {
@@ -162,6 +181,9 @@ class Results:
             "unfilled": {key: trimmed_text(qty) for key, qty in self.unfilled.items()},
             "max_drawdown_pct": self.max_drawdown_pct and round(self.max_drawdown_pct, 4),
             "dividends": trimmed_text(sum((x.per_share * x.qty for x in self.dividends), _ZERO)),
+            "buy_and_hold_pct": round(100 * self.buy_and_hold()[-1], 4),
+            "round_trips": len(trips),
+            "win_rate_pct": round(100 * wins / len(trips), 2) if trips else None,
             "bars": self.bars,
             "ambiguous_bars": self.ambiguous_bars,
             "settings": self.settings,
@@ -308,7 +330,8 @@ class Recorder:
         results = self.results
         results.sharpe, results.sharpe_period = results.valuations.sharpe(capital)
         if capital:
-            results.max_drawdown_pct = results.valuations.max_drawdown_pct(capital)
+            (largest,) = results.valuations.drawdowns_pct(capital, [self._venue.clock.now_ns])
+            results.max_drawdown_pct = float(largest)
 
     def read_account(self) -> Decimal:
         """Take cash and positions from the engine after anything but a fill. Returns `cash`."""

@@ -477,9 +477,12 @@ class SimulatedSession(Session):
         """Whether an order has lately been filled completely."""
         return number in self._filled
 
-    def resting(self, symbol: str, side: str) -> list[Resting]:
-        """The open orders of a side."""
-        return [x for x in self._open.values() if x.order.side == side and x.order.symbol == symbol]
+    def resting(self, symbol: str, side: str = "") -> list[Resting]:
+        """The open orders of a side, or of both."""
+        orders = self._open.values()
+        return [
+            x for x in orders if x.order.symbol == symbol and (x.order.side == side or not side)
+        ]
 
     def requeue(self, order: OwnOrder) -> None:
         """Move an order to the back of its queue, by way of a worse price."""
@@ -573,7 +576,18 @@ class SimulatedSession(Session):
             self._open[order.number] = Resting(order, result.order_id, order.qty, order.price)
             self._venue.resting[result.order_id] = self, order
             self.reports.send(self.deliver_status, order, "open")
-        self._route(result, is_plain=order.post_only and order.tif == "gtc")
+        if self._is_only_one_fill(order, result):
+            self._venue.route_trades(result.trades)
+            self._venue.publish_books()
+        else:
+            self._route(result, is_plain=order.post_only and order.tif == "gtc")
+
+    def _is_only_one_fill(self, order: OwnOrder, result: Result) -> bool:
+        """Whether no other order can have changed, so that the events need not be decoded."""
+        venue = self._venue
+        if venue.has_terms or len(venue.resting) != 1 or len(result.trades) != 1:
+            return False
+        return bool(result.trades[0].qty == order.qty * self.contracts[order.symbol].unit)
 
     def _reject(self, order: OwnOrder, reason: str) -> None:
         self.rejections[reason] += 1

@@ -52,7 +52,7 @@ def plot(
     if not points:
         return ""
     values, last = [0.0] * from_zero + [y for _, y in points], points[-1][0] or 1
-    ticks, decimals = _round_ticks(min(values), max(values))
+    ticks, decimals = round_ticks(min(values), max(values))
     low, high, title = ticks[0], ticks[-1], escape(title)
     placed = [(70 + 400 * x / last, 180 - 150 * (y - low) / (high - low or 1)) for x, y in points]
     line = " ".join(f"{x:.1f},{y:.1f}" for x, y in placed)
@@ -64,7 +64,7 @@ def plot(
         f'<text x="65" y="{y + 4:.1f}">{tick:,.{decimals if tick else 0}f}</text>'
         for y, tick in heights
     ) + "".join(
-        f'<text x="{90 + 133 * n}" y="196">{_time_label(last * n / 3, last, start_s)}</text>'
+        f'<text x="{90 + 133 * n}" y="196">{time_label(last * n / 3, last, start_s)}</text>'
         for n in range(4)
     )
     return (
@@ -74,7 +74,7 @@ def plot(
     )
 
 
-def _round_ticks(low: float, high: float) -> tuple[list[float], int]:
+def round_ticks(low: float, high: float) -> tuple[list[float], int]:
     """Multiples of 1, 2 or 5 times a power of ten around a range, and the decimals they need."""
     least = (high - low or abs(high) / 100 or 1) / 4
     power = 10.0 ** math.floor(math.log10(least))
@@ -84,7 +84,8 @@ def _round_ticks(low: float, high: float) -> tuple[list[float], int]:
     return ticks, max(-math.floor(math.log10(step) + 0.01), 0)
 
 
-def _time_label(seconds: float, span_s: float, start_s: float) -> str:
+def time_label(seconds: float, span_s: float, start_s: float) -> str:
+    """A time on an axis of `span_s`: in UTC after a Unix time `start_s`, or else in seconds."""
     if not start_s:
         return f"{seconds:,.1f} s"
     text = datetime.fromtimestamp(start_s + seconds, UTC).isoformat(" ", "milliseconds")

@@ -7,7 +7,6 @@ from decimal import Decimal
 from typing import NamedTuple
 
 import numpy as np
-import pyarrow as pa
 
 from exchange.backtest import messages as m
 from exchange.backtest.bars import Bar
@@ -49,8 +48,7 @@ def _bars_of(symbol: str, events: b.Block, closes: b.Column) -> BarBlock:
 
 
 def _decimals(values: Floats) -> list[Decimal]:
-    """Arrow writes a float's shortest digits, which are those that were recorded."""
+    """A float's shortest digits are those that were recorded."""
     distinct, places = np.unique(values, return_inverse=True)
-    texts = pa.array(distinct).cast(pa.string()).to_numpy(zero_copy_only=False)
-    numbers = [Decimal(f"{Decimal(text):f}" if "e" in text else text) for text in texts]
+    numbers = [Decimal(int(x) if x.is_integer() else repr(x)) for x in distinct.tolist()]
     return [numbers[place] for place in places.tolist()]

@@ -91,7 +91,10 @@ class BarMarket:
         self._begin(bar)
         self._is_at_open = True
         self._begin_leg()
-        self._stop_at(bar.open)
+        if self.floor < bar.open < self.ceiling:
+            self.prices[self.symbol] = bar.open
+        else:
+            self._stop_at(bar.open)
 
     def walk(self, bar: Bar, *, is_high_first: bool) -> None:
         """Go from a bar's open to its close."""
@@ -142,8 +145,9 @@ class BarMarket:
         own = self._own
         while True:
             state = own.traded[self.symbol], self._requests
-            self._fill_due_limits()
-            self._trigger_stops()
+            if self._venue.resting:
+                self._fill_due_limits()
+                self._trigger_stops()
             self._react()
             if state == (own.traded[self.symbol], self._requests):
                 break
@@ -197,6 +201,7 @@ class BarMarket:
         if STOP_TERMS & order.terms.keys():
             self._print(order.side)
         self._own.direct.replace(order, changes)
+        self._set_bounds(self._levels())
         return True
 
     @contextmanager
@@ -206,7 +211,7 @@ class BarMarket:
         The strategy's limit orders at that price and better have priority, so they fill first.
         """
         price = self._counterparty.on_tick(side, price)
-        for resting_side in _SIDES:
+        for resting_side in _SIDES if self._venue.resting else ():
             limits = self._limits(resting_side)
             self._fill([x for x in limits if x.is_touched(price)], _NO_BOUND)
         with self._counterparty.offering(side, price, qty + self._open_qty(side)):
@@ -306,7 +311,7 @@ class BarMarket:
         return False
 
     def _orders(self) -> list[Resting]:
-        return self._own.resting(self.symbol, "buy") + self._own.resting(self.symbol, "sell")
+        return self._own.resting(self.symbol) if self._venue.resting else []
 
     def _open_qty(self, side: str) -> Decimal:
         orders = (x.order for x in self._own.resting(self.symbol, side))

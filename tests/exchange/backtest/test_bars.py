@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import re
 import statistics
 from decimal import Decimal
 from itertools import pairwise
+from pathlib import Path
 
 import numpy as np
 import pytest
 
 from exchange.backtest import Backtest, Strategy, open_recordings, past_bars
-from tests.backtest_rig import DAY, QUOTES, TRADES, tardis, trades_of
+from exchange.backtest.loading import load_strategy
+from exchange.backtest.report import figures, html_report, rounded
+from tests.backtest_rig import DAY, MAKER_FILE, QUOTES, TRADES, tardis, trades_of
 
 MONDAY = 1_709_510_400
 
@@ -296,3 +300,51 @@ def test_a_recorded_dividend_is_paid_once_to_who_held_before_the_open(qty):
 
     assert (results.pnl, strategy.equity, results.summary()["dividends"]) == (0, 0, str(2 * qty))
     assert by_hand.run(Steps(steps=[step])).pnl == 0
+
+
+def test_round_trips_end_where_the_position_does():
+    steps = order("buy", 10), order("buy", 10), order("sell", 30), order("buy", 10), order("buy", 1)
+
+    results = run(days(1, 100, 110, 120, 125, 125), *steps, fees={"taker_ppm": 1000})
+
+    found = [(x.side, x.qty, x.entry_price, x.exit_price, x.pnl) for x in results.round_trips]
+    assert found == [
+        ("long", 20, 105, 120, 300 - Decimal("4.5")),
+        ("short", 10, 120, 125, -50 - Decimal("2.45")),
+    ]
+    assert results.summary()["win_rate_pct"] == 50
+    assert results.frame("round_trips")["qty"].tolist() == [20, 10]
+
+
+def test_the_report_has_rounded_figures_first_and_no_empty_chart():
+    table = days(100, 100, 90, 110.123456)
+
+    results, idle = run(table, order("buy", 3), capital=1000), run(table)
+
+    assert list(figures(results))[1:7] == [
+        ("P&L", "30.37"),
+        ("fees", "0"),
+        ("return, %", "3.04"),
+        ("buy and hold, %", "10.12"),
+        ("max drawdown", "30"),
+        ("max drawdown, %", "3"),
+    ]
+    titles = [re.findall("<svg[^>]*><title>(.*?)<", html_report(x)) for x in (results, idle)]
+    assert titles == [
+        ["Equity", "Drawdown, %", "Price of DATA", "Position in DATA"],
+        ["Price of DATA"],
+    ]
+    assert [rounded(x) for x in ("-0.000012345678", "-0.0", "1234.5")] == [
+        "-0.00001235",
+        "0",
+        "1234.5",
+    ]
+
+
+def test_the_example_for_bars_trades_within_its_capital():
+    closes = [100 + abs(n % 60 - 30) for n in range(200)]
+    strategy = load_strategy(str(Path(MAKER_FILE).with_name("crossover.py")), [])
+
+    results = Backtest(open_recordings(days(*closes)), capital=1000, edition="0.5").run(strategy)
+
+    assert (len(results.round_trips), results.rejections) == (3, {})
