@@ -109,7 +109,6 @@ class Controls:
         try:
             await self.stop()
             self._restart_clock(edition, first_ns, is_running=False)
-            site.configure(setup.web_settings())
             await site.start_node(from_copy=False, edition=edition)
             with issuing_again(self._keys) if keeps_keys else nullcontext():
                 keys = await setup.apply(site.operator, listings)
@@ -122,7 +121,6 @@ class Controls:
             self._start_ns, self._first_ns, self._edition = start_ns, first_ns, edition
         finally:
             if self._setup is not None:
-                site.configure(self._setup.web_settings())
                 await self.reset()
 
     def _restart_clock(self, edition: str, start_ns: int, *, is_running: bool) -> None:

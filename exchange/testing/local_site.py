@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any
 from unittest.mock import patch
 
 from aiohttp import web
@@ -45,12 +44,7 @@ class Site:
         self._data, self._copy = folder / "data", folder / "copy"
         self.clock = clock or Clock()
         self._running = AsyncExitStack()
-        self.configure({})
-
-    def configure(self, web_settings: dict[str, Any]) -> None:
-        """Give the web service these further settings from its next start on."""
-        web_table = {"listen": _ANY_PORT, "read_rate": 10_000} | web_settings
-        own = {"web": web_table, "fix": {"listen": _ANY_PORT}}
+        own = {"web": {"listen": _ANY_PORT, "read_rate": 10_000}, "fix": {"listen": _ANY_PORT}}
         services = {name: load_service(name) for name in SERVICES}
         self._plan = make_plan(services, own | {"data_dir": "services"}, self._data)
 

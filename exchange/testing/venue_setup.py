@@ -56,10 +56,6 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
     exchange_info: tuple[str, ...] | str = ()
     without: tuple[str, ...] | str = ()
 
-    def web_settings(self) -> dict[str, Any]:
-        """What the setup adds to the web service's configuration."""
-        return {}
-
     def recordings(self) -> list[Recording]:
         """Raises ValueError."""
         if not self.replay:
