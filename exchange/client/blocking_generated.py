@@ -147,6 +147,7 @@ class BlockingCalls(LoopDriven):
     set_on_single_copy = blocking(AsyncClient.set_on_single_copy)
     set_perpetual = blocking(AsyncClient.set_perpetual)
     set_phase = blocking(AsyncClient.set_phase)
+    set_position_mode = blocking(AsyncClient.set_position_mode)
     set_price_protection = blocking(AsyncClient.set_price_protection)
     set_quote_protection = blocking(AsyncClient.set_quote_protection)
     set_reduce_only = blocking(AsyncClient.set_reduce_only)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import product
 from typing import NamedTuple
 
 import msgspec
 
-from exchange.model.money.perpetual import RATE_SCALE, PerpetualTerms
+from exchange.model.money.perpetual import RATE_SCALE, MarginMode, PerpetualTerms
 from exchange.model.units import PRICE_MAX
 
 
@@ -61,6 +63,7 @@ class PerpetualPositionView(msgspec.Struct, frozen=True, gc=False):
         surplus: its margin pool's equity less maintenance margin.
         funding_due: funding that is fixed but not booked yet; positive = the account receives.
         adl_rank, adl_count: its place, from 1, among the positions of its side; 0 if not asked.
+        position_side: in hedge mode, the account has a row for each `PositionSide`; else 0.
     """
 
     instrument_id: int
@@ -78,25 +81,45 @@ class PerpetualPositionView(msgspec.Struct, frozen=True, gc=False):
     funding_due: int
     adl_rank: int
     adl_count: int
+    position_side: int = 0
 
     def entry_price(self, scale: int) -> int:
         """The average price of the position, given the instrument's `cash_scale`."""
         return self.cost // (self.qty * scale) if self.qty else 0
 
-    def liquidation_price(self, terms: PerpetualTerms, scale: int) -> int:
-        """The mark beyond which it is liquidated if no other mark moves; 0 = there is none."""
+    def liquidation_price(
+        self, terms: PerpetualTerms, scale: int, other: PerpetualPositionView | None = None
+    ) -> int:
+        """The mark beyond which it is liquidated if no other mark moves; 0 = there is none.
+
+        `other` is the other side of a hedge in the same pool. Their maintenance margin grows with
+        the mark, so they can have such a price on both sides of it. This is the nearer one.
+        """
         if not self.qty:
             return 0
-        size = self.qty * scale
-        rest = (self.surplus + self.maintenance_margin - size * self.mark) * RATE_SCALE
-        prices, floor, rate = [], 0, 0
-        for tier in terms.tiers:  # maintenance is convex, so the strictest tier's line decides
-            rest += floor * (tier.maintenance_rate - rate)
-            floor, rate = tier.notional_cap, tier.maintenance_rate
-            slope = size * RATE_SCALE - abs(size) * rate
-            prices.append(-(rest // slope) if size > 0 else rest // -slope)
-        price = max(prices) if size > 0 else max(min(prices), 1)
-        return price if 0 < price <= PRICE_MAX else 0
+        rows = [self, other] if other and other.qty else [self]
+        size = sum(x.qty for x in rows) * scale
+        rest = self.surplus + sum(x.maintenance_margin for x in rows) - size * self.mark
+        lows, highs = [], []
+        # Maintenance is convex, so the strictest of the tiers' lines decides.
+        for lines in product(_lines(terms), repeat=len(rows)):
+            level = rest * RATE_SCALE + sum(relief for relief, _ in lines)
+            needed = (abs(x.qty) * scale * rate for x, (_, rate) in zip(rows, lines, strict=True))
+            if (slope := size * RATE_SCALE - sum(needed)) > 0:
+                lows.append(-(level // slope))
+            elif slope:
+                highs.append(max(level // -slope, 1))
+        prices = [x for x in (max(lows, default=0), min(highs, default=0)) if 0 < x <= PRICE_MAX]
+        return min(prices, key=lambda x: abs(x - self.mark), default=0)
+
+
+def _lines(terms: PerpetualTerms) -> Iterator[tuple[int, int]]:
+    """Each tier's rate, after what the lower tiers take off that rate on the whole value."""
+    relief = floor = rate = 0
+    for tier in terms.tiers:
+        relief += floor * (tier.maintenance_rate - rate)
+        floor, rate = tier.notional_cap, tier.maintenance_rate
+        yield relief, rate
 
 
 class PerpetualAccountView(NamedTuple):
@@ -104,3 +127,9 @@ class PerpetualAccountView(NamedTuple):
 
     wallets: list[WalletView]
     positions: list[PerpetualPositionView]
+
+    def pooled_with(self, row: PerpetualPositionView) -> PerpetualPositionView | None:
+        """The other side of a hedge, if the two share a pool."""
+        if not row.position_side or row.mode != MarginMode.CROSS:
+            return None
+        return next(x for x in self.positions if x.instrument_id == row.instrument_id and x != row)

@@ -96,6 +96,7 @@ class Tag(IntEnum):
     TriggerSource = 20004
     Leverage = 20005
     MarginMode = 20006
+    PositionMode = 20010
 
 
 TERM_TAGS = {term.fix: term for term in TERMS if term.fix}

@@ -144,6 +144,11 @@ enum : int { PRIMARY_ = 1, MARKET_ = 2, MIDPOINT_ = 3 };
 }
 constexpr bool is_PegType(int64_t v) { return v == 1 || v == 2 || v == 3; }
 
+namespace PositionSide {
+enum : int { LONG_ = 1, SHORT_ = 2 };
+}
+constexpr bool is_PositionSide(int64_t v) { return v == 1 || v == 2; }
+
 namespace Phase {
 enum : int { CLOSED_ = 1, PRE_OPEN_ = 2, OPENING_AUCTION_ = 3, CONTINUOUS_ = 4, CLOSING_AUCTION_ = 5, POST_CLOSE_ = 6, VOLATILITY_AUCTION_ = 7, HALTED_ = 8 };
 }
@@ -215,9 +220,9 @@ enum : int { ACT_ACT_ = 1, ACT_360_ = 2, ACT_365_ = 3, THIRTY_360_ = 4, THIRTY_E
 constexpr bool is_DayCount(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5; }
 
 namespace RejectReason {
-enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, NO_INDEX_PRICE_ = 355, ORDER_MISMATCH_ = 356, AMBIGUOUS_CL_ORD_ID_ = 357, STALE_PRICE_ = 358, INVALID_ORDER_LIST_ = 360, ORDER_LIST_REJECTED_ = 361, ORD_TYPE_NOT_CHANGEABLE_ = 362, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, ACCOUNT_REDUCE_ONLY_ = 430, AWAITS_CLEARING_ = 431, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, NO_CANCEL_PERIOD_ = 509, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682, SYMBOL_MOVED_ = 683, CANNOT_MOVE_ = 684, NOT_EXERCISABLE_ = 685, INSTRUMENT_CHANGED_ = 686 };
+enum : int { UNKNOWN_MEMBER_ = 101, MEMBER_DISABLED_ = 102, UNKNOWN_ACCOUNT_ = 103, ACCOUNT_DISABLED_ = 104, UNKNOWN_SESSION_ = 105, KILL_SWITCH_ENGAGED_ = 106, UNKNOWN_SYMBOL_ = 201, INSTRUMENT_RETIRED_ = 202, INSTRUMENT_EXPIRED_ = 203, INVALID_CL_ORD_ID_ = 301, INVALID_SIDE_ = 302, ORD_TYPE_NOT_SUPPORTED_ = 303, TIME_IN_FORCE_NOT_SUPPORTED_ = 304, INSTRUCTION_NOT_SUPPORTED_ = 305, INVALID_STP_MODE_ = 306, INVALID_QUANTITY_ = 307, QUANTITY_NOT_A_LOT_MULTIPLE_ = 308, PRICE_REQUIRED_ = 309, PRICE_NOT_ALLOWED_ = 310, INVALID_PRICE_ = 311, PRICE_NOT_A_TICK_MULTIPLE_ = 312, INVALID_EXPIRE_TIME_ = 313, INVALID_COMBINATION_ = 314, POST_ONLY_WOULD_TAKE_ = 315, DUPLICATE_CL_ORD_ID_ = 316, UNKNOWN_ORDER_ = 317, TOO_LATE_ = 318, NOTHING_TO_REPLACE_ = 319, STOP_PRICE_REQUIRED_ = 320, STOP_PRICE_NOT_ALLOWED_ = 321, INVALID_STOP_PRICE_ = 322, TRAIL_REQUIRED_ = 323, TRAIL_NOT_ALLOWED_ = 324, INVALID_TRAIL_ = 325, PEG_REQUIRED_ = 326, PEG_NOT_ALLOWED_ = 327, INVALID_PEG_ = 328, INVALID_DISPLAY_QTY_ = 329, INVALID_MIN_QTY_ = 330, UNKNOWN_LINKED_ORDER_ = 331, LINKED_ORDER_NOT_ALLOWED_ = 332, REDUCE_ONLY_WOULD_INCREASE_ = 333, TOO_MANY_CONTINGENT_ORDERS_ = 334, DARK_BOOK_NOT_OPEN_ = 345, BELOW_MIN_BLOCK_QTY_ = 346, DARK_BOOK_NOT_CONTINUOUS_ = 347, PRICE_SCALE_MISMATCH_ = 350, INVALID_CASH_QTY_ = 351, CASH_QTY_NOT_FILLABLE_ = 352, INVALID_BRACKET_ = 353, ORDER_SUSPENDED_ = 354, NO_INDEX_PRICE_ = 355, ORDER_MISMATCH_ = 356, AMBIGUOUS_CL_ORD_ID_ = 357, STALE_PRICE_ = 358, INVALID_ORDER_LIST_ = 360, ORDER_LIST_REJECTED_ = 361, ORD_TYPE_NOT_CHANGEABLE_ = 362, POSITION_SIDE_MISMATCH_ = 363, BELOW_MIN_ORDER_QTY_ = 401, ABOVE_MAX_ORDER_QTY_ = 402, ABOVE_MAX_ORDER_NOTIONAL_ = 403, PRICE_OUT_OF_BAND_ = 404, RESTRICTED_ = 405, ORDER_RATE_EXCEEDED_ = 406, PRICE_OUTSIDE_COLLAR_ = 407, POSITION_LIMIT_EXCEEDED_ = 408, MARKET_IMPACT_TOO_LARGE_ = 409, ACCOUNT_TYPE_NOT_ALLOWED_ = 410, ACCOUNT_IN_MARGIN_CALL_ = 411, CREDIT_LIMIT_EXCEEDED_ = 412, INSUFFICIENT_CASH_ = 413, INSUFFICIENT_POSITION_ = 414, INSUFFICIENT_MARGIN_ = 415, CONCENTRATION_EXCEEDED_ = 416, DAY_TRADE_LIMIT_REACHED_ = 417, BELOW_MIN_ORDER_NOTIONAL_ = 420, SHORT_SALE_NOT_MARKED_ = 421, QUOTES_FROZEN_ = 422, ACCOUNT_REDUCE_ONLY_ = 430, AWAITS_CLEARING_ = 431, EXCHANGE_CLOSED_ = 501, INSTRUMENT_HALTED_ = 502, PHASE_NOT_SUPPORTED_ = 503, WRONG_PHASE_ = 504, TIME_IN_FORCE_NOT_IN_PHASE_ = 505, POST_ONLY_NOT_IN_AUCTION_ = 506, AUCTION_MISSED_ = 507, HALTED_UNTIL_NEXT_DAY_ = 508, NO_CANCEL_PERIOD_ = 509, DUPLICATE_REQUEST_ID_ = 601, INVALID_REQUEST_ID_ = 602, INVALID_SYMBOL_ = 603, SYMBOL_EXISTS_ = 604, INVALID_NAME_ = 605, NAME_EXISTS_ = 606, INVALID_FIELD_ = 607, OPEN_ORDERS_EXIST_ = 608, ALREADY_ENGAGED_ = 609, NOT_ENGAGED_ = 610, UNKNOWN_TARGET_ = 611, NO_CHANGE_ = 612, REASON_REQUIRED_ = 613, LIMIT_REACHED_ = 614, SCHEDULE_IN_THE_PAST_ = 640, SCHEDULE_OVERLAPS_ = 641, SCHEDULE_TRANSITION_ = 642, CALL_LENGTH_INVALID_ = 643, UNKNOWN_TRADE_ = 660, TRADE_BUSTED_ = 661, ALREADY_RESTRICTED_ = 662, NOT_RESTRICTED_ = 663, POSITIONS_EXIST_ = 664, INSUFFICIENT_BALANCE_ = 665, INVALID_SPLIT_RATIO_ = 670, SPLIT_NOT_ALLOWED_ = 671, SPLIT_OUT_OF_RANGE_ = 672, TRADE_FINAL_ = 673, TRADE_RETIRED_ = 674, UNKNOWN_RECORD_ = 680, VERSION_MISMATCH_ = 681, TRANSFER_UNBALANCED_ = 682, SYMBOL_MOVED_ = 683, CANNOT_MOVE_ = 684, NOT_EXERCISABLE_ = 685, INSTRUMENT_CHANGED_ = 686 };
 }
-constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 355 || v == 356 || v == 357 || v == 358 || v == 360 || v == 361 || v == 362 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 430 || v == 431 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 509 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682 || v == 683 || v == 684 || v == 685 || v == 686; }
+constexpr bool is_RejectReason(int64_t v) { return v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 106 || v == 201 || v == 202 || v == 203 || v == 301 || v == 302 || v == 303 || v == 304 || v == 305 || v == 306 || v == 307 || v == 308 || v == 309 || v == 310 || v == 311 || v == 312 || v == 313 || v == 314 || v == 315 || v == 316 || v == 317 || v == 318 || v == 319 || v == 320 || v == 321 || v == 322 || v == 323 || v == 324 || v == 325 || v == 326 || v == 327 || v == 328 || v == 329 || v == 330 || v == 331 || v == 332 || v == 333 || v == 334 || v == 345 || v == 346 || v == 347 || v == 350 || v == 351 || v == 352 || v == 353 || v == 354 || v == 355 || v == 356 || v == 357 || v == 358 || v == 360 || v == 361 || v == 362 || v == 363 || v == 401 || v == 402 || v == 403 || v == 404 || v == 405 || v == 406 || v == 407 || v == 408 || v == 409 || v == 410 || v == 411 || v == 412 || v == 413 || v == 414 || v == 415 || v == 416 || v == 417 || v == 420 || v == 421 || v == 422 || v == 430 || v == 431 || v == 501 || v == 502 || v == 503 || v == 504 || v == 505 || v == 506 || v == 507 || v == 508 || v == 509 || v == 601 || v == 602 || v == 603 || v == 604 || v == 605 || v == 606 || v == 607 || v == 608 || v == 609 || v == 610 || v == 611 || v == 612 || v == 613 || v == 614 || v == 640 || v == 641 || v == 642 || v == 643 || v == 660 || v == 661 || v == 662 || v == 663 || v == 664 || v == 665 || v == 670 || v == 671 || v == 672 || v == 673 || v == 674 || v == 680 || v == 681 || v == 682 || v == 683 || v == 684 || v == 685 || v == 686; }
 
 namespace AccountType {
 enum : int { CASH_ = 1, MARGIN_ = 2 };
@@ -259,14 +264,14 @@ enum : int { REFERENCE_ = 1, MARKET_ = 2, SUPPLIED_ = 3, INDEX_ = 4, LAPSED_ = 5
 constexpr bool is_PriceSource(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6; }
 
 namespace CommandKind {
-enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, SET_QUOTE_PROTECTION_ = 104, APPLY_EX_DATE_ = 105, SET_SHARD_NUMBER_ = 110, MOVE_FUNDS_ = 111, EXPORT_SYMBOL_ = 112, IMPORT_SYMBOL_ = 113, SET_MARGIN_TERMS_ = 120, SET_MARKS_ = 121, SET_OBLIGATIONS_ = 122, EXERCISE_OPTION_ = 123, SET_MATCHING_RULES_ = 124, SET_IPO_ = 125, SET_RUNAWAY_LIMITS_ = 126, START_HISTORY_ = 127, SET_PERPETUAL_ = 128, SET_LEVERAGE_ = 129, MOVE_MARGIN_ = 130, SET_PRICE_PROTECTION_ = 140, NEW_ORDER_LIST_ = 141, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
+enum : int { NEW_ORDER_ = 1, CANCEL_ORDER_ = 2, REPLACE_ORDER_ = 3, MASS_CANCEL_ = 4, NEW_ORDER_WITH_TERMS_ = 5, REPLACE_ORDER_WITH_TERMS_ = 6, SESSION_OPENED_ = 10, SESSION_CLOSED_ = 11, SPLIT_INSTRUMENT_ = 12, RECORD_MEMBERSHIP_ = 13, CREATE_INSTRUMENT_ = 20, UPDATE_INSTRUMENT_ = 21, CREATE_MEMBER_ = 22, UPDATE_MEMBER_ = 23, CREATE_ACCOUNT_ = 24, UPDATE_ACCOUNT_ = 25, OPEN_SESSION_ = 30, CLOSE_SESSION_ = 31, HALT_ = 32, RESUME_ = 33, ENGAGE_KILL_SWITCH_ = 34, RELEASE_KILL_SWITCH_ = 35, OPERATOR_CANCEL_ = 36, SET_PHASE_ = 37, EPOCH_STARTED_ = 40, SET_TRADING_RULES_ = 50, SET_SCHEDULE_ = 51, SET_DAY_ENDS_ = 52, SET_INDEX_ = 53, SET_ACCOUNT_LIMITS_ = 60, SET_MEMBER_LIMITS_ = 61, RESTRICT_ = 62, UNRESTRICT_ = 63, ADJUST_CASH_ = 64, ADJUST_POSITION_ = 65, SET_FEE_SCHEDULE_ = 66, SET_RISK_REFERENCE_ = 67, BUST_TRADE_ = 68, CORRECT_TRADE_ = 69, EMERGENCY_CLOSE_ = 70, SET_DARK_RULES_ = 80, PUT_RECORD_ = 100, DELETE_RECORD_ = 101, TRANSFER_ = 102, SET_WITHDRAWAL_HOLD_ = 103, SET_QUOTE_PROTECTION_ = 104, APPLY_EX_DATE_ = 105, SET_SHARD_NUMBER_ = 110, MOVE_FUNDS_ = 111, EXPORT_SYMBOL_ = 112, IMPORT_SYMBOL_ = 113, SET_MARGIN_TERMS_ = 120, SET_MARKS_ = 121, SET_OBLIGATIONS_ = 122, EXERCISE_OPTION_ = 123, SET_MATCHING_RULES_ = 124, SET_IPO_ = 125, SET_RUNAWAY_LIMITS_ = 126, START_HISTORY_ = 127, SET_PERPETUAL_ = 128, SET_LEVERAGE_ = 129, MOVE_MARGIN_ = 130, SET_PRICE_PROTECTION_ = 140, NEW_ORDER_LIST_ = 141, SET_POSITION_MODE_ = 150, ACTIVATE_RULES_ = 90, SET_ID_WINDOW_ = 91, RECALL_TRADE_ = 92, RECALL_ORDER_ = 93 };
 }
-constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 110 || v == 111 || v == 112 || v == 113 || v == 120 || v == 121 || v == 122 || v == 123 || v == 124 || v == 125 || v == 126 || v == 127 || v == 128 || v == 129 || v == 130 || v == 140 || v == 141 || v == 90 || v == 91 || v == 92 || v == 93; }
+constexpr bool is_CommandKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 10 || v == 11 || v == 12 || v == 13 || v == 20 || v == 21 || v == 22 || v == 23 || v == 24 || v == 25 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 40 || v == 50 || v == 51 || v == 52 || v == 53 || v == 60 || v == 61 || v == 62 || v == 63 || v == 64 || v == 65 || v == 66 || v == 67 || v == 68 || v == 69 || v == 70 || v == 80 || v == 100 || v == 101 || v == 102 || v == 103 || v == 104 || v == 105 || v == 110 || v == 111 || v == 112 || v == 113 || v == 120 || v == 121 || v == 122 || v == 123 || v == 124 || v == 125 || v == 126 || v == 127 || v == 128 || v == 129 || v == 130 || v == 140 || v == 141 || v == 150 || v == 90 || v == 91 || v == 92 || v == 93; }
 
 namespace EventKind {
-enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, QUOTE_PROTECTION_CHANGED_ = 102, MARGIN_TERMS_CHANGED_ = 110, MARK_CHANGED_ = 111, OBLIGATION_CHANGED_ = 112, OPTION_EXERCISED_ = 113, LIQUIDATION_ORDERED_ = 114, MATCHING_RULES_CHANGED_ = 115, PRICE_BAND_CHANGED_ = 116, IPO_CHANGED_ = 117, RUNAWAY_LIMITS_CHANGED_ = 118, RUNAWAY_ALERT_ = 119, POSITION_LIMIT_ADJUSTED_ = 120, LAST_PRICE_ADJUSTED_ = 121, HISTORY_STARTED_ = 122, PERPETUAL_CHANGED_ = 123, LEVERAGE_CHANGED_ = 124, MARGIN_MOVED_ = 125, FUNDING_FIXED_ = 126, MARGIN_WARNING_ = 127, VALUATION_CHANGED_ = 128, RULES_ACTIVATED_ = 90, ID_WINDOW_CHANGED_ = 91, RETIRED_RETRY_ = 92, TRADES_RETIRED_ = 93, REQUEUED_ = 99 };
+enum : int { ACCEPTED_ = 1, REJECTED_ = 2, TRADE_ = 3, CANCELED_ = 4, REPLACED_ = 5, EXPIRED_ = 6, RESTATED_ = 7, TRIGGERED_ = 8, CANCEL_REJECTED_ = 9, REPEATED_ = 10, MASS_CANCELED_ = 11, TERMS_CHANGED_ = 12, INSTRUMENT_SPLIT_ = 13, MEMBERSHIP_RECORDED_ = 14, LEVEL_CHANGED_ = 20, BBO_CHANGED_ = 21, PHASE_CHANGED_ = 22, INSTRUMENT_CHANGED_ = 30, MEMBER_CHANGED_ = 31, ACCOUNT_CHANGED_ = 32, KILL_SWITCH_CHANGED_ = 33, SESSION_CHANGED_ = 34, TRADING_DAY_CHANGED_ = 35, ADMIN_ACCEPTED_ = 36, ADMIN_REJECTED_ = 37, EPOCH_CHANGED_ = 38, COMMAND_IGNORED_ = 39, INDICATIVE_ = 40, AUCTION_EXTENDED_ = 41, UNCROSSED_ = 42, VOLATILITY_INTERRUPTED_ = 43, BREAKER_TRIPPED_ = 44, TRADING_RULES_CHANGED_ = 45, SCHEDULE_CHANGED_ = 46, DAY_ENDS_CHANGED_ = 47, INDEX_CHANGED_ = 48, CLOSING_PRICE_ = 49, ACCOUNT_LIMITS_CHANGED_ = 50, MEMBER_LIMITS_CHANGED_ = 51, FEE_SCHEDULE_CHANGED_ = 52, RISK_REFERENCE_CHANGED_ = 53, RESTRICTION_CHANGED_ = 54, CASH_ADJUSTED_ = 55, POSITION_ADJUSTED_ = 56, TRADE_FEES_ = 57, TRADE_BUSTED_ = 58, TRADE_CORRECTED_ = 59, VARIATION_SETTLED_ = 60, MARGIN_CALL_ = 61, EMERGENCY_CLOSED_ = 62, DARK_RULES_CHANGED_ = 70, DARK_INDICATION_ = 71, DARK_CROSSED_ = 72, RECORD_CHANGED_ = 100, WITHDRAWAL_HOLD_CHANGED_ = 101, QUOTE_PROTECTION_CHANGED_ = 102, MARGIN_TERMS_CHANGED_ = 110, MARK_CHANGED_ = 111, OBLIGATION_CHANGED_ = 112, OPTION_EXERCISED_ = 113, LIQUIDATION_ORDERED_ = 114, MATCHING_RULES_CHANGED_ = 115, PRICE_BAND_CHANGED_ = 116, IPO_CHANGED_ = 117, RUNAWAY_LIMITS_CHANGED_ = 118, RUNAWAY_ALERT_ = 119, POSITION_LIMIT_ADJUSTED_ = 120, LAST_PRICE_ADJUSTED_ = 121, HISTORY_STARTED_ = 122, PERPETUAL_CHANGED_ = 123, LEVERAGE_CHANGED_ = 124, MARGIN_MOVED_ = 125, FUNDING_FIXED_ = 126, MARGIN_WARNING_ = 127, VALUATION_CHANGED_ = 128, POSITION_SIDE_CHANGED_ = 129, RULES_ACTIVATED_ = 90, ID_WINDOW_CHANGED_ = 91, RETIRED_RETRY_ = 92, TRADES_RETIRED_ = 93, REQUEUED_ = 99 };
 }
-constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 100 || v == 101 || v == 102 || v == 110 || v == 111 || v == 112 || v == 113 || v == 114 || v == 115 || v == 116 || v == 117 || v == 118 || v == 119 || v == 120 || v == 121 || v == 122 || v == 123 || v == 124 || v == 125 || v == 126 || v == 127 || v == 128 || v == 90 || v == 91 || v == 92 || v == 93 || v == 99; }
+constexpr bool is_EventKind(int64_t v) { return v == 1 || v == 2 || v == 3 || v == 4 || v == 5 || v == 6 || v == 7 || v == 8 || v == 9 || v == 10 || v == 11 || v == 12 || v == 13 || v == 14 || v == 20 || v == 21 || v == 22 || v == 30 || v == 31 || v == 32 || v == 33 || v == 34 || v == 35 || v == 36 || v == 37 || v == 38 || v == 39 || v == 40 || v == 41 || v == 42 || v == 43 || v == 44 || v == 45 || v == 46 || v == 47 || v == 48 || v == 49 || v == 50 || v == 51 || v == 52 || v == 53 || v == 54 || v == 55 || v == 56 || v == 57 || v == 58 || v == 59 || v == 60 || v == 61 || v == 62 || v == 70 || v == 71 || v == 72 || v == 100 || v == 101 || v == 102 || v == 110 || v == 111 || v == 112 || v == 113 || v == 114 || v == 115 || v == 116 || v == 117 || v == 118 || v == 119 || v == 120 || v == 121 || v == 122 || v == 123 || v == 124 || v == 125 || v == 126 || v == 127 || v == 128 || v == 129 || v == 90 || v == 91 || v == 92 || v == 93 || v == 99; }
 
 struct NewOrder {
   uint32_t member_id{};
@@ -515,14 +520,29 @@ struct OrderTerms {
   uint32_t more_flags{};
   int64_t activation_price{};
   uint32_t trigger_protect_bp{};
-  [[gnu::always_inline]] bool is_extended2() const { return more_flags != uint32_t{} || activation_price != int64_t{} || trigger_protect_bp != uint32_t{}; }
+  [[gnu::always_inline]] bool is_extended2() const { return more_flags != uint32_t{} || activation_price != int64_t{} || trigger_protect_bp != uint32_t{} || is_extended3(); }
+  uint8_t position_side{};
+  [[gnu::always_inline]] bool is_extended3() const { return position_side != uint8_t{}; }
   bool operator==(const OrderTerms&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension3(Pen& out, const OrderTerms& r) {
+  out.u8(r.position_side);
+}
+inline bool get_extension3(In& in, OrderTerms& r) {
+  if (!in.need(1, "OrderTerms")) return false;
+  r.position_side = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put_extension2(Pen& out, const OrderTerms& r) {
   out.u32(r.more_flags);
   out.i64(r.activation_price);
   out.u32(r.trigger_protect_bp);
+  if (!r.is_extended3()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension3(out, r);
 }
 inline bool get_extension2(In& in, OrderTerms& r) {
   if (!in.need(16, "OrderTerms")) return false;
@@ -530,6 +550,8 @@ inline bool get_extension2(In& in, OrderTerms& r) {
   r.activation_price = load<int64_t>(in.at() + 4);
   r.trigger_protect_bp = load<uint32_t>(in.at() + 12);
   in.skip(16);
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension3(in, r) && (r.is_extended3() || in.empty_extension("OrderTerms"));
   return true;
 }
 
@@ -2502,14 +2524,27 @@ struct TransferLeg {
   Int256 amount{};
   int64_t price{};
   std::string_view currency{};
+  uint8_t position_side{};
+  [[gnu::always_inline]] bool has_inner() const { return position_side != uint8_t{}; }
   bool operator==(const TransferLeg&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_inner(Pen& out, const TransferLeg& r) {
+  out.u8(r.position_side);
+}
+inline bool get_inner(In& in, TransferLeg& r) {
+  if (!in.need(1, "TransferLeg")) return false;
+  r.position_side = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const TransferLeg& r) {
   out.u32(r.account_id);
   out.u32(r.instrument_id);
   out.i256(r.amount);
   out.i64(r.price);
+  if (r.has_inner()) [[unlikely]] out.u8(kExtensionMark), put_inner(out, r);
   out.str(r.currency);
 }
 inline bool get(In& in, TransferLeg& r) {
@@ -2519,6 +2554,8 @@ inline bool get(In& in, TransferLeg& r) {
   r.amount = load<Int256>(in.at() + 8);
   r.price = load<int64_t>(in.at() + 40);
   in.skip(48);
+  if (in.extension(kRules10)) [[unlikely]]
+    if (!get_inner(in, r) || !(r.has_inner() || in.empty_extension("TransferLeg"))) return false;
   if (!in.str(r.currency, 32, true, "currency")) return false;
   return true;
 }
@@ -3414,8 +3451,20 @@ struct MoveMargin {
   Int256 amount{};
   std::string_view request_id{};
   std::string_view operator_{};
+  uint8_t position_side{};
+  [[gnu::always_inline]] bool is_extended() const { return position_side != uint8_t{}; }
   bool operator==(const MoveMargin&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const MoveMargin& r) {
+  out.u8(r.position_side);
+}
+inline bool get_extension1(In& in, MoveMargin& r) {
+  if (!in.need(1, "MoveMargin")) return false;
+  r.position_side = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const MoveMargin& r) {
   out.u32(r.account_id);
@@ -3424,6 +3473,9 @@ struct MoveMargin {
   out.i256(r.amount);
   out.str(r.request_id);
   out.str(r.operator_);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension1(out, r);
 }
 inline bool get(In& in, MoveMargin& r) {
   if (!in.need(41, "MoveMargin")) return false;
@@ -3434,6 +3486,8 @@ inline bool get(In& in, MoveMargin& r) {
   in.skip(41);
   if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
   if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("MoveMargin"));
   return true;
 }
 
@@ -3502,6 +3556,30 @@ inline bool get(In& in, NewOrderList& r) {
     for (auto& each : r.orders)
       if (!get(in, each)) return false;
   }
+  return true;
+}
+
+struct SetPositionMode {
+  uint32_t account_id{};
+  uint8_t hedge_mode{};
+  std::string_view request_id{};
+  std::string_view operator_{};
+  bool operator==(const SetPositionMode&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const SetPositionMode& r) {
+  out.u32(r.account_id);
+  out.u8(r.hedge_mode);
+  out.str(r.request_id);
+  out.str(r.operator_);
+}
+inline bool get(In& in, SetPositionMode& r) {
+  if (!in.need(5, "SetPositionMode")) return false;
+  r.account_id = load<uint32_t>(in.at());
+  r.hedge_mode = load<uint8_t>(in.at() + 4);
+  in.skip(5);
+  if (!in.str_apart(r.request_id, 36, true, "request_id")) return false;
+  if (!in.str_apart(r.operator_, 32, true, "operator")) return false;
   return true;
 }
 
@@ -4108,19 +4186,36 @@ struct Account {
   [[gnu::always_inline]] bool is_extended() const { return independent != uint8_t{} || is_extended2(); }
   uint32_t parent_id{};
   uint8_t reduce_only{};
-  [[gnu::always_inline]] bool is_extended2() const { return parent_id != uint32_t{} || reduce_only != uint8_t{}; }
+  [[gnu::always_inline]] bool is_extended2() const { return parent_id != uint32_t{} || reduce_only != uint8_t{} || is_extended3(); }
+  uint8_t hedge_mode{};
+  [[gnu::always_inline]] bool is_extended3() const { return hedge_mode != uint8_t{}; }
   bool operator==(const Account&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension3(Pen& out, const Account& r) {
+  out.u8(r.hedge_mode);
+}
+inline bool get_extension3(In& in, Account& r) {
+  if (!in.need(1, "Account")) return false;
+  r.hedge_mode = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put_extension2(Pen& out, const Account& r) {
   out.u32(r.parent_id);
   out.u8(r.reduce_only);
+  if (!r.is_extended3()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension3(out, r);
 }
 inline bool get_extension2(In& in, Account& r) {
   if (!in.need(5, "Account")) return false;
   r.parent_id = load<uint32_t>(in.at());
   r.reduce_only = load<uint8_t>(in.at() + 4);
   in.skip(5);
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension3(in, r) && (r.is_extended3() || in.empty_extension("Account"));
   return true;
 }
 
@@ -5604,8 +5699,20 @@ struct MarginMoved {
   uint8_t isolated{};
   Int256 amount{};
   std::string_view currency{};
+  uint8_t position_side{};
+  [[gnu::always_inline]] bool is_extended() const { return position_side != uint8_t{}; }
   bool operator==(const MarginMoved&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const MarginMoved& r) {
+  out.u8(r.position_side);
+}
+inline bool get_extension1(In& in, MarginMoved& r) {
+  if (!in.need(1, "MarginMoved")) return false;
+  r.position_side = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const MarginMoved& r) {
   out.u32(r.account_id);
@@ -5613,6 +5720,9 @@ struct MarginMoved {
   out.u8(r.isolated);
   out.i256(r.amount);
   out.str(r.currency);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension1(out, r);
 }
 inline bool get(In& in, MarginMoved& r) {
   if (!in.need(41, "MarginMoved")) return false;
@@ -5622,6 +5732,8 @@ inline bool get(In& in, MarginMoved& r) {
   r.amount = load<Int256>(in.at() + 9);
   in.skip(41);
   if (!in.str(r.currency, 32, true, "currency")) return false;
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("MarginMoved"));
   return true;
 }
 
@@ -5659,8 +5771,20 @@ struct MarginWarning {
   Int256 equity{};
   Int256 maintenance{};
   std::string_view currency{};
+  uint8_t position_side{};
+  [[gnu::always_inline]] bool is_extended() const { return position_side != uint8_t{}; }
   bool operator==(const MarginWarning&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const MarginWarning& r) {
+  out.u8(r.position_side);
+}
+inline bool get_extension1(In& in, MarginWarning& r) {
+  if (!in.need(1, "MarginWarning")) return false;
+  r.position_side = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const MarginWarning& r) {
   out.u32(r.account_id);
@@ -5669,6 +5793,9 @@ struct MarginWarning {
   out.i256(r.equity);
   out.i256(r.maintenance);
   out.str(r.currency);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension1(out, r);
 }
 inline bool get(In& in, MarginWarning& r) {
   if (!in.need(73, "MarginWarning")) return false;
@@ -5679,6 +5806,8 @@ inline bool get(In& in, MarginWarning& r) {
   r.maintenance = load<Int256>(in.at() + 41);
   in.skip(73);
   if (!in.str(r.currency, 32, true, "currency")) return false;
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("MarginWarning"));
   return true;
 }
 
@@ -5715,6 +5844,33 @@ inline bool get(In& in, ValuationChanged& r) {
   r.is_stale = load<uint8_t>(in.at() + 33);
   r.withheld_price = load<int64_t>(in.at() + 34);
   in.skip(42);
+  return true;
+}
+
+struct PositionSideChanged {
+  uint32_t account_id{};
+  uint32_t instrument_id{};
+  uint8_t position_side{};
+  Int256 qty{};
+  Int256 cost{};
+  bool operator==(const PositionSideChanged&) const = default;
+};
+
+[[gnu::always_inline]] inline void put(Pen& out, const PositionSideChanged& r) {
+  out.u32(r.account_id);
+  out.u32(r.instrument_id);
+  out.u8(r.position_side);
+  out.i256(r.qty);
+  out.i256(r.cost);
+}
+inline bool get(In& in, PositionSideChanged& r) {
+  if (!in.need(73, "PositionSideChanged")) return false;
+  r.account_id = load<uint32_t>(in.at());
+  r.instrument_id = load<uint32_t>(in.at() + 4);
+  r.position_side = load<uint8_t>(in.at() + 8);
+  r.qty = load<Int256>(in.at() + 9);
+  r.cost = load<Int256>(in.at() + 41);
+  in.skip(73);
   return true;
 }
 
@@ -7007,17 +7163,40 @@ struct PerpetualPosition {
   uint8_t mode{};
   Int256 funding_index{};
   uint64_t forced_trade_id{};
-  [[gnu::always_inline]] bool is_extended() const { return forced_trade_id != uint64_t{}; }
+  [[gnu::always_inline]] bool is_extended() const { return forced_trade_id != uint64_t{} || is_extended2(); }
+  uint8_t side{};
+  Int256 side_qty{};
+  Int256 side_cost{};
+  [[gnu::always_inline]] bool is_extended2() const { return side != uint8_t{} || side_qty || side_cost; }
   bool operator==(const PerpetualPosition&) const = default;
 };
 
+[[gnu::always_inline]] inline void put_extension2(Pen& out, const PerpetualPosition& r) {
+  out.u8(r.side);
+  out.i256(r.side_qty);
+  out.i256(r.side_cost);
+}
+inline bool get_extension2(In& in, PerpetualPosition& r) {
+  if (!in.need(65, "PerpetualPosition")) return false;
+  r.side = load<uint8_t>(in.at());
+  r.side_qty = load<Int256>(in.at() + 1);
+  r.side_cost = load<Int256>(in.at() + 33);
+  in.skip(65);
+  return true;
+}
+
 [[gnu::always_inline]] inline void put_extension1(Pen& out, const PerpetualPosition& r) {
   out.u64(r.forced_trade_id);
+  if (!r.is_extended2()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension2(out, r);
 }
 inline bool get_extension1(In& in, PerpetualPosition& r) {
   if (!in.need(8, "PerpetualPosition")) return false;
   r.forced_trade_id = load<uint64_t>(in.at());
   in.skip(8);
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension2(in, r) && (r.is_extended2() || in.empty_extension("PerpetualPosition"));
   return true;
 }
 
@@ -7051,14 +7230,29 @@ struct PoolRow {
   uint32_t wallet_id{};
   uint32_t instrument_id{};
   Int256 balance{};
+  uint8_t side{};
+  [[gnu::always_inline]] bool is_extended() const { return side != uint8_t{}; }
   bool operator==(const PoolRow&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const PoolRow& r) {
+  out.u8(r.side);
+}
+inline bool get_extension1(In& in, PoolRow& r) {
+  if (!in.need(1, "PoolRow")) return false;
+  r.side = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const PoolRow& r) {
   out.u32(r.account_id);
   out.u32(r.wallet_id);
   out.u32(r.instrument_id);
   out.i256(r.balance);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension1(out, r);
 }
 inline bool get(In& in, PoolRow& r) {
   if (!in.need(44, "PoolRow")) return false;
@@ -7067,6 +7261,8 @@ inline bool get(In& in, PoolRow& r) {
   r.instrument_id = load<uint32_t>(in.at() + 8);
   r.balance = load<Int256>(in.at() + 12);
   in.skip(44);
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("PoolRow"));
   return true;
 }
 
@@ -7105,14 +7301,29 @@ struct WarnedRow {
   uint32_t wallet_id{};
   uint32_t instrument_id{};
   uint64_t again_ns{};
+  uint8_t side{};
+  [[gnu::always_inline]] bool is_extended() const { return side != uint8_t{}; }
   bool operator==(const WarnedRow&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const WarnedRow& r) {
+  out.u8(r.side);
+}
+inline bool get_extension1(In& in, WarnedRow& r) {
+  if (!in.need(1, "WarnedRow")) return false;
+  r.side = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const WarnedRow& r) {
   out.u32(r.account_id);
   out.u32(r.wallet_id);
   out.u32(r.instrument_id);
   out.u64(r.again_ns);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension1(out, r);
 }
 inline bool get(In& in, WarnedRow& r) {
   if (!in.need(20, "WarnedRow")) return false;
@@ -7121,6 +7332,8 @@ inline bool get(In& in, WarnedRow& r) {
   r.instrument_id = load<uint32_t>(in.at() + 8);
   r.again_ns = load<uint64_t>(in.at() + 12);
   in.skip(20);
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("WarnedRow"));
   return true;
 }
 
@@ -7130,8 +7343,20 @@ struct LiquidationRound {
   uint32_t account_id{};
   uint32_t wallet_id{};
   uint32_t instrument_id{};
+  uint8_t side{};
+  [[gnu::always_inline]] bool is_extended() const { return side != uint8_t{}; }
   bool operator==(const LiquidationRound&) const = default;
 };
+
+[[gnu::always_inline]] inline void put_extension1(Pen& out, const LiquidationRound& r) {
+  out.u8(r.side);
+}
+inline bool get_extension1(In& in, LiquidationRound& r) {
+  if (!in.need(1, "LiquidationRound")) return false;
+  r.side = load<uint8_t>(in.at());
+  in.skip(1);
+  return true;
+}
 
 [[gnu::always_inline]] inline void put(Pen& out, const LiquidationRound& r) {
   out.u64(r.due_ns);
@@ -7139,6 +7364,9 @@ struct LiquidationRound {
   out.u32(r.account_id);
   out.u32(r.wallet_id);
   out.u32(r.instrument_id);
+  if (!r.is_extended()) [[likely]] return;
+  out.u8(kExtensionMark);
+  put_extension1(out, r);
 }
 inline bool get(In& in, LiquidationRound& r) {
   if (!in.need(28, "LiquidationRound")) return false;
@@ -7148,6 +7376,8 @@ inline bool get(In& in, LiquidationRound& r) {
   r.wallet_id = load<uint32_t>(in.at() + 20);
   r.instrument_id = load<uint32_t>(in.at() + 24);
   in.skip(28);
+  if (in.extension(kRules12)) [[unlikely]]
+    return get_extension1(in, r) && (r.is_extended() || in.empty_extension("LiquidationRound"));
   return true;
 }
 
@@ -7714,6 +7944,7 @@ struct PerpetualPositionView {
   Int256 funding_due{};
   uint64_t adl_rank{};
   uint64_t adl_count{};
+  uint8_t position_side{};
   bool operator==(const PerpetualPositionView&) const = default;
 };
 
@@ -7733,9 +7964,10 @@ struct PerpetualPositionView {
   out.i256(r.funding_due);
   out.u64(r.adl_rank);
   out.u64(r.adl_count);
+  out.u8(r.position_side);
 }
 inline bool get(In& in, PerpetualPositionView& r) {
-  if (!in.need(321, "PerpetualPositionView")) return false;
+  if (!in.need(322, "PerpetualPositionView")) return false;
   r.instrument_id = load<uint32_t>(in.at());
   r.leverage = load<uint32_t>(in.at() + 4);
   r.mode = load<uint8_t>(in.at() + 8);
@@ -7751,7 +7983,8 @@ inline bool get(In& in, PerpetualPositionView& r) {
   r.funding_due = load<Int256>(in.at() + 273);
   r.adl_rank = load<uint64_t>(in.at() + 305);
   r.adl_count = load<uint64_t>(in.at() + 313);
-  in.skip(321);
+  r.position_side = load<uint8_t>(in.at() + 321);
+  in.skip(322);
   return true;
 }
 
@@ -8151,6 +8384,7 @@ constexpr uint8_t kind_of(const MarginMoved*) { return 125; }
 constexpr uint8_t kind_of(const FundingFixed*) { return 126; }
 constexpr uint8_t kind_of(const MarginWarning*) { return 127; }
 constexpr uint8_t kind_of(const ValuationChanged*) { return 128; }
+constexpr uint8_t kind_of(const PositionSideChanged*) { return 129; }
 
 // Decodes the content of a command record and hands it to `visit`; false and a reason in
 // `in` where it is no command.
@@ -8591,6 +8825,13 @@ inline bool with_command(uint8_t kind, uint8_t version, In& in, Visit&& visit,
       if (rules_version < 11) break;
       NewOrderList command;
       if (!get(in, command) || !in.at_end("NewOrderList")) return false;
+      visit(command);
+      return true;
+    }
+    case 150: {
+      if (rules_version < 12) break;
+      SetPositionMode command;
+      if (!get(in, command) || !in.at_end("SetPositionMode")) return false;
       visit(command);
       return true;
     }

@@ -151,6 +151,13 @@ class TrailUnit(IntEnum):
     BASIS_POINTS = 2
 
 
+class PositionSide(IntEnum):
+    """Which of its two positions in a perpetual an account in hedge mode means (R18.13)."""
+
+    LONG = 1
+    SHORT = 2
+
+
 class PegType(IntEnum):
     """What a PEGGED order follows (RULEBOOK R3.1): own side, other side, or the middle."""
 

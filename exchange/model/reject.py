@@ -82,6 +82,7 @@ class RejectReason(IntEnum):
     INVALID_ORDER_LIST = 360
     ORDER_LIST_REJECTED = 361
     ORD_TYPE_NOT_CHANGEABLE = 362
+    POSITION_SIDE_MISMATCH = 363
 
     BELOW_MIN_ORDER_QTY = 401
     ABOVE_MAX_ORDER_QTY = 402
@@ -256,7 +257,7 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.TRADE_BUSTED: "the trade was busted already",
     RejectReason.ALREADY_RESTRICTED: "this restriction already exists",
     RejectReason.NOT_RESTRICTED: "there is no such restriction",
-    RejectReason.POSITIONS_EXIST: "these fields cannot change while positions are open",
+    RejectReason.POSITIONS_EXIST: "this cannot change while positions are open",
     RejectReason.INSUFFICIENT_BALANCE: "insufficient available balance",
     RejectReason.INVALID_SPLIT_RATIO: (
         "a split ratio is two different numbers, at most 10000:1 or 1:10000, each 1 to 1000000000 "
@@ -290,6 +291,7 @@ TEXT: dict[RejectReason, str] = {
     RejectReason.CASH_QTY_NOT_FILLABLE: "cash_qty does not pay for one lot that can trade now",
     RejectReason.INVALID_ORDER_LIST: "a list is an OCO pair, or an entry and then its exits, with "
     "different ids, one account and one symbol, and no quote",
+    RejectReason.POSITION_SIDE_MISMATCH: "the position side does not match the position mode",
     RejectReason.ORDER_LIST_REJECTED: "another order of its list was rejected",
     RejectReason.ORD_TYPE_NOT_CHANGEABLE: "an order that is not pegged can become LIMIT or MARKET, "
     "and a waiting stop also another stop that does not trail; cancel and enter any other",

@@ -245,11 +245,12 @@ COMMANDS: dict[str, Form] = {
         _set("mode account request_id"),
     ),
     "move_margin": Form(
-        "move_margin MEMBER SYMBOL AMOUNT [isolated]",
+        "move_margin MEMBER SYMBOL AMOUNT [isolated] [position_side=long|short]",
         (3, 3),
-        _set("account request_id"),
+        _set("account position_side request_id"),
         _set("isolated"),
     ),
+    "position_mode": Form("position_mode MEMBER hedge|one_way", (2, 2), _set("account request_id")),
     "emergency_close": Form("emergency_close [reason=WHY]", (0, 0), _set("reason")),
 }
 
@@ -281,7 +282,7 @@ LOOKS: dict[str, Form] = {
     "exposure": Form(
         "exposure MEMBER SYMBOL [qty=10] [liquidation=90] ...",
         (2, 2),
-        _set("account qty leverage mode entry unrealised margin liquidation rank"),
+        _set("account position_side qty leverage mode entry unrealised margin liquidation rank"),
     ),
     "stops": Form("stops SYMBOL COUNT", (2, 2)),
     "digest": Form("digest equal", (1, 1)),

@@ -8,14 +8,17 @@ from functools import partial
 from msgspec.structs import replace
 
 from exchange.model.command import UNKNOWN_ID
+from exchange.model.enums import PositionSide
 from exchange.model.event import Event
 from exchange.model.money.perpetual import (
     MarginMode,
     MarginTier,
     MoveMargin,
     PerpetualTerms,
+    PositionMode,
     SetLeverage,
     SetPerpetual,
+    SetPositionMode,
 )
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import nanoseconds, to_integer, to_rate
@@ -57,6 +60,12 @@ _TERMS: dict[str, tuple[str, Callable[[str], object]]] = {
 }
 
 
+def position_side(words: Words) -> int:
+    """The side that a statement names; 0 = none."""
+    name = words.keys.get("position_side")
+    return number_of(PositionSide, name, "position side") if name else 0
+
+
 class PerpetualDesk:
     """Terms, leverage and margin transfers."""
 
@@ -71,6 +80,7 @@ class PerpetualDesk:
             "perpetual": self.perpetual,
             "leverage": self.leverage,
             "move_margin": self.move_margin,
+            "position_mode": self.position_mode,
         }
 
     def perpetual(self, words: Words) -> list[Event]:
@@ -91,9 +101,17 @@ class PerpetualDesk:
         return self._venue.apply(command)
 
     def move_margin(self, words: Words) -> list[Event]:
-        """`move_margin MEMBER SYMBOL AMOUNT [isolated]`."""
+        """`move_margin MEMBER SYMBOL AMOUNT [isolated] [position_side=long|short]`."""
         what = int("isolated" in words.flags), _cash(words.args[2])
-        return self._venue.apply(MoveMargin(*self._target(words), *what, *self._by(words)))
+        command = MoveMargin(*self._target(words), *what, *self._by(words), position_side(words))
+        return self._venue.apply(command)
+
+    def position_mode(self, words: Words) -> list[Event]:
+        """`position_mode MEMBER hedge|one_way`."""
+        member, mode = words.args
+        account_id = self._parties.account_id(member, words.keys.get("account", member))
+        hedges = number_of(PositionMode, mode, "position mode") == PositionMode.HEDGE
+        return self._venue.apply(SetPositionMode(account_id, int(hedges), *self._by(words)))
 
     def _target(self, words: Words) -> tuple[int, int]:
         member, symbol, _ = words.args

@@ -111,6 +111,7 @@ _STATEMENT_OF = {
     CommandKind.SET_PERPETUAL: "perpetual",
     CommandKind.SET_LEVERAGE: "leverage",
     CommandKind.MOVE_MARGIN: "move_margin",
+    CommandKind.SET_POSITION_MODE: "position_mode",
 }
 
 

@@ -76,16 +76,18 @@ def wallet_keys(engine: Engine, account_id: int, currency: str) -> dict[str, str
 
 
 def exposure_keys(
-    engine: Engine, account_id: int, instrument: Instrument, formats: Formats
+    engine: Engine, account_id: int, instrument: Instrument, formats: Formats, side: int = 0
 ) -> dict[str, str]:
     """What `exposure` can compare."""
     terms, number = _view(engine, instrument).terms, instrument.instrument_id
-    positions = engine.perpetual_account(account_id, ranked=True).positions
-    position = next((x for x in positions if x.instrument_id == number), None)
-    if position is None:
+    held = engine.perpetual_account(account_id, ranked=True)
+    sides = {x.position_side: x for x in held.positions if x.instrument_id == number}
+    if not sides:
         return {"qty": "0"}
+    if (position := sides.get(side)) is None:
+        raise StatementFault("position_side=long|short is needed in hedge mode, and only there")
     scale = instrument.cash_scale
-    liquidation = position.liquidation_price(terms, scale)
+    liquidation = position.liquidation_price(terms, scale, held.pooled_with(position))
     return {
         "qty": formats.qty(position.qty, number),
         "leverage": str(position.leverage),

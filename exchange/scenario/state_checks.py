@@ -16,6 +16,7 @@ from exchange.scenario.decimals import normal
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.names import OrderNames
 from exchange.scenario.parties import Parties
+from exchange.scenario.perpetual_desk import position_side
 from exchange.scenario.render import Renderer, line_of
 from exchange.scenario.render_perpetual import contract_keys, exposure_keys, wallet_keys
 from exchange.scenario.statement import Statement, Words
@@ -89,7 +90,9 @@ class StateChecks:
         if words.word == "wallet":
             keys = wallet_keys(engine, account_id, name)
         else:
-            keys = exposure_keys(engine, account_id, self._instrument(name), self._renderer)
+            listed, side = self._instrument(name), position_side(words)
+            keys = exposure_keys(engine, account_id, listed, self._renderer, side)
+            keys |= {"position_side": words.keys["position_side"]} if side else {}
         return keys | {"account": account}
 
     def _book(self, statement: Statement) -> Finding:

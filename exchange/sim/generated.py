@@ -41,3 +41,5 @@ class AllTerms(Changeable, total=False):
     """A trailing stop starts only at this price."""
     trigger_protect_bp: Number | None
     """A stop ignores trades more than this many basis points from the mark."""
+    position_side: str | int | None
+    """The position that an order in hedge mode is for."""

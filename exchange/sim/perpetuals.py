@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from msgspec.structs import astuple, replace
 
 from exchange.engine.perpetual_views import PerpetualView
+from exchange.model.enums import PositionSide
 from exchange.model.money import perpetual as p
 from exchange.model.money.funding_defaults import scale_defaults
 from exchange.model.notation.decimals import decimal_of
@@ -99,6 +100,12 @@ class Perpetuals:
             p.SetLeverage(*self._stake(member, account, symbol), *how, "", OPERATOR)
         )
 
+    def set_position_mode(self, member: str, mode: str, *, account: str = "") -> Result:
+        """Switch to "hedge" mode, where orders name their `position_side`, or back to "one_way"."""
+        hedges = a.word("mode", p.PositionMode, mode) == p.PositionMode.HEDGE
+        account_id = self._log.ids_of(member, account)[1]
+        return self._log.administer(p.SetPositionMode(account_id, int(hedges), "", OPERATOR))
+
     def move_margin(
         self,
         member: str,
@@ -106,12 +113,15 @@ class Perpetuals:
         amount: a.Number,
         *,
         isolated: bool = False,
+        position_side: str = "",
         account: str = "",
     ) -> Result:
         """Move cash into the wallet, or from there to an isolated position; negative = back."""
         what = int(bool(isolated)), a.scaled("amount", amount, CASH.decimals, 127)
         return self._log.administer(
-            p.MoveMargin(*self._stake(member, account, symbol), *what, "", OPERATOR)
+            p.MoveMargin(
+                *self._stake(member, account, symbol), *what, "", OPERATOR, _side(position_side)
+            )
         )
 
     def perpetual(self, symbol: str) -> Perpetual:
@@ -135,14 +145,16 @@ class Perpetuals:
         return Wallet(*map(CASH.decimal, next(found, (0,) * len(Wallet._fields))))
 
     def perpetual_position(
-        self, member: str, symbol: str, *, account: str = ""
+        self, member: str, symbol: str, *, position_side: str = "", account: str = ""
     ) -> PerpetualPosition | None:
-        """An account's position in a perpetual, if it has one."""
+        """An account's position in a perpetual, if it has one. In hedge mode, name its side."""
         log, terms = self._log, self._contract(symbol).terms
         number, _, units = log.directory.listing(symbol)
         held = log.engine.perpetual_account(log.directory.find(member, account)[1], ranked=True)
-        view = next((x for x in held.positions if x.instrument_id == number and x.qty), None)
-        if view is None or (listed := log.engine.instrument(number)) is None:
+        sides = {x.position_side: x for x in held.positions if x.instrument_id == number}
+        if (view := sides.get(_side(position_side))) is None and sides:
+            raise ValueError('position_side: give "long" or "short" in hedge mode, and only there')
+        if not (view and view.qty) or (listed := log.engine.instrument(number)) is None:
             return None
         scale = listed.instrument.cash_scale
         return PerpetualPosition(
@@ -150,7 +162,8 @@ class Perpetuals:
             view.leverage,
             p.MarginMode(view.mode).name.lower(),
             units.scale.decimal(view.entry_price(scale)),
-            units.scale.decimal(view.liquidation_price(terms, scale)) or None,
+            units.scale.decimal(view.liquidation_price(terms, scale, held.pooled_with(view)))
+            or None,
             CASH.decimal(view.unrealised),
             CASH.decimal(view.isolated_margin),
             view.adl_rank,
@@ -165,6 +178,10 @@ class Perpetuals:
     def _stake(self, member: str, account: str, symbol: str) -> tuple[int, int]:
         instrument_id = self._contract(symbol).terms.instrument_id
         return self._log.ids_of(member, account)[1], instrument_id
+
+
+def _side(name: str) -> int:
+    return a.word("position_side", PositionSide, name) if name else 0
 
 
 def _term(name: str, value: Any) -> object:

@@ -29,7 +29,7 @@ class Member(_message.Message):
     def __init__(self, member_id: _Optional[int] = ..., name: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., accounts: _Optional[_Iterable[_Union[Account, _Mapping]]] = ..., account_count: _Optional[int] = ..., lei: _Optional[str] = ...) -> None: ...
 
 class Account(_message.Message):
-    __slots__ = ("account_id", "member", "name", "standing", "independent", "main_account", "reduce_only")
+    __slots__ = ("account_id", "member", "name", "standing", "independent", "main_account", "reduce_only", "hedge_mode")
     ACCOUNT_ID_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -37,6 +37,7 @@ class Account(_message.Message):
     INDEPENDENT_FIELD_NUMBER: _ClassVar[int]
     MAIN_ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     REDUCE_ONLY_FIELD_NUMBER: _ClassVar[int]
+    HEDGE_MODE_FIELD_NUMBER: _ClassVar[int]
     account_id: int
     member: str
     name: str
@@ -44,7 +45,8 @@ class Account(_message.Message):
     independent: bool
     main_account: str
     reduce_only: bool
-    def __init__(self, account_id: _Optional[int] = ..., member: _Optional[str] = ..., name: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., independent: _Optional[bool] = ..., main_account: _Optional[str] = ..., reduce_only: _Optional[bool] = ...) -> None: ...
+    hedge_mode: bool
+    def __init__(self, account_id: _Optional[int] = ..., member: _Optional[str] = ..., name: _Optional[str] = ..., standing: _Optional[_Union[_common_pb2.Standing, str]] = ..., independent: _Optional[bool] = ..., main_account: _Optional[str] = ..., reduce_only: _Optional[bool] = ..., hedge_mode: _Optional[bool] = ...) -> None: ...
 
 class KillTarget(_message.Message):
     __slots__ = ("scope", "member", "account", "symbol", "session_id")

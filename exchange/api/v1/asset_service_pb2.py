@@ -26,7 +26,7 @@ from exchange.api.v1 import common_pb2 as exchange_dot_api_dot_v1_dot_common__pb
 from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#exchange/api/v1/asset_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\x1a\x1d\x65xchange/api/v1/options.proto\"y\n\x0bTransferLeg\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\r\n\x05\x61sset\x18\x03 \x01(\t\x12\x0e\n\x06\x61mount\x18\x04 \x01(\t\x12\x0e\n\x06symbol\x18\x05 \x01(\t\x12\x0b\n\x03qty\x18\x06 \x01(\x03\x12\r\n\x05price\x18\x07 \x01(\x03\"\xc5\x01\n\x0fTransferRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12*\n\x04legs\x18\x02 \x03(\x0b\x32\x1c.exchange.api.v1.TransferLeg\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\x17\n\x0f\x61llow_overdraft\x18\x04 \x01(\x08\x12\x0f\n\x07settles\x18\x05 \x01(\t\x12\x38\n\x0cif_unchanged\x18\x06 \x01(\x0b\x32\".exchange.api.v1.TransferCondition\"E\n\x11TransferCondition\x12\x0e\n\x06symbol\x18\x01 \x01(\t\x12\x11\n\tsince_seq\x18\x02 \x01(\x04\x12\r\n\x05shard\x18\x03 \x01(\t\"m\n\x10TransferResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\x12\x16\n\x0enext_since_seq\x18\x03 \x01(\x04\"n\n\x18SetWithdrawalHoldRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\x0e\n\x06member\x18\x02 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x03 \x01(\t\x12\r\n\x05\x61sset\x18\x04 \x01(\t\x12\x0e\n\x06\x61mount\x18\x05 \x01(\t\"^\n\x19SetWithdrawalHoldResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\"Z\n\nAmountOwed\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\r\n\x05\x61sset\x18\x03 \x01(\t\x12\x0e\n\x06\x61mount\x18\x04 \x01(\t\x12\x0c\n\x04name\x18\x05 \x01(\t\"w\n\x15SetObligationsRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12,\n\x07\x61mounts\x18\x03 \x03(\x0b\x32\x1b.exchange.api.v1.AmountOwed\x12\x0e\n\x06reason\x18\x04 \x01(\t\"[\n\x16SetObligationsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\"n\n\x16ListAmountsOwedRequest\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x11\n\tpage_size\x18\x04 \x01(\r\x12\x12\n\npage_token\x18\x05 \x01(\t\"\x91\x01\n\x17ListAmountsOwedResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12,\n\x07\x61mounts\x18\x02 \x03(\x0b\x32\x1b.exchange.api.v1.AmountOwed\x12\x17\n\x0fnext_page_token\x18\x03 \x01(\t\"\xa5\x01\n\x14\x41pplyExerciseRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\x0e\n\x06member\x18\x02 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x03 \x01(\t\x12\x0e\n\x06symbol\x18\x04 \x01(\t\x12\x0b\n\x03qty\x18\x05 \x01(\x03\x12\x14\n\x0c\x63\x61sh_settled\x18\x06 \x01(\x08\x12\x0e\n\x06reason\x18\x07 \x01(\t\x12\x15\n\rvalidate_only\x18\x08 \x01(\x08\"Z\n\x15\x41pplyExerciseResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\"|\n\x12\x42ookPaymentRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12)\n\x03leg\x18\x02 \x01(\x0b\x32\x1c.exchange.api.v1.TransferLeg\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\x17\n\x0f\x61llow_overdraft\x18\x04 \x01(\x08\"X\n\x13\x42ookPaymentResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\x32\xf7\x08\n\x0c\x41ssetService\x12\xcc\x01\n\x08Transfer\x12 .exchange.api.v1.TransferRequest\x1a!.exchange.api.v1.TransferResponse\"{\xca\xf3\x18\"\n\x05\x66unds\x10\x03\x1a\x0blegs.symbolB\x04\x63\x61shr\x04move\xd2\xf3\x18Qtransfer(legs, reason, *, allow_overdraft?, settles?, request_id?, if_unchanged?)\x12i\n\x0b\x42ookPayment\x12#.exchange.api.v1.BookPaymentRequest\x1a$.exchange.api.v1.BookPaymentResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x12\xce\x01\n\x11SetWithdrawalHold\x12).exchange.api.v1.SetWithdrawalHoldRequest\x1a*.exchange.api.v1.SetWithdrawalHoldResponse\"b\xca\xf3\x18\x10\n\x05\x66unds\x10\x03\x42\x05terms\xd2\xf3\x18Jset_withdrawal_hold(member, asset, amount:money, *, account?, request_id?)\x12\xb0\x01\n\x0eSetObligations\x12&.exchange.api.v1.SetObligationsRequest\x1a\'.exchange.api.v1.SetObligationsResponse\"M\xca\xf3\x18\x0f\n\x05\x66unds\x10\x03\x42\x04\x63\x61sh\xd2\xf3\x18\x36set_obligations(name, amounts, reason, *, request_id?)\x12\xc7\x01\n\x0fListAmountsOwed\x12\'.exchange.api.v1.ListAmountsOwedRequest\x1a(.exchange.api.v1.ListAmountsOwedResponse\"a\xca\xf3\x18%\n\x0c\x61\x63\x63ount_read\x10\x08 \x01J\x11GET /amounts-owed\xd2\xf3\x18\x34\x61mounts_owed(member?, account?, *, name?) -> amounts\x12\xde\x01\n\rApplyExercise\x12%.exchange.api.v1.ApplyExerciseRequest\x1a&.exchange.api.v1.ApplyExerciseResponse\"~\xca\xf3\x18\x0f\n\x05\x66unds\x10\x01\x42\x04\x63\x61sh\xd2\xf3\x18gapply_exercise(member, account, symbol, qty:qty, *, reason, cash_settled?, validate_only?, request_id?)b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n#exchange/api/v1/asset_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\x1a\x1d\x65xchange/api/v1/options.proto\"\xaf\x01\n\x0bTransferLeg\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\r\n\x05\x61sset\x18\x03 \x01(\t\x12\x0e\n\x06\x61mount\x18\x04 \x01(\t\x12\x0e\n\x06symbol\x18\x05 \x01(\t\x12\x0b\n\x03qty\x18\x06 \x01(\x03\x12\r\n\x05price\x18\x07 \x01(\x03\x12\x34\n\rposition_side\x18\x08 \x01(\x0e\x32\x1d.exchange.api.v1.PositionSide\"\xc5\x01\n\x0fTransferRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12*\n\x04legs\x18\x02 \x03(\x0b\x32\x1c.exchange.api.v1.TransferLeg\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\x17\n\x0f\x61llow_overdraft\x18\x04 \x01(\x08\x12\x0f\n\x07settles\x18\x05 \x01(\t\x12\x38\n\x0cif_unchanged\x18\x06 \x01(\x0b\x32\".exchange.api.v1.TransferCondition\"E\n\x11TransferCondition\x12\x0e\n\x06symbol\x18\x01 \x01(\t\x12\x11\n\tsince_seq\x18\x02 \x01(\x04\x12\r\n\x05shard\x18\x03 \x01(\t\"m\n\x10TransferResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\x12\x16\n\x0enext_since_seq\x18\x03 \x01(\x04\"n\n\x18SetWithdrawalHoldRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\x0e\n\x06member\x18\x02 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x03 \x01(\t\x12\r\n\x05\x61sset\x18\x04 \x01(\t\x12\x0e\n\x06\x61mount\x18\x05 \x01(\t\"^\n\x19SetWithdrawalHoldResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\"Z\n\nAmountOwed\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\r\n\x05\x61sset\x18\x03 \x01(\t\x12\x0e\n\x06\x61mount\x18\x04 \x01(\t\x12\x0c\n\x04name\x18\x05 \x01(\t\"w\n\x15SetObligationsRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12,\n\x07\x61mounts\x18\x03 \x03(\x0b\x32\x1b.exchange.api.v1.AmountOwed\x12\x0e\n\x06reason\x18\x04 \x01(\t\"[\n\x16SetObligationsResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\"n\n\x16ListAmountsOwedRequest\x12\x0e\n\x06member\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x11\n\tpage_size\x18\x04 \x01(\r\x12\x12\n\npage_token\x18\x05 \x01(\t\"\x91\x01\n\x17ListAmountsOwedResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12,\n\x07\x61mounts\x18\x02 \x03(\x0b\x32\x1b.exchange.api.v1.AmountOwed\x12\x17\n\x0fnext_page_token\x18\x03 \x01(\t\"\xa5\x01\n\x14\x41pplyExerciseRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12\x0e\n\x06member\x18\x02 \x01(\t\x12\x0f\n\x07\x61\x63\x63ount\x18\x03 \x01(\t\x12\x0e\n\x06symbol\x18\x04 \x01(\t\x12\x0b\n\x03qty\x18\x05 \x01(\x03\x12\x14\n\x0c\x63\x61sh_settled\x18\x06 \x01(\x08\x12\x0e\n\x06reason\x18\x07 \x01(\t\x12\x15\n\rvalidate_only\x18\x08 \x01(\x08\"Z\n\x15\x41pplyExerciseResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\"|\n\x12\x42ookPaymentRequest\x12\x12\n\nrequest_id\x18\x01 \x01(\t\x12)\n\x03leg\x18\x02 \x01(\x0b\x32\x1c.exchange.api.v1.TransferLeg\x12\x0e\n\x06reason\x18\x03 \x01(\t\x12\x17\n\x0f\x61llow_overdraft\x18\x04 \x01(\x08\"X\n\x13\x42ookPaymentResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x10\n\x08poss_dup\x18\x02 \x01(\x08\x32\xf7\x08\n\x0c\x41ssetService\x12\xcc\x01\n\x08Transfer\x12 .exchange.api.v1.TransferRequest\x1a!.exchange.api.v1.TransferResponse\"{\xca\xf3\x18\"\n\x05\x66unds\x10\x03\x1a\x0blegs.symbolB\x04\x63\x61shr\x04move\xd2\xf3\x18Qtransfer(legs, reason, *, allow_overdraft?, settles?, request_id?, if_unchanged?)\x12i\n\x0b\x42ookPayment\x12#.exchange.api.v1.BookPaymentRequest\x1a$.exchange.api.v1.BookPaymentResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x03\x12\xce\x01\n\x11SetWithdrawalHold\x12).exchange.api.v1.SetWithdrawalHoldRequest\x1a*.exchange.api.v1.SetWithdrawalHoldResponse\"b\xca\xf3\x18\x10\n\x05\x66unds\x10\x03\x42\x05terms\xd2\xf3\x18Jset_withdrawal_hold(member, asset, amount:money, *, account?, request_id?)\x12\xb0\x01\n\x0eSetObligations\x12&.exchange.api.v1.SetObligationsRequest\x1a\'.exchange.api.v1.SetObligationsResponse\"M\xca\xf3\x18\x0f\n\x05\x66unds\x10\x03\x42\x04\x63\x61sh\xd2\xf3\x18\x36set_obligations(name, amounts, reason, *, request_id?)\x12\xc7\x01\n\x0fListAmountsOwed\x12\'.exchange.api.v1.ListAmountsOwedRequest\x1a(.exchange.api.v1.ListAmountsOwedResponse\"a\xca\xf3\x18%\n\x0c\x61\x63\x63ount_read\x10\x08 \x01J\x11GET /amounts-owed\xd2\xf3\x18\x34\x61mounts_owed(member?, account?, *, name?) -> amounts\x12\xde\x01\n\rApplyExercise\x12%.exchange.api.v1.ApplyExerciseRequest\x1a&.exchange.api.v1.ApplyExerciseResponse\"~\xca\xf3\x18\x0f\n\x05\x66unds\x10\x01\x42\x04\x63\x61sh\xd2\xf3\x18gapply_exercise(member, account, symbol, qty:qty, *, reason, cash_settled?, validate_only?, request_id?)b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -45,36 +45,36 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_ASSETSERVICE'].methods_by_name['ListAmountsOwed']._serialized_options = b'\312\363\030%\n\014account_read\020\010 \001J\021GET /amounts-owed\322\363\0304amounts_owed(member?, account?, *, name?) -> amounts'
   _globals['_ASSETSERVICE'].methods_by_name['ApplyExercise']._loaded_options = None
   _globals['_ASSETSERVICE'].methods_by_name['ApplyExercise']._serialized_options = b'\312\363\030\017\n\005funds\020\001B\004cash\322\363\030gapply_exercise(member, account, symbol, qty:qty, *, reason, cash_settled?, validate_only?, request_id?)'
-  _globals['_TRANSFERLEG']._serialized_start=117
-  _globals['_TRANSFERLEG']._serialized_end=238
-  _globals['_TRANSFERREQUEST']._serialized_start=241
-  _globals['_TRANSFERREQUEST']._serialized_end=438
-  _globals['_TRANSFERCONDITION']._serialized_start=440
-  _globals['_TRANSFERCONDITION']._serialized_end=509
-  _globals['_TRANSFERRESPONSE']._serialized_start=511
-  _globals['_TRANSFERRESPONSE']._serialized_end=620
-  _globals['_SETWITHDRAWALHOLDREQUEST']._serialized_start=622
-  _globals['_SETWITHDRAWALHOLDREQUEST']._serialized_end=732
-  _globals['_SETWITHDRAWALHOLDRESPONSE']._serialized_start=734
-  _globals['_SETWITHDRAWALHOLDRESPONSE']._serialized_end=828
-  _globals['_AMOUNTOWED']._serialized_start=830
-  _globals['_AMOUNTOWED']._serialized_end=920
-  _globals['_SETOBLIGATIONSREQUEST']._serialized_start=922
-  _globals['_SETOBLIGATIONSREQUEST']._serialized_end=1041
-  _globals['_SETOBLIGATIONSRESPONSE']._serialized_start=1043
-  _globals['_SETOBLIGATIONSRESPONSE']._serialized_end=1134
-  _globals['_LISTAMOUNTSOWEDREQUEST']._serialized_start=1136
-  _globals['_LISTAMOUNTSOWEDREQUEST']._serialized_end=1246
-  _globals['_LISTAMOUNTSOWEDRESPONSE']._serialized_start=1249
-  _globals['_LISTAMOUNTSOWEDRESPONSE']._serialized_end=1394
-  _globals['_APPLYEXERCISEREQUEST']._serialized_start=1397
-  _globals['_APPLYEXERCISEREQUEST']._serialized_end=1562
-  _globals['_APPLYEXERCISERESPONSE']._serialized_start=1564
-  _globals['_APPLYEXERCISERESPONSE']._serialized_end=1654
-  _globals['_BOOKPAYMENTREQUEST']._serialized_start=1656
-  _globals['_BOOKPAYMENTREQUEST']._serialized_end=1780
-  _globals['_BOOKPAYMENTRESPONSE']._serialized_start=1782
-  _globals['_BOOKPAYMENTRESPONSE']._serialized_end=1870
-  _globals['_ASSETSERVICE']._serialized_start=1873
-  _globals['_ASSETSERVICE']._serialized_end=3016
+  _globals['_TRANSFERLEG']._serialized_start=118
+  _globals['_TRANSFERLEG']._serialized_end=293
+  _globals['_TRANSFERREQUEST']._serialized_start=296
+  _globals['_TRANSFERREQUEST']._serialized_end=493
+  _globals['_TRANSFERCONDITION']._serialized_start=495
+  _globals['_TRANSFERCONDITION']._serialized_end=564
+  _globals['_TRANSFERRESPONSE']._serialized_start=566
+  _globals['_TRANSFERRESPONSE']._serialized_end=675
+  _globals['_SETWITHDRAWALHOLDREQUEST']._serialized_start=677
+  _globals['_SETWITHDRAWALHOLDREQUEST']._serialized_end=787
+  _globals['_SETWITHDRAWALHOLDRESPONSE']._serialized_start=789
+  _globals['_SETWITHDRAWALHOLDRESPONSE']._serialized_end=883
+  _globals['_AMOUNTOWED']._serialized_start=885
+  _globals['_AMOUNTOWED']._serialized_end=975
+  _globals['_SETOBLIGATIONSREQUEST']._serialized_start=977
+  _globals['_SETOBLIGATIONSREQUEST']._serialized_end=1096
+  _globals['_SETOBLIGATIONSRESPONSE']._serialized_start=1098
+  _globals['_SETOBLIGATIONSRESPONSE']._serialized_end=1189
+  _globals['_LISTAMOUNTSOWEDREQUEST']._serialized_start=1191
+  _globals['_LISTAMOUNTSOWEDREQUEST']._serialized_end=1301
+  _globals['_LISTAMOUNTSOWEDRESPONSE']._serialized_start=1304
+  _globals['_LISTAMOUNTSOWEDRESPONSE']._serialized_end=1449
+  _globals['_APPLYEXERCISEREQUEST']._serialized_start=1452
+  _globals['_APPLYEXERCISEREQUEST']._serialized_end=1617
+  _globals['_APPLYEXERCISERESPONSE']._serialized_start=1619
+  _globals['_APPLYEXERCISERESPONSE']._serialized_end=1709
+  _globals['_BOOKPAYMENTREQUEST']._serialized_start=1711
+  _globals['_BOOKPAYMENTREQUEST']._serialized_end=1835
+  _globals['_BOOKPAYMENTRESPONSE']._serialized_start=1837
+  _globals['_BOOKPAYMENTRESPONSE']._serialized_end=1925
+  _globals['_ASSETSERVICE']._serialized_start=1928
+  _globals['_ASSETSERVICE']._serialized_end=3071
 # @@protoc_insertion_point(module_scope)

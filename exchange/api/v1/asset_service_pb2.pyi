@@ -9,7 +9,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class TransferLeg(_message.Message):
-    __slots__ = ("member", "account", "asset", "amount", "symbol", "qty", "price")
+    __slots__ = ("member", "account", "asset", "amount", "symbol", "qty", "price", "position_side")
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     ASSET_FIELD_NUMBER: _ClassVar[int]
@@ -17,6 +17,7 @@ class TransferLeg(_message.Message):
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     QTY_FIELD_NUMBER: _ClassVar[int]
     PRICE_FIELD_NUMBER: _ClassVar[int]
+    POSITION_SIDE_FIELD_NUMBER: _ClassVar[int]
     member: str
     account: str
     asset: str
@@ -24,7 +25,8 @@ class TransferLeg(_message.Message):
     symbol: str
     qty: int
     price: int
-    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., amount: _Optional[str] = ..., symbol: _Optional[str] = ..., qty: _Optional[int] = ..., price: _Optional[int] = ...) -> None: ...
+    position_side: _common_pb2.PositionSide
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., amount: _Optional[str] = ..., symbol: _Optional[str] = ..., qty: _Optional[int] = ..., price: _Optional[int] = ..., position_side: _Optional[_Union[_common_pb2.PositionSide, str]] = ...) -> None: ...
 
 class TransferRequest(_message.Message):
     __slots__ = ("request_id", "legs", "reason", "allow_overdraft", "settles", "if_unchanged")

@@ -119,6 +119,12 @@ class PegType(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     PEG_TYPE_MARKET: _ClassVar[PegType]
     PEG_TYPE_MIDPOINT: _ClassVar[PegType]
 
+class PositionSide(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    POSITION_SIDE_UNSPECIFIED: _ClassVar[PositionSide]
+    POSITION_SIDE_LONG: _ClassVar[PositionSide]
+    POSITION_SIDE_SHORT: _ClassVar[PositionSide]
+
 class Phase(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     PHASE_UNSPECIFIED: _ClassVar[Phase]
@@ -287,6 +293,7 @@ class RejectReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REJECT_REASON_INVALID_ORDER_LIST: _ClassVar[RejectReason]
     REJECT_REASON_ORDER_LIST_REJECTED: _ClassVar[RejectReason]
     REJECT_REASON_ORD_TYPE_NOT_CHANGEABLE: _ClassVar[RejectReason]
+    REJECT_REASON_POSITION_SIDE_MISMATCH: _ClassVar[RejectReason]
     REJECT_REASON_BELOW_MIN_ORDER_QTY: _ClassVar[RejectReason]
     REJECT_REASON_ABOVE_MAX_ORDER_QTY: _ClassVar[RejectReason]
     REJECT_REASON_ABOVE_MAX_ORDER_NOTIONAL: _ClassVar[RejectReason]
@@ -473,6 +480,9 @@ PEG_TYPE_UNSPECIFIED: PegType
 PEG_TYPE_PRIMARY: PegType
 PEG_TYPE_MARKET: PegType
 PEG_TYPE_MIDPOINT: PegType
+POSITION_SIDE_UNSPECIFIED: PositionSide
+POSITION_SIDE_LONG: PositionSide
+POSITION_SIDE_SHORT: PositionSide
 PHASE_UNSPECIFIED: Phase
 PHASE_CLOSED: Phase
 PHASE_PRE_OPEN: Phase
@@ -612,6 +622,7 @@ REJECT_REASON_STALE_PRICE: RejectReason
 REJECT_REASON_INVALID_ORDER_LIST: RejectReason
 REJECT_REASON_ORDER_LIST_REJECTED: RejectReason
 REJECT_REASON_ORD_TYPE_NOT_CHANGEABLE: RejectReason
+REJECT_REASON_POSITION_SIDE_MISMATCH: RejectReason
 REJECT_REASON_BELOW_MIN_ORDER_QTY: RejectReason
 REJECT_REASON_ABOVE_MAX_ORDER_QTY: RejectReason
 REJECT_REASON_ABOVE_MAX_ORDER_NOTIONAL: RejectReason
@@ -827,7 +838,7 @@ class Instrument(_message.Message):
     def __init__(self, instrument_id: _Optional[int] = ..., symbol: _Optional[str] = ..., asset_class: _Optional[_Union[AssetClass, str]] = ..., currency: _Optional[str] = ..., mic: _Optional[str] = ..., tick_size: _Optional[int] = ..., lot_size: _Optional[int] = ..., qty_decimals: _Optional[int] = ..., min_order_qty: _Optional[int] = ..., max_order_qty: _Optional[int] = ..., max_order_notional: _Optional[str] = ..., reference_price: _Optional[int] = ..., static_band_bp: _Optional[int] = ..., contract_multiplier: _Optional[int] = ..., stp_default: _Optional[_Union[StpMode, str]] = ..., status: _Optional[_Union[InstrumentStatus, str]] = ..., phase: _Optional[_Union[Phase, str]] = ..., last_px: _Optional[int] = ..., last_qty: _Optional[int] = ..., base_asset: _Optional[str] = ..., haircut_bp: _Optional[int] = ..., price_decimals: _Optional[int] = ..., price_offset: _Optional[int] = ..., min_order_notional: _Optional[str] = ..., allocation: _Optional[_Union[Allocation, str]] = ..., short_sale_rule: _Optional[_Union[ShortSaleRule, str]] = ..., isin: _Optional[str] = ..., expiry_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., option: _Optional[_Union[OptionTerms, _Mapping]] = ..., bond: _Optional[_Union[BondTerms, _Mapping]] = ..., tick_table: _Optional[_Iterable[_Union[TickBand, _Mapping]]] = ...) -> None: ...
 
 class OrderTerms(_message.Message):
-    __slots__ = ("stop_price", "trail", "trail_unit", "peg", "peg_offset", "peg_limit", "display_qty", "min_qty", "stp_group", "oco_cl_ord_id", "cash_qty", "parent_cl_ord_id", "more_flags", "activation_price", "trigger_protect_bp")
+    __slots__ = ("stop_price", "trail", "trail_unit", "peg", "peg_offset", "peg_limit", "display_qty", "min_qty", "stp_group", "oco_cl_ord_id", "cash_qty", "parent_cl_ord_id", "more_flags", "activation_price", "trigger_protect_bp", "position_side")
     STOP_PRICE_FIELD_NUMBER: _ClassVar[int]
     TRAIL_FIELD_NUMBER: _ClassVar[int]
     TRAIL_UNIT_FIELD_NUMBER: _ClassVar[int]
@@ -843,6 +854,7 @@ class OrderTerms(_message.Message):
     MORE_FLAGS_FIELD_NUMBER: _ClassVar[int]
     ACTIVATION_PRICE_FIELD_NUMBER: _ClassVar[int]
     TRIGGER_PROTECT_BP_FIELD_NUMBER: _ClassVar[int]
+    POSITION_SIDE_FIELD_NUMBER: _ClassVar[int]
     stop_price: int
     trail: int
     trail_unit: TrailUnit
@@ -858,7 +870,8 @@ class OrderTerms(_message.Message):
     more_flags: int
     activation_price: int
     trigger_protect_bp: int
-    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., trail_unit: _Optional[_Union[TrailUnit, str]] = ..., peg: _Optional[_Union[PegType, str]] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., min_qty: _Optional[int] = ..., stp_group: _Optional[int] = ..., oco_cl_ord_id: _Optional[str] = ..., cash_qty: _Optional[str] = ..., parent_cl_ord_id: _Optional[str] = ..., more_flags: _Optional[int] = ..., activation_price: _Optional[int] = ..., trigger_protect_bp: _Optional[int] = ...) -> None: ...
+    position_side: PositionSide
+    def __init__(self, stop_price: _Optional[int] = ..., trail: _Optional[int] = ..., trail_unit: _Optional[_Union[TrailUnit, str]] = ..., peg: _Optional[_Union[PegType, str]] = ..., peg_offset: _Optional[int] = ..., peg_limit: _Optional[int] = ..., display_qty: _Optional[int] = ..., min_qty: _Optional[int] = ..., stp_group: _Optional[int] = ..., oco_cl_ord_id: _Optional[str] = ..., cash_qty: _Optional[str] = ..., parent_cl_ord_id: _Optional[str] = ..., more_flags: _Optional[int] = ..., activation_price: _Optional[int] = ..., trigger_protect_bp: _Optional[int] = ..., position_side: _Optional[_Union[PositionSide, str]] = ...) -> None: ...
 
 class ChangedTerms(_message.Message):
     __slots__ = ("stop_price", "trail", "peg_offset", "peg_limit", "display_qty", "price_scaled", "ord_type", "time_in_force", "expire_ts_ns")

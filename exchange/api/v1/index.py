@@ -298,6 +298,7 @@ SERVICE_OF = {
     'SetParties': 'PartyService',
     'SetPerpetual': 'PerpetualService',
     'SetPhase': 'AdminService',
+    'SetPositionMode': 'PerpetualService',
     'SetPriceProtection': 'MatchingService',
     'SetQuoteProtection': 'OrderService',
     'SetReportingCurrency': 'ClearingService',

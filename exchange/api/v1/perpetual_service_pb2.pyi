@@ -18,6 +18,12 @@ class MarginMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     MARGIN_MODE_CROSS: _ClassVar[MarginMode]
     MARGIN_MODE_ISOLATED: _ClassVar[MarginMode]
 
+class PositionMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    POSITION_MODE_UNSPECIFIED: _ClassVar[PositionMode]
+    POSITION_MODE_ONE_WAY: _ClassVar[PositionMode]
+    POSITION_MODE_HEDGE: _ClassVar[PositionMode]
+
 class IncomeKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     INCOME_KIND_UNSPECIFIED: _ClassVar[IncomeKind]
@@ -31,6 +37,9 @@ class IncomeKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
 MARGIN_MODE_UNSPECIFIED: MarginMode
 MARGIN_MODE_CROSS: MarginMode
 MARGIN_MODE_ISOLATED: MarginMode
+POSITION_MODE_UNSPECIFIED: PositionMode
+POSITION_MODE_ONE_WAY: PositionMode
+POSITION_MODE_HEDGE: PositionMode
 INCOME_KIND_UNSPECIFIED: IncomeKind
 INCOME_KIND_FUNDING: IncomeKind
 INCOME_KIND_LIQUIDATION_FEE: IncomeKind
@@ -145,7 +154,7 @@ class PerpetualWallet(_message.Message):
     def __init__(self, currency: _Optional[str] = ..., balance: _Optional[str] = ..., isolated_margin: _Optional[str] = ..., unrealised: _Optional[str] = ..., initial_margin: _Optional[str] = ..., order_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., available: _Optional[str] = ..., transferable: _Optional[str] = ..., symbols: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PerpetualPosition(_message.Message):
-    __slots__ = ("symbol", "currency", "leverage", "mode", "qty", "entry_price", "mark_price", "liquidation_price", "notional", "unrealised", "isolated_margin", "initial_margin", "order_margin", "maintenance_margin", "max_notional", "adl_rank", "adl_count")
+    __slots__ = ("symbol", "currency", "leverage", "mode", "qty", "entry_price", "mark_price", "liquidation_price", "notional", "unrealised", "isolated_margin", "initial_margin", "order_margin", "maintenance_margin", "max_notional", "adl_rank", "adl_count", "position_side")
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     CURRENCY_FIELD_NUMBER: _ClassVar[int]
     LEVERAGE_FIELD_NUMBER: _ClassVar[int]
@@ -163,6 +172,7 @@ class PerpetualPosition(_message.Message):
     MAX_NOTIONAL_FIELD_NUMBER: _ClassVar[int]
     ADL_RANK_FIELD_NUMBER: _ClassVar[int]
     ADL_COUNT_FIELD_NUMBER: _ClassVar[int]
+    POSITION_SIDE_FIELD_NUMBER: _ClassVar[int]
     symbol: str
     currency: str
     leverage: int
@@ -180,7 +190,8 @@ class PerpetualPosition(_message.Message):
     max_notional: str
     adl_rank: int
     adl_count: int
-    def __init__(self, symbol: _Optional[str] = ..., currency: _Optional[str] = ..., leverage: _Optional[int] = ..., mode: _Optional[_Union[MarginMode, str]] = ..., qty: _Optional[str] = ..., entry_price: _Optional[str] = ..., mark_price: _Optional[str] = ..., liquidation_price: _Optional[str] = ..., notional: _Optional[str] = ..., unrealised: _Optional[str] = ..., isolated_margin: _Optional[str] = ..., initial_margin: _Optional[str] = ..., order_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., max_notional: _Optional[str] = ..., adl_rank: _Optional[int] = ..., adl_count: _Optional[int] = ...) -> None: ...
+    position_side: _common_pb2.PositionSide
+    def __init__(self, symbol: _Optional[str] = ..., currency: _Optional[str] = ..., leverage: _Optional[int] = ..., mode: _Optional[_Union[MarginMode, str]] = ..., qty: _Optional[str] = ..., entry_price: _Optional[str] = ..., mark_price: _Optional[str] = ..., liquidation_price: _Optional[str] = ..., notional: _Optional[str] = ..., unrealised: _Optional[str] = ..., isolated_margin: _Optional[str] = ..., initial_margin: _Optional[str] = ..., order_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., max_notional: _Optional[str] = ..., adl_rank: _Optional[int] = ..., adl_count: _Optional[int] = ..., position_side: _Optional[_Union[_common_pb2.PositionSide, str]] = ...) -> None: ...
 
 class FundingRate(_message.Message):
     __slots__ = ("symbol", "funding_time", "rate", "mark_price", "open_interest")
@@ -279,7 +290,7 @@ class SetLeverageResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
 
 class MoveMarginRequest(_message.Message):
-    __slots__ = ("request_id", "member", "account", "symbol", "amount", "isolated", "validate_only")
+    __slots__ = ("request_id", "member", "account", "symbol", "amount", "isolated", "validate_only", "position_side")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
@@ -287,6 +298,7 @@ class MoveMarginRequest(_message.Message):
     AMOUNT_FIELD_NUMBER: _ClassVar[int]
     ISOLATED_FIELD_NUMBER: _ClassVar[int]
     VALIDATE_ONLY_FIELD_NUMBER: _ClassVar[int]
+    POSITION_SIDE_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     member: str
     account: str
@@ -294,7 +306,8 @@ class MoveMarginRequest(_message.Message):
     amount: str
     isolated: bool
     validate_only: bool
-    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., symbol: _Optional[str] = ..., amount: _Optional[str] = ..., isolated: _Optional[bool] = ..., validate_only: _Optional[bool] = ...) -> None: ...
+    position_side: _common_pb2.PositionSide
+    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., symbol: _Optional[str] = ..., amount: _Optional[str] = ..., isolated: _Optional[bool] = ..., validate_only: _Optional[bool] = ..., position_side: _Optional[_Union[_common_pb2.PositionSide, str]] = ...) -> None: ...
 
 class MoveMarginResponse(_message.Message):
     __slots__ = ("header", "poss_dup", "seq")
@@ -305,6 +318,28 @@ class MoveMarginResponse(_message.Message):
     poss_dup: bool
     seq: int
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ..., seq: _Optional[int] = ...) -> None: ...
+
+class SetPositionModeRequest(_message.Message):
+    __slots__ = ("request_id", "member", "account", "mode", "validate_only")
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    VALIDATE_ONLY_FIELD_NUMBER: _ClassVar[int]
+    request_id: str
+    member: str
+    account: str
+    mode: PositionMode
+    validate_only: bool
+    def __init__(self, request_id: _Optional[str] = ..., member: _Optional[str] = ..., account: _Optional[str] = ..., mode: _Optional[_Union[PositionMode, str]] = ..., validate_only: _Optional[bool] = ...) -> None: ...
+
+class SetPositionModeResponse(_message.Message):
+    __slots__ = ("header", "poss_dup")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    POSS_DUP_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    poss_dup: bool
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., poss_dup: _Optional[bool] = ...) -> None: ...
 
 class GetPerpetualAccountRequest(_message.Message):
     __slots__ = ("member", "account", "with_rank")
@@ -317,14 +352,16 @@ class GetPerpetualAccountRequest(_message.Message):
     def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., with_rank: _Optional[bool] = ...) -> None: ...
 
 class GetPerpetualAccountResponse(_message.Message):
-    __slots__ = ("header", "wallets", "positions")
+    __slots__ = ("header", "wallets", "positions", "position_mode")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     WALLETS_FIELD_NUMBER: _ClassVar[int]
     POSITIONS_FIELD_NUMBER: _ClassVar[int]
+    POSITION_MODE_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     wallets: _containers.RepeatedCompositeFieldContainer[PerpetualWallet]
     positions: _containers.RepeatedCompositeFieldContainer[PerpetualPosition]
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., wallets: _Optional[_Iterable[_Union[PerpetualWallet, _Mapping]]] = ..., positions: _Optional[_Iterable[_Union[PerpetualPosition, _Mapping]]] = ...) -> None: ...
+    position_mode: PositionMode
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., wallets: _Optional[_Iterable[_Union[PerpetualWallet, _Mapping]]] = ..., positions: _Optional[_Iterable[_Union[PerpetualPosition, _Mapping]]] = ..., position_mode: _Optional[_Union[PositionMode, str]] = ...) -> None: ...
 
 class ListFundingRatesRequest(_message.Message):
     __slots__ = ("symbol", "start_ns", "end_ns", "newest_first", "page_size", "page_token")

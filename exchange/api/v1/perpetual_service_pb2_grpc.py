@@ -55,6 +55,11 @@ class PerpetualServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.MoveMarginRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.MoveMarginResponse.FromString,
                 _registered_method=True)
+        self.SetPositionMode = channel.unary_unary(
+                '/exchange.api.v1.PerpetualService/SetPositionMode',
+                request_serializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.SetPositionModeRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.SetPositionModeResponse.FromString,
+                _registered_method=True)
         self.GetPerpetualAccount = channel.unary_unary(
                 '/exchange.api.v1.PerpetualService/GetPerpetualAccount',
                 request_serializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.GetPerpetualAccountRequest.SerializeToString,
@@ -104,6 +109,14 @@ class PerpetualServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SetPositionMode(self, request, context):
+        """Switches an account between one-way mode and hedge mode, on all shards. It must have no
+        positions and no open orders in perpetuals. Rules version 12.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def GetPerpetualAccount(self, request, context):
         """An account's wallets and positions, with their liquidation prices.
         """
@@ -147,6 +160,11 @@ def add_PerpetualServiceServicer_to_server(servicer, server):
                     servicer.MoveMargin,
                     request_deserializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.MoveMarginRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.MoveMarginResponse.SerializeToString,
+            ),
+            'SetPositionMode': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetPositionMode,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.SetPositionModeRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_perpetual__service__pb2.SetPositionModeResponse.SerializeToString,
             ),
             'GetPerpetualAccount': grpc.unary_unary_rpc_method_handler(
                     servicer.GetPerpetualAccount,
@@ -273,6 +291,33 @@ class PerpetualService:
             '/exchange.api.v1.PerpetualService/MoveMargin',
             exchange_dot_api_dot_v1_dot_perpetual__service__pb2.MoveMarginRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_perpetual__service__pb2.MoveMarginResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def SetPositionMode(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.PerpetualService/SetPositionMode',
+            exchange_dot_api_dot_v1_dot_perpetual__service__pb2.SetPositionModeRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_perpetual__service__pb2.SetPositionModeResponse.FromString,
             options,
             channel_credentials,
             insecure,

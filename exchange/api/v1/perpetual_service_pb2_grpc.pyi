@@ -45,6 +45,10 @@ class PerpetualServiceStub:
     """Changes an account's leverage or margin mode in one perpetual."""
     MoveMargin: _grpc.UnaryUnaryMultiCallable[_perpetual_service_pb2.MoveMarginRequest, _perpetual_service_pb2.MoveMarginResponse]
     """Moves money into or out of an account's wallet, or an isolated position's margin."""
+    SetPositionMode: _grpc.UnaryUnaryMultiCallable[_perpetual_service_pb2.SetPositionModeRequest, _perpetual_service_pb2.SetPositionModeResponse]
+    """Switches an account between one-way mode and hedge mode, on all shards. It must have no
+    positions and no open orders in perpetuals. Rules version 12.
+    """
     GetPerpetualAccount: _grpc.UnaryUnaryMultiCallable[_perpetual_service_pb2.GetPerpetualAccountRequest, _perpetual_service_pb2.GetPerpetualAccountResponse]
     """An account's wallets and positions, with their liquidation prices."""
     ListFundingRates: _grpc.UnaryUnaryMultiCallable[_perpetual_service_pb2.ListFundingRatesRequest, _perpetual_service_pb2.ListFundingRatesResponse]
@@ -65,6 +69,10 @@ class PerpetualServiceAsyncStub(PerpetualServiceStub):
     """Changes an account's leverage or margin mode in one perpetual."""
     MoveMargin: _aio.UnaryUnaryMultiCallable[_perpetual_service_pb2.MoveMarginRequest, _perpetual_service_pb2.MoveMarginResponse]  # type: ignore[assignment]
     """Moves money into or out of an account's wallet, or an isolated position's margin."""
+    SetPositionMode: _aio.UnaryUnaryMultiCallable[_perpetual_service_pb2.SetPositionModeRequest, _perpetual_service_pb2.SetPositionModeResponse]  # type: ignore[assignment]
+    """Switches an account between one-way mode and hedge mode, on all shards. It must have no
+    positions and no open orders in perpetuals. Rules version 12.
+    """
     GetPerpetualAccount: _aio.UnaryUnaryMultiCallable[_perpetual_service_pb2.GetPerpetualAccountRequest, _perpetual_service_pb2.GetPerpetualAccountResponse]  # type: ignore[assignment]
     """An account's wallets and positions, with their liquidation prices."""
     ListFundingRates: _aio.UnaryUnaryMultiCallable[_perpetual_service_pb2.ListFundingRatesRequest, _perpetual_service_pb2.ListFundingRatesResponse]  # type: ignore[assignment]
@@ -106,6 +114,16 @@ class PerpetualServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_perpetual_service_pb2.MoveMarginResponse, _abc.Awaitable[_perpetual_service_pb2.MoveMarginResponse]]:
         """Moves money into or out of an account's wallet, or an isolated position's margin."""
+
+    @_abc_1.abstractmethod
+    def SetPositionMode(
+        self,
+        request: _perpetual_service_pb2.SetPositionModeRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_perpetual_service_pb2.SetPositionModeResponse, _abc.Awaitable[_perpetual_service_pb2.SetPositionModeResponse]]:
+        """Switches an account between one-way mode and hedge mode, on all shards. It must have no
+        positions and no open orders in perpetuals. Rules version 12.
+        """
 
     @_abc_1.abstractmethod
     def GetPerpetualAccount(

@@ -158,7 +158,7 @@ class Balance(_message.Message):
     def __init__(self, currency: _Optional[str] = ..., cash: _Optional[str] = ..., reserved: _Optional[str] = ..., buying_power: _Optional[str] = ..., equity: _Optional[str] = ..., gross_value: _Optional[str] = ..., initial_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., call_deadline: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., realised: _Optional[str] = ..., unrealised: _Optional[str] = ..., withdrawable: _Optional[str] = ..., withdrawal_hold: _Optional[str] = ..., receivable: _Optional[str] = ..., payable: _Optional[str] = ..., in_perpetuals: _Optional[str] = ...) -> None: ...
 
 class Holding(_message.Message):
-    __slots__ = ("symbol", "qty", "cost", "realised", "unrealised", "mark_px", "open_buy_qty", "open_sell_qty", "currency", "market_value", "average_px", "initial_margin", "maintenance_margin", "max_position")
+    __slots__ = ("symbol", "qty", "cost", "realised", "unrealised", "mark_px", "open_buy_qty", "open_sell_qty", "currency", "market_value", "average_px", "initial_margin", "maintenance_margin", "max_position", "long_qty", "short_qty")
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     QTY_FIELD_NUMBER: _ClassVar[int]
     COST_FIELD_NUMBER: _ClassVar[int]
@@ -173,6 +173,8 @@ class Holding(_message.Message):
     INITIAL_MARGIN_FIELD_NUMBER: _ClassVar[int]
     MAINTENANCE_MARGIN_FIELD_NUMBER: _ClassVar[int]
     MAX_POSITION_FIELD_NUMBER: _ClassVar[int]
+    LONG_QTY_FIELD_NUMBER: _ClassVar[int]
+    SHORT_QTY_FIELD_NUMBER: _ClassVar[int]
     symbol: str
     qty: int
     cost: str
@@ -187,7 +189,9 @@ class Holding(_message.Message):
     initial_margin: str
     maintenance_margin: str
     max_position: int
-    def __init__(self, symbol: _Optional[str] = ..., qty: _Optional[int] = ..., cost: _Optional[str] = ..., realised: _Optional[str] = ..., unrealised: _Optional[str] = ..., mark_px: _Optional[int] = ..., open_buy_qty: _Optional[int] = ..., open_sell_qty: _Optional[int] = ..., currency: _Optional[str] = ..., market_value: _Optional[str] = ..., average_px: _Optional[int] = ..., initial_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., max_position: _Optional[int] = ...) -> None: ...
+    long_qty: int
+    short_qty: int
+    def __init__(self, symbol: _Optional[str] = ..., qty: _Optional[int] = ..., cost: _Optional[str] = ..., realised: _Optional[str] = ..., unrealised: _Optional[str] = ..., mark_px: _Optional[int] = ..., open_buy_qty: _Optional[int] = ..., open_sell_qty: _Optional[int] = ..., currency: _Optional[str] = ..., market_value: _Optional[str] = ..., average_px: _Optional[int] = ..., initial_margin: _Optional[str] = ..., maintenance_margin: _Optional[str] = ..., max_position: _Optional[int] = ..., long_qty: _Optional[int] = ..., short_qty: _Optional[int] = ...) -> None: ...
 
 class Portfolio(_message.Message):
     __slots__ = ("member", "account", "limits", "balances", "holdings", "day_trades", "own_limits", "reduce_only", "credit_share")

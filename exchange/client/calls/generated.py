@@ -30,10 +30,12 @@ from exchange.api.v1 import runaway_service_pb2
 from exchange.api.v1 import shard_transfer_service_pb2
 from exchange.model.enums import AssetClass
 from exchange.model.enums import Phase
+from exchange.model.enums import PositionSide
 from exchange.model.enums import Side
 from exchange.model.enums import Standing
 from exchange.model.money.perpetual import IncomeKind
 from exchange.model.money.perpetual import MarginMode
+from exchange.model.money.perpetual import PositionMode
 from google.protobuf import timestamp_pb2
 from exchange.client.api_number import number
 from exchange.client.calls.reference_data import ReferenceDataCalls
@@ -1416,6 +1418,7 @@ class PlainCalls(ReferenceDataCalls):
         amount: str | Decimal,
         *,
         isolated: bool = False,
+        position_side: PositionSide | str | int | None = None,
         account: str = "",
         member: str = "",
         request_id: str | None = None,
@@ -1425,11 +1428,31 @@ class PlainCalls(ReferenceDataCalls):
             symbol=symbol,
             amount=amount_text(amount),
             isolated=isolated,
+            position_side=number(PositionSide, position_side),
             account=account,
             member=member,
             request_id=request_id,
         )
         return cast("perpetual_service_pb2.MoveMarginResponse", await self.call(request))
+
+    async def set_position_mode(
+        self,
+        mode: PositionMode | str | int,
+        *,
+        account: str = "",
+        member: str = "",
+        request_id: str | None = None,
+    ) -> perpetual_service_pb2.SetPositionModeResponse:
+        """Switches an account between one-way mode and hedge mode, on all shards. It must have no
+        positions and no open orders in perpetuals. Rules version 12.
+        """
+        request = perpetual_service_pb2.SetPositionModeRequest(
+            mode=number(PositionMode, mode),
+            account=account,
+            member=member,
+            request_id=request_id,
+        )
+        return cast("perpetual_service_pb2.SetPositionModeResponse", await self.call(request))
 
     async def perpetual_account(
         self,

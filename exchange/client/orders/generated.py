@@ -28,6 +28,7 @@ class TermFields:
         parent: Client order id of the entry of this bracket exit.
         activation: A trailing stop starts only at this price.
         trigger_protect_bp: A stop ignores trades more than this many basis points from the mark.
+        position_side: The position that an order in hedge mode is for.
     """
     stop: Number | None = None
     trail: Number | None = None
@@ -42,3 +43,4 @@ class TermFields:
     parent: str = ""
     activation: Number | None = None
     trigger_protect_bp: int = 0
+    position_side: enums.PositionSide | str | int | None = None

@@ -72,6 +72,17 @@ async def _sources(client: Any, shard: str, shortfall: Fault, key: str) -> dict[
     raise RefusedError(replace(shortfall, message=text))
 
 
+async def set_position_mode(client: Any, call: Any) -> Any:
+    """Ask every shard first, so that one with a position does not leave the others switched."""
+    for name in list(client.shard_directory.shards):
+        try:
+            await client.on(name, call.changed(validate_only=True))
+        except RefusedError as refusal:
+            if refusal.reason != "NO_CHANGE":
+                raise
+    return await client._everywhere(call)
+
+
 async def listed(client: Any, call: Any) -> Any:
     """Fill a page from as many shards as it takes, since most of them may have no perpetual."""
     page, count = await client._page(call)

@@ -74,6 +74,7 @@ ROUTERS: dict[str, Router] = {
     "decide": ShardRouting._decide,
     "instruments": ShardRouting._instruments,
     "margin": perpetuals.move_margin,
+    "position_mode": perpetuals.set_position_mode,
     "perpetuals": perpetuals.listed,
     "income": perpetuals.income,
     "risk_report": risk_report,

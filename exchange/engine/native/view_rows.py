@@ -229,7 +229,7 @@ PERPETUAL_POSITION = Layout(
     PerpetualPositionView,
     "instrument_id u32, leverage u32, mode u8, qty i256, cost i256, mark i64, unrealised i256,"
     "isolated_margin i256, initial_margin i256, order_margin i256, maintenance_margin i256,"
-    "surplus i256, funding_due i256, adl_rank u64, adl_count u64",
+    "surplus i256, funding_due i256, adl_rank u64, adl_count u64, position_side u8",
 )
 STRESS_QUERY: Layout[StressQuery] = Layout(
     StressQuery, "after u32, budget u32, within i64, move_bp i64, marks list", m.SUPPLIED_MARK

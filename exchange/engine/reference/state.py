@@ -60,6 +60,7 @@ from exchange.model.market.trading_rules import DayEnd
 from exchange.model.money.margin import MarginTerms, MarkChanged, SuppliedMark
 from exchange.model.money.valuation import GUARD_REVIEW_NS, ValuationChanged
 from exchange.model.orders.identity import former_id_key, id_key
+from exchange.model.orders.position_side import position_side_of
 from exchange.model.orders.retirement import DEFAULT_WINDOW
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason
@@ -603,6 +604,18 @@ class State:
     def position(self, account_id: int, instrument_id: int) -> int:
         """Signed quantity of an account in an instrument."""
         return self.positions.get(account_id, {}).get(instrument_id, 0)
+
+    def is_hedged(self, account_id: int, instrument_id: int) -> bool:
+        """Whether an account has a long and a short in an instrument (R18.13)."""
+        is_perpetual = instrument_id in self.perpetuals.contracts
+        return is_perpetual and bool(self.accounts[account_id].hedge_mode)
+
+    def closed_by(self, account_id: int, instrument_id: int, side: int) -> int:
+        """The signed position that a reduce-only order of a side works on."""
+        if not self.is_hedged(account_id, instrument_id):
+            return self.position(account_id, instrument_id)
+        held = position_side_of(side, _REDUCE_ONLY)
+        return self.perpetuals.position(account_id, instrument_id, held).side_qty
 
     def unwatch(self, order: Order) -> None:
         """Undo `watch` for a contingent order."""

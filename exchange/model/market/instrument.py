@@ -329,6 +329,7 @@ class Account(msgspec.Struct, frozen=True, gc=False):
     `independent` 1: it has its own client order ids, self-trade scope and order rate (R10.3).
     `parent_id`: the main account of a sub-account, else 0 (R8.14).
     `reduce_only` 1: it and its sub-accounts can only reduce their positions (R9.6).
+    `hedge_mode` 1: it has a long and a short position in each perpetual of this shard (R18.13).
     """
 
     account_id: int
@@ -338,3 +339,4 @@ class Account(msgspec.Struct, frozen=True, gc=False):
     independent: int = 0
     parent_id: int = 0
     reduce_only: int = 0
+    hedge_mode: int = 0

@@ -58,6 +58,13 @@ class MarginMode(IntEnum):
     ISOLATED = 2
 
 
+class PositionMode(IntEnum):
+    """Whether an account has one position in each perpetual, or a long and a short."""
+
+    ONE_WAY = 1
+    HEDGE = 2
+
+
 class MarginTier(msgspec.Struct, frozen=True, gc=False):
     """The limits of position value up to `notional_cap`, in cash units."""
 
@@ -172,12 +179,23 @@ class MoveMargin(msgspec.Struct, frozen=True, gc=False):
     """Move cash into the wallet of a perpetual's currency; a negative amount moves it back.
 
     With `isolated` 1, the money moves from that wallet to the position's own margin instead.
+    In hedge mode, `position_side` says to which.
     """
 
     account_id: int
     instrument_id: int
     isolated: int
     amount: int
+    request_id: str
+    operator: str
+    position_side: int = 0
+
+
+class SetPositionMode(msgspec.Struct, frozen=True, gc=False):
+    """Switch an account to hedge mode (1) or one-way mode (0). It answers with `AccountChanged`."""
+
+    account_id: int
+    hedge_mode: int
     request_id: str
     operator: str
 
@@ -205,6 +223,20 @@ class MarginMoved(msgspec.Struct, frozen=True, gc=False):
     isolated: int
     amount: int
     currency: str
+    position_side: int = 0
+
+
+class PositionSideChanged(msgspec.Struct, frozen=True, gc=False):
+    """The long or short of an account in hedge mode as it is now; `qty` and `cost` are signed.
+
+    It moves nothing. All other events count the sum of both sides.
+    """
+
+    account_id: int
+    instrument_id: int
+    position_side: int
+    qty: int
+    cost: int
 
 
 class FundingFixed(msgspec.Struct, frozen=True, gc=False):
@@ -226,7 +258,15 @@ class MarginWarning(msgspec.Struct, frozen=True, gc=False):
     equity: int
     maintenance: int
     currency: str
+    position_side: int = 0
 
 
-PerpetualCommand = SetPerpetual | SetLeverage | MoveMargin
-PerpetualEvent = PerpetualChanged | LeverageChanged | MarginMoved | FundingFixed | MarginWarning
+PerpetualCommand = SetPerpetual | SetLeverage | MoveMargin | SetPositionMode
+PerpetualEvent = (
+    PerpetualChanged
+    | LeverageChanged
+    | MarginMoved
+    | FundingFixed
+    | MarginWarning
+    | PositionSideChanged
+)

@@ -14,6 +14,7 @@ class TransferLeg(msgspec.Struct, frozen=True, gc=False):
     """A signed `amount`: cash units of `currency`, or base units of an instrument at `price`.
 
     With both a perpetual and its currency, it moves the account's own cash to its margin (R18.12).
+    `position_side` is for an account in hedge mode.
     """
 
     account_id: int
@@ -21,6 +22,7 @@ class TransferLeg(msgspec.Struct, frozen=True, gc=False):
     amount: int
     price: int
     currency: str
+    position_side: int = 0
 
 
 class Transfer(msgspec.Struct, frozen=True, gc=False):

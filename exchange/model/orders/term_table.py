@@ -10,7 +10,7 @@ from __future__ import annotations
 from enum import Enum, IntEnum
 from typing import Any, NamedTuple
 
-from exchange.model.enums import OrderFlag, OrdType, PegType, TimeInForce, TrailUnit
+from exchange.model.enums import OrderFlag, OrdType, PegType, PositionSide, TimeInForce, TrailUnit
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_DECIMALS
@@ -145,6 +145,10 @@ ALL_TERMS = (
          replace=8, option="", choices=TimeInForce, since=RULES_11),
     Term("expire_ts_ns", Unit.TIME, 0, "The new expiry of an order that is or becomes GTD.",
          replace=9, option="", since=RULES_11),
+    Term("position_side", Unit.CHOICE, 16, "The position that an order in hedge mode is for.",
+         "Required in the perpetuals of an account in hedge mode, not allowed otherwise. A sale of"
+         " the long or a buy of the short is reduce-only.",
+         fix=20009, choices=PositionSide, since=RULES_12),
 )
 # fmt: on
 TERMS = tuple(term for term in ALL_TERMS if term.proto)

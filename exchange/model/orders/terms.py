@@ -24,8 +24,9 @@ class OrderTerms(msgspec.Struct, frozen=True, gc=False):
     more_flags: int = 0
     activation_price: int = 0
     trigger_protect_bp: int = 0
+    position_side: int = 0
 
-ORDER_TERMS = Layout(OrderTerms, 'stop_price i64, trail i64, trail_unit u8, peg u8, peg_offset i64, peg_limit i64, display_qty i64, min_qty i64, stp_group u32, oco_cl_ord_id id | cash_qty u128, parent_cl_ord_id id | more_flags u32, activation_price i64, trigger_protect_bp u32', since=[9, 11])
+ORDER_TERMS = Layout(OrderTerms, 'stop_price i64, trail i64, trail_unit u8, peg u8, peg_offset i64, peg_limit i64, display_qty i64, min_qty i64, stp_group u32, oco_cl_ord_id id | cash_qty u128, parent_cl_ord_id id | more_flags u32, activation_price i64, trigger_protect_bp u32 | position_side u8', since=[9, 11, 12])
 
 
 class ChangedTerms(msgspec.Struct, frozen=True, gc=False):

@@ -29,6 +29,7 @@ FIRST_KIND_OF_RULES_9: Final = 91
 """Command kinds from this number on are unknown under version 8."""
 FIRST_KIND_OF_RULES_10: Final = 120
 FIRST_KIND_OF_RULES_11: Final = 140
+FIRST_KIND_OF_RULES_12: Final = 150
 
 
 class ActivateRules(msgspec.Struct, frozen=True, gc=False):
@@ -48,6 +49,8 @@ class RulesActivated(msgspec.Struct, frozen=True, gc=False):
 
 def rules_needed(command_kind: int) -> int:
     """The oldest rules version that knows a kind of command."""
+    if command_kind >= FIRST_KIND_OF_RULES_12:
+        return RULES_12
     if command_kind >= FIRST_KIND_OF_RULES_11:
         return RULES_11
     if command_kind >= FIRST_KIND_OF_RULES_10:

@@ -8,7 +8,7 @@ from exchange.model.command import CommandKind as C
 from exchange.model.event import EventKind as E
 from exchange.model.layout import Layout
 from exchange.model.money import perpetual as p
-from exchange.model.versions.rules_version import RULES_11
+from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 PERPETUAL_TERMS = Layout(
     p.PerpetualTerms,
@@ -27,17 +27,25 @@ _MOVE = "account_id u32, instrument_id u32, isolated u8, amount i256"
 PERPETUAL_COMMANDS: dict[int, Layout[Any]] = {
     C.SET_PERPETUAL: Layout(p.SetPerpetual, f"terms record, {_BY}", PERPETUAL_TERMS),
     C.SET_LEVERAGE: Layout(p.SetLeverage, f"{_LEVERAGE}, {_BY}"),
-    C.MOVE_MARGIN: Layout(p.MoveMargin, f"{_MOVE}, {_BY}"),
+    C.MOVE_MARGIN: Layout(p.MoveMargin, f"{_MOVE}, {_BY} | position_side u8", since=RULES_12),
+    C.SET_POSITION_MODE: Layout(p.SetPositionMode, f"account_id u32, hedge_mode u8, {_BY}"),
 }
 
 PERPETUAL_EVENTS: dict[int, Layout[Any]] = {
     E.PERPETUAL_CHANGED: Layout(p.PerpetualChanged, "terms record", PERPETUAL_TERMS),
     E.LEVERAGE_CHANGED: Layout(p.LeverageChanged, _LEVERAGE),
-    E.MARGIN_MOVED: Layout(p.MarginMoved, f"{_MOVE}, currency name"),
+    E.MARGIN_MOVED: Layout(
+        p.MarginMoved, f"{_MOVE}, currency name | position_side u8", since=RULES_12
+    ),
+    E.POSITION_SIDE_CHANGED: Layout(
+        p.PositionSideChanged,
+        "account_id u32, instrument_id u32, position_side u8, qty i256, cost i256",
+    ),
     E.MARGIN_WARNING: Layout(
         p.MarginWarning,
         "account_id u32, instrument_id u32, is_isolated u8, equity i256, maintenance i256,"
-        "currency name",
+        "currency name | position_side u8",
+        since=RULES_12,
     ),
     E.FUNDING_FIXED: Layout(
         p.FundingFixed,

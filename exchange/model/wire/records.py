@@ -80,8 +80,8 @@ MEMBER = Layout(Member, "member_id u32, name name, standing u8 | lei name")
 ACCOUNT = Layout(
     Account,
     "account_id u32, member_id u32, name name, standing u8 | independent u8"
-    "| parent_id u32, reduce_only u8",
-    since=[RULES_10, RULES_11],
+    "| parent_id u32, reduce_only u8 | hedge_mode u8",
+    since=[RULES_10, RULES_11, RULES_12],
 )
 TRADING_RULES = Layout(
     TradingRules,
@@ -102,7 +102,8 @@ DARK_RULES = Layout(
 _WRITE = "namespace name, key text, value blob, request_id id, operator name"
 STORED_RECORD = Layout(StoredRecord, f"version u64, ts_ns u64, {_WRITE}")
 TRANSFER_LEG = Layout(
-    TransferLeg, "account_id u32, instrument_id u32, amount i256, price i64, currency name"
+    TransferLeg,
+    "account_id u32, instrument_id u32, amount i256, price i64, currency name || position_side u8",
 )
 QUOTE_PROTECTION = Layout(
     QuoteProtection,

@@ -391,7 +391,7 @@ struct State {
     MemberEntry* owner = member(a.member_id);
     if (!e || !owner) throw Invariant("account ids are gapless");
     if (fresh) owner->accounts.push_back(a.account_id);
-    e->has_owner_checks |= owner->may_charge;
+    e->has_owner_checks |= owner->may_charge || a.hedge_mode;
     has_independent |= a.independent != 0;
     e->name = a.name;
     e->row = a;
@@ -646,6 +646,22 @@ struct State {
   i128 position(uint32_t account_id, uint32_t instrument_id) const {
     Line* l = account(account_id)->find(instrument_id);
     return l ? l->qty : 0;
+  }
+  // Whether an account has a long and a short in an instrument (R18.13).
+  bool is_hedged(uint32_t account_id, uint32_t instrument_id) const {
+    return account(account_id)->row.hedge_mode && perpetuals.contracts.contains(instrument_id);
+  }
+  // The signed quantity of one side of a hedge.
+  [[gnu::noinline]] i128 side_qty(uint32_t account_id, uint32_t instrument_id, uint8_t side) const {
+    if (account_id >= perpetuals.accounts.size()) return 0;
+    auto& positions = perpetuals.accounts[account_id].positions;
+    auto found = positions.find(position_key(instrument_id, side));
+    return found == positions.end() ? 0 : found->second.qty();
+  }
+  // The signed position that a reduce-only order of a side works on.
+  i128 closed_by(uint32_t account_id, uint32_t instrument_id, int side) const {
+    if (!is_hedged(account_id, instrument_id)) [[likely]] return position(account_id, instrument_id);
+    return side_qty(account_id, instrument_id, position_side_of(side, OrderFlag::REDUCE_ONLY_));
   }
   void move_position(uint32_t account_id, Line& line, i128 qty) {
     if (line.has_reducers) moved.push_back({account_id, line.instrument_id});

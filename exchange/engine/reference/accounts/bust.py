@@ -22,7 +22,12 @@ from exchange.engine.reference.control.instrument_changes import note_change
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.brackets import revise_exits
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
-from exchange.engine.reference.perpetuals.booking import judge_revision, revising
+from exchange.engine.reference.perpetuals.revisions import (
+    judge_revision,
+    rebook_perpetual,
+    revising,
+    unbook_perpetual,
+)
 from exchange.engine.reference.risk.day_trades import give_back, take_again, uncount_day_trades
 from exchange.engine.reference.risk.runaway_counters import count_pnl
 from exchange.engine.reference.risk.sweep import schedule_sweep
@@ -147,12 +152,17 @@ def _record(state: State, trade_id: int) -> TradeRecord:
     return state.risk.trades.get(trade_id) or state.risk.recalled[trade_id]
 
 
+def _unbook(state: State, out: Emitter, record: TradeRecord) -> None:
+    is_perpetual = state.listings[record.instrument_id].perpetual
+    (unbook_perpetual if is_perpetual else unbook_trade)(state, out, record)
+
+
 def _bust(state: State, out: Emitter, command: BustTrade) -> None:
     record = _record(state, command.trade_id)
     record.status = TradeStatus.BUSTED.value
     note_change(state, out, record.instrument_id)
     with revising(state, out, record):
-        unbook_trade(state, out, record)
+        _unbook(state, out, record)
     count_pnl(state, record, -1)
     give_back(state, record)
     _revise_orders(state, record, -record.qty, -record.price * record.qty)
@@ -203,7 +213,7 @@ def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
     former_fees = (record.buy_fee, record.sell_fee)
     note_change(state, out, record.instrument_id)
     with revising(state, out, record):
-        unbook_trade(state, out, record)
+        _unbook(state, out, record)
         count_pnl(state, record, -1)
         give_back(state, record)
         record.price, record.qty = command.price or record.price, command.qty or record.qty
@@ -212,7 +222,8 @@ def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
         _revise_orders(state, record, record.qty - former[1], more_value)
         _set_fees(state, record)
         count_pnl(state, record, 1)
-        book_trade(state, out, record)
+        is_perpetual = state.listings[record.instrument_id].perpetual
+        (rebook_perpetual if is_perpetual else book_trade)(state, out, record)
     out.emit(
         TradeCorrected(
             record.trade_id,

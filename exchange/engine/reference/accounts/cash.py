@@ -10,7 +10,7 @@ delivered nor withdrawn.
 
 from __future__ import annotations
 
-from exchange.engine.reference.accounts.trade_booking import close_out
+from exchange.engine.reference.accounts.average_cost import close_out
 from exchange.engine.reference.accounts.uncleared import refuse_uncleared, refuse_unsettled
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse

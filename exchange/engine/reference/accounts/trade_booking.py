@@ -2,8 +2,7 @@
 
 Booking one trade, and taking it back (R9.4). Settlement is at once: the buyer pays the notional to
 the seller. Futures move no notional: their cost stands in the books only, and what a trade closes
-is paid in cash as variation (VariationSettled). Average cost: an execution against the position
-takes out cost in proportion, rounded down; the whole position takes all of it.
+is paid in cash as variation (VariationSettled).
 """
 
 from __future__ import annotations
@@ -13,13 +12,20 @@ from typing import NamedTuple
 import msgspec
 
 from exchange.engine.reference.accounts.accrued_interest import keep_interest
+from exchange.engine.reference.accounts.average_cost import close_out
 from exchange.engine.reference.accounts.commissions import accrue_commission
 from exchange.engine.reference.accounts.fees import schedule_of, trade_fees
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.perpetuals.booking import Fill, book_fill, prepare_sides
+from exchange.engine.reference.perpetuals.booking import (
+    Fill,
+    book_fill,
+    prepare_sides,
+    trade_position,
+)
+from exchange.engine.reference.perpetuals.pools import position_of
 from exchange.engine.reference.risk.day_trades import count_day_trades
-from exchange.engine.reference.risk.risk_books import VENUE, Holding
+from exchange.engine.reference.risk.risk_books import VENUE
 from exchange.engine.reference.risk.runaway_counters import count_execution
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
@@ -28,6 +34,7 @@ from exchange.model.enums import AssetClass
 from exchange.model.event import Trade
 from exchange.model.market.dark import is_dark
 from exchange.model.money.risk_event import PositionAdjusted, TradeFees, VariationSettled
+from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.orders.trade_record import DARK_TRADE, FIRST_OF_BUY, FIRST_OF_SELL, TradeRecord
 from exchange.model.versions.rules_version import RULES_9
 
@@ -59,7 +66,7 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
         price=price,
         qty=qty,
         aggressor=aggressor,
-        status=(TradeStatus.FINAL if state.perpetuals.forced else TradeStatus.STANDS).value,
+        status=(TradeStatus.FINAL if state.perpetuals.liquidated else TradeStatus.STANDS).value,
         is_future=int(instrument.asset_class == _FUTURE),
         day_trades=DARK_TRADE if is_dark(buy.flags) and state.rules_version >= RULES_9 else 0,
         executed_price=price,
@@ -76,7 +83,7 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
         currency=instrument.currency,
     )
     if listing.perpetual:
-        prepare_sides(state, out, record)
+        prepare_sides(state, out, buy, sell)
     if risk.fees:
         _charge(state, listing, record, buy, sell)
     if risk.guards:
@@ -94,9 +101,12 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
             event, buy_fee=record.buy_fee, sell_fee=record.sell_fee, currency=record.currency
         )
     out.emit(event)
-    if not (instrument.base_asset or listing.perpetual):
-        count_day_trades(state, record)
-    (_book_perpetual if listing.perpetual else book_trade)(state, out, record)
+    if listing.perpetual:
+        _book_perpetual(state, out, record, buy, sell)
+    else:
+        if not instrument.base_asset:
+            count_day_trades(state, record)
+        book_trade(state, out, record)
     if record.buy_fee or record.sell_fee:
         out.emit(
             TradeFees(
@@ -114,24 +124,25 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
         schedule_sweep(state)
 
 
-def _book_perpetual(state: State, out: Emitter, record: TradeRecord) -> None:
-    def take(account_id: int, qty: int, fee: int) -> int:
-        key = (account_id, record.instrument_id)
-        if realised := _take(state, record, account_id, qty, record.price * qty * record.scale):
+def _book_perpetual(
+    state: State, out: Emitter, record: TradeRecord, buy: Order, sell: Order
+) -> None:
+    def take(order: Order, qty: int, fee: int) -> int:
+        key, position = (order.account_id, record.instrument_id), position_of(state, order)
+        if realised := trade_position(state, position, qty, record.price):
             out.emit(VariationSettled(*key, record.price, 0, realised, record.currency))
         state.risk.add_cash(VENUE, record.currency, fee)
-        fill = Fill(qty, record.price, realised, fee)
-        book_fill(state, out, state.perpetuals.position(*key), fill)
+        book_fill(state, out, position, Fill(qty, record.price, realised, fee))
         return realised
 
-    record.buy_realised = take(record.buy_account_id, record.qty, record.buy_fee)
-    record.sell_realised = take(record.sell_account_id, -record.qty, record.sell_fee)
+    record.buy_realised = take(buy, record.qty, record.buy_fee)
+    record.sell_realised = take(sell, -record.qty, record.sell_fee)
 
 
 def _charge(state: State, listing: Listing, record: TradeRecord, buy: Order, sell: Order) -> None:
     buyer, seller = (
         None
-        if order.account_id in state.perpetuals.forced
+        if state.perpetuals.liquidated and order.source in FORCED_SOURCES
         else schedule_of(state.risk, record.instrument_id, order.member_id)
         for order in (buy, sell)
     )
@@ -211,23 +222,6 @@ def settle_finally(
         out.emit(PositionAdjusted(account_id, instrument_id, -qty, price, 0, *why))
     state.risk.finish_trades(instrument_id)
     schedule_sweep(state)
-
-
-def close_out(held: Holding, position: int, qty: int, value: int) -> int:
-    """Move the cost of a holding by a signed quantity and notional; returns what was realised.
-
-    `position` is the quantity before. Keeps `cost_after == cost_before + value + realised`.
-    """
-    if not position or (position > 0) == (qty > 0):
-        held.cost += value
-        return 0
-    closing = min(abs(qty), abs(position))
-    cost_out = held.cost if closing == abs(position) else held.cost * closing // abs(position)
-    # price * scale divides value, so the part that closes is a whole number.
-    realised = -(value // abs(qty) * closing) - cost_out
-    held.cost += value + realised
-    held.realised += realised
-    return realised
 
 
 def _move_base_asset(state: State, record: TradeRecord, sign: int) -> bool:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 
+from exchange.engine.reference.accounts.average_cost import close_out
 from exchange.engine.reference.accounts.cash import book_cash, can_deliver
 from exchange.engine.reference.accounts.commissions import change_accrued
-from exchange.engine.reference.accounts.trade_booking import close_out
 from exchange.engine.reference.accounts.uncleared import refuse_uncleared, refuse_unsettled
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
@@ -14,7 +14,11 @@ from exchange.engine.reference.control.instrument_changes import judge_unchanged
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
-from exchange.engine.reference.perpetuals.transfers import book_perpetual_leg, settle_flat_pools
+from exchange.engine.reference.perpetuals.transfers import (
+    book_perpetual_leg,
+    fits_side,
+    settle_flat_pools,
+)
 from exchange.engine.reference.risk.order_holds import held_order, held_order_id, is_held
 from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
@@ -56,6 +60,7 @@ def _judge(state: State, command: Transfer) -> Verdict:
 def _judge_legs(state: State, command: Transfer) -> Verdict:
     sums: Counter[tuple[int, int, str]] = Counter()
     positions: Counter[tuple[int, int]] = Counter()
+    sides: Counter[tuple[int, int, int]] = Counter()
     for number, leg in enumerate(command.legs):
         if leg.account_id != OUTSIDE and leg.account_id not in state.accounts:
             return refuse(R.UNKNOWN_ACCOUNT, f"legs[{number}]")
@@ -64,6 +69,8 @@ def _judge_legs(state: State, command: Transfer) -> Verdict:
             return refuse(R.UNKNOWN_SYMBOL, f"legs[{number}]")
         if field := _perpetual_fault(state, command, leg) or _fault(leg, listing):
             return refuse(R.INVALID_FIELD, f"legs[{number}].{field}")
+        if not fits_side(state, leg, sides):
+            return refuse(R.POSITION_SIDE_MISMATCH, f"legs[{number}]")
         if listing and leg.currency:  # margin stays in its account
             continue
         if listing and leg.account_id != OUTSIDE:

@@ -54,20 +54,28 @@ def _beyond_positions(
     for (account_id, of_instrument), reducing in state.reduce_only.items():
         if of_instrument != instrument_id:
             continue
-        side = next(iter(reducing.values())).side  # a position is reduced from one side
-        room = reducible(state, account_id, instrument_id, side)
-        exposure = state.risk.exposures.of(account_id, instrument_id)
-        if (exposure.buy_qty if side == Side.BUY else exposure.sell_qty) <= room:
-            continue
-        orders = state.open_orders.select(
-            account_id=account_id, instrument_id=instrument_id, side=side
-        )
-        gathered = [x for x in orders if _is_gathered(listing, x) and x.order_id not in idle]
-        for order in sorted(gathered, key=_priority):
-            executable = min(order.leaves_qty, room)
-            room -= executable
-            if executable < order.leaves_qty and order.flags & _REDUCE_ONLY:
-                yield order, order.leaves_qty - executable
+        sides = [next(iter(reducing.values())).side]  # a position is reduced from one side
+        for side in (Side.BUY, Side.SELL) if state.is_hedged(account_id, instrument_id) else sides:
+            yield from _beyond_position(state, listing, account_id, side, idle)
+
+
+def _beyond_position(
+    state: State, listing: Listing, account_id: int, side: int, idle: set[int]
+) -> Iterator[tuple[Order, int]]:
+    instrument_id = listing.instrument.instrument_id
+    room = reducible(state, account_id, instrument_id, side)
+    exposure = state.risk.exposures.of(account_id, instrument_id)
+    if (exposure.buy_qty if side == Side.BUY else exposure.sell_qty) <= room:
+        return
+    orders = state.open_orders.select(account_id=account_id, instrument_id=instrument_id, side=side)
+    gathered = [x for x in orders if _is_gathered(listing, x) and x.order_id not in idle]
+    for order in sorted(gathered, key=_priority):
+        if order.terms.position_side and not order.flags & _REDUCE_ONLY:
+            continue  # it opens the other position
+        executable = min(order.leaves_qty, room)
+        room -= executable
+        if executable < order.leaves_qty and order.flags & _REDUCE_ONLY:
+            yield order, order.leaves_qty - executable
 
 
 def _is_gathered(listing: Listing, order: Order) -> bool:

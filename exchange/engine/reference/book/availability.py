@@ -127,6 +127,10 @@ def executable_qty(state: State, listing: Listing, incoming: Order, met_max: int
     return incoming.leaves_qty - trial.need
 
 
+def _position_of(order: Order) -> tuple[int, int]:
+    return order.account_id, order.terms.position_side
+
+
 class _Trial:
     """One walk; `need` is what the incoming order still lacks."""
 
@@ -138,7 +142,7 @@ class _Trial:
         self._incoming = incoming
         self._approach = approach
         self._gone: set[int] = set()
-        self._moved: Counter[int] = Counter()
+        self._moved: Counter[tuple[int, int]] = Counter()
 
     def walk(self, level: Level) -> None:
         """Take what one price has, in the order of R4.1 and R4.5."""
@@ -181,9 +185,9 @@ class _Trial:
         self._gone.add(self._incoming.linked_id)
         if self._state.reduce_only:
             sign = 1 if resting.side == _BUY else -1
-            self._moved[resting.account_id] += sign * qty
-            self._moved[self._incoming.account_id] -= sign * qty
+            self._moved[_position_of(resting)] += sign * qty
+            self._moved[_position_of(self._incoming)] -= sign * qty
 
     def _reducible(self, resting: Order) -> int:
-        account_id, moved = resting.account_id, self._moved[resting.account_id]
+        account_id, moved = resting.account_id, self._moved[_position_of(resting)]
         return reducible(self._state, account_id, resting.instrument_id, resting.side, moved)

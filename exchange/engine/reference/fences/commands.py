@@ -15,7 +15,7 @@ from exchange.model.market.corporate_action import ApplyExDate, ExerciseOption, 
 from exchange.model.market.default_fence import DEFAULT_FENCE
 from exchange.model.market.fences import CLEARING_PREFIX, due_interest, fence_detail
 from exchange.model.money.margin import SetMarks
-from exchange.model.money.perpetual import MoveMargin, SetLeverage
+from exchange.model.money.perpetual import MoveMargin, SetLeverage, SetPositionMode
 from exchange.model.money.risk import CashDirection
 from exchange.model.money.risk_command import AdjustCash, AdjustPosition, BustTrade, CorrectTrade
 from exchange.model.money.transfer import Transfer
@@ -58,7 +58,7 @@ def _by_command(state: State, command: Any) -> str:
 def _changes_paused_pool(state: State, command: Any) -> bool:
     perpetuals = state.perpetuals.contracts
     match command:
-        case MoveMargin() | SetLeverage():
+        case MoveMargin() | SetLeverage() | SetPositionMode():
             return is_paused(state, command.account_id)
         case Transfer():
             legs = (leg for leg in command.legs if leg.instrument_id in perpetuals)

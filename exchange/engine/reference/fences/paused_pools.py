@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from exchange.engine.reference.state import State
+from exchange.model.enums import Side
 from exchange.model.market.default_fence import DEFAULT_DUE, DEFAULT_FENCE, DefaultFence
 from exchange.model.store.namespaces import CLEARING_DUE
 
@@ -21,4 +22,5 @@ def is_paused(state: State, account_id: int) -> bool:
 
 def has_paused_position(state: State, instrument_id: int) -> bool:
     """Whether one of them has a position in an instrument."""
-    return any(state.position(account_id, instrument_id) for account_id in paused_accounts(state))
+    paused = paused_accounts(state)
+    return any(state.closed_by(x, instrument_id, side) for x in paused for side in Side)

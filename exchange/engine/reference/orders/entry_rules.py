@@ -7,7 +7,7 @@ from exchange.engine.reference.book.stop_index import TRIGGER_FLAGS
 from exchange.engine.reference.orders.identity import linked_order
 from exchange.engine.reference.orders.incoming import POST_ONLY
 from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.valuation import held_qty, open_quantities
+from exchange.engine.reference.risk.valuation import open_quantities, opened_by
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrderFlag, OrdType, ShortSaleRule, Side, TimeInForce
@@ -104,7 +104,7 @@ def _is_unmarked_short(state: State, listing: Listing, order: NewOrder | Order, 
     if not needed or order.side != Side.SELL or more <= 0 or order.flags & (needed | _REDUCE_ONLY):
         return False
     _, offered = open_quantities(state, order.account_id, order.instrument_id)
-    return offered + more > held_qty(state, order.account_id, listing)
+    return offered + more > opened_by(state, order.account_id, listing, order.side)
 
 
 def _refuse_exit(state: State, order: NewOrder, terms: OrderTerms, sibling: Order | None) -> int:

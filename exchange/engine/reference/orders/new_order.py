@@ -23,6 +23,7 @@ from exchange.engine.reference.orders.market_cost import (
     leaving_fees,
     sized_by_cash,
 )
+from exchange.engine.reference.orders.position_sides import with_closing_flag
 from exchange.engine.reference.orders.quotes import withdraw_replaced_quotes
 from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.orders.stops import STOPS, first_terms, place_stop
@@ -97,6 +98,8 @@ class Verdict(NamedTuple):
 
 def judge(state: State, command: NewOrder, terms: OrderTerms, origin: Origin) -> Verdict:
     """Validate a new order that is no retry."""
+    if terms.position_side:
+        command = with_closing_flag(command, terms)
     sized, if_empty = sized_by_cash(state, command, terms) if terms.cash_qty else (command, 0)
     reason = refuse_new_order(state, sized, origin.session_id, terms)
     if if_empty and reason == R.INVALID_QUANTITY:

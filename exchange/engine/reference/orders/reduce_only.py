@@ -34,7 +34,7 @@ def reducible(state: State, account_id: int, instrument_id: int, side: int, move
 
     `moved`: what is to be added to the position, signed.
     """
-    position = state.position(account_id, instrument_id) + moved
+    position = state.closed_by(account_id, instrument_id, side) + moved
     room = max(position if side == Side.SELL else -position, 0)
     return room - room % state.listings[instrument_id].instrument.lot_size
 
@@ -50,7 +50,7 @@ def awaits_position(state: State, order: NewOrder | Order, terms: OrderTerms) ->
     """R18.6: whether a waiting stop is exempt from the size of the position."""
     if not terms.more_flags & AWAITS_POSITION:
         return False
-    position = state.position(order.account_id, order.instrument_id)
+    position = state.closed_by(order.account_id, order.instrument_id, order.side)
     return position >= 0 if order.side == Side.SELL else position <= 0
 
 

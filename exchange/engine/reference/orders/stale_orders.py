@@ -24,7 +24,7 @@ from exchange.engine.reference.risk.marks import protection_price, quoted_mark, 
 from exchange.engine.reference.risk.price_protection import tighter
 from exchange.engine.reference.risk.requirements import Level, outright
 from exchange.engine.reference.risk.stale_positions import is_exit, stale_margin
-from exchange.engine.reference.risk.valuation import Change, held_qty, priced_at
+from exchange.engine.reference.risk.valuation import Change, opened_by, priced_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.risk import AccountLimits, AccountType
@@ -33,7 +33,7 @@ from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 def closable(state: State, account_id: int, listing: Listing, side: int) -> int:
     """How much an account can trade on a side without opening a position; it can be negative."""
-    held = held_qty(state, account_id, listing)
+    held = opened_by(state, account_id, listing, side)
     return -held if side == Side.BUY else held
 
 

@@ -19,6 +19,7 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.stop_index import ON_INDEX, TRIGGER_FLAGS
 from exchange.engine.reference.orders.contingent import is_contingent
 from exchange.engine.reference.orders.identity import linked_order
+from exchange.engine.reference.orders.position_sides import has_wrong_side
 from exchange.engine.reference.orders.reduce_only import (
     AWAITS_POSITION,
     awaits_position,
@@ -253,6 +254,8 @@ def _linked_order_is_not_allowed(t: Ticket) -> bool:
     if other is None:
         return False
     same = (other.account_id, other.instrument_id) == (t.order.account_id, t.order.instrument_id)
+    if other.side == t.order.side and other.terms.position_side != t.terms.position_side:
+        return True  # the two would share one reservation
     return bool(other.linked_id) or not same or is_dark(other.flags) or is_held(t.state, other)
 
 
@@ -286,6 +289,7 @@ def _has_too_many(t: Ticket) -> bool:
 
 _TERMS_LADDER: tuple[tuple[Callable[[Ticket], bool], R], ...] = (
     (_has_unknown_flags, R.INSTRUCTION_NOT_SUPPORTED),
+    (lambda t: has_wrong_side(t.state, t.order, t.terms), R.POSITION_SIDE_MISMATCH),
     (_condition_is_misplaced, R.INVALID_COMBINATION),
     (_trail_is_missing, R.TRAIL_REQUIRED),
     (_trail_is_not_allowed, R.TRAIL_NOT_ALLOWED),

@@ -9,9 +9,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.risk.valuation import (
     appraise,
-    held_qty,
     leg_of,
     open_quantities,
+    opened_by,
     uncovered,
 )
 from exchange.engine.reference.state import State
@@ -48,7 +48,7 @@ def fit_to_position(state: State, out: Emitter, orders: list[Order], reason: Can
         if not order.leaves_qty or order.is_suspended or order.flags & OrderFlag.REDUCE_ONLY:
             continue
         listing = state.listings[order.instrument_id]
-        held = held_qty(state, order.account_id, listing)
+        held = opened_by(state, order.account_id, listing, order.side)
         buys, sells = open_quantities(state, order.account_id, order.instrument_id)
         excess = buys - max(-held, 0) if order.side == Side.BUY else sells - max(held, 0)
         shrink_by(state, out, order, excess, reason)

@@ -1,22 +1,29 @@
-"""R18.5, R18.10: book executions, busts and corrections to margin pools."""
+"""R18.5: book executions to positions and margin pools."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import NamedTuple
 
-from exchange.engine.reference.control.admin import Verdict, refuse
+from exchange.engine.reference.accounts.average_cost import close_out
+from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.perpetuals.books import PerpetualPosition
 from exchange.engine.reference.perpetuals.funding import book_funding
 from exchange.engine.reference.perpetuals.insurance import close_pool
-from exchange.engine.reference.perpetuals.margin_warnings import renew_warning
-from exchange.engine.reference.perpetuals.pools import available, initial_of, qty_of, worth_of
-from exchange.engine.reference.risk.shortfall import needs_text
+from exchange.engine.reference.perpetuals.margin_warnings import renew_side_warning, renew_warning
+from exchange.engine.reference.perpetuals.pools import (
+    available,
+    cost_of,
+    initial_of,
+    position_of,
+    qty_of,
+    worth_of,
+)
+from exchange.engine.reference.risk.risk_books import Holding
 from exchange.engine.reference.state import State
-from exchange.model.orders.trade_record import TradeRecord
-from exchange.model.reject import RejectReason as R
+from exchange.errors import InvariantViolation
+from exchange.model.money.perpetual import PositionSideChanged
+from exchange.model.orders.position_side import side_holding
 
 
 class Fill(NamedTuple):
@@ -28,22 +35,58 @@ class Fill(NamedTuple):
     fee: int
 
 
-def prepare_sides(state: State, out: Emitter, record: TradeRecord) -> list[PerpetualPosition]:
-    """Book the funding of a trade's accounts before their positions change."""
-    books, accounts = state.perpetuals, sorted({record.buy_account_id, record.sell_account_id})
-    positions = [books.keep(books.position(x, record.instrument_id)) for x in accounts]
+def prepare_sides(state: State, out: Emitter, buy: Order, sell: Order) -> list[PerpetualPosition]:
+    """Book the funding of a trade's positions before they change; returns them in order."""
+    books = state.perpetuals
+    found = {
+        (x.account_id, x.side): x for x in (books.keep(position_of(state, o)) for o in (buy, sell))
+    }
+    positions = [position for _, position in sorted(found.items())]
     for position in positions:
         book_funding(state, out, position)
     return positions
 
 
-def note_quantity(state: State, position: PerpetualPosition, before: int) -> None:
+def change_position(
+    state: State, position: PerpetualPosition, qty: int, cost: int, realised: int
+) -> None:
+    """Add signed amounts to a position, and to its account's holding."""
+    held = state.risk.holding(position.account_id, position.instrument_id)
+    held.cost += cost
+    held.realised += realised
+    state.move_position(position.account_id, position.instrument_id, qty)
+    if position.side:
+        position.side_qty += qty
+        position.side_cost += cost
+
+
+def trade_position(state: State, position: PerpetualPosition, qty: int, price: int) -> int:
+    """Let a position buy a signed quantity; returns the P&L that this realises."""
+    value = qty * price * state.listings[position.instrument_id].scale
+    own = Holding(cost=cost_of(state, position))
+    realised = close_out(own, qty_of(state, position), qty, value)
+    change_position(state, position, qty, value + realised, realised)
+    return realised
+
+
+def is_flipped(position: PerpetualPosition) -> bool:
+    """Whether a side of a hedge has the sign of the other."""
+    return bool(position.side_qty) and side_holding(position.side_qty) != position.side
+
+
+def note_quantity(state: State, out: Emitter, position: PerpetualPosition, before: int) -> None:
     """A position's quantity or cost has changed."""
+    key = (position.account_id, position.instrument_id)
+    if is_flipped(position):
+        raise InvariantViolation("a_side_keeps_its_sign", account_id=position.account_id)
+    if position.side:
+        out.emit(PositionSideChanged(*key, position.side, position.side_qty, position.side_cost))
     contract = state.listings[position.instrument_id].contract
     contract.open_interest += max(qty_of(state, position), 0) - max(before, 0)
     state.perpetuals.touched.add(position.pool)
     if position.is_isolated:
         renew_warning(state, position.wallet)
+        renew_side_warning(state, position.pool)
         if not min(before, 0) <= qty_of(state, position) <= max(before, 0):
             renew_warning(state, position.pool)
 
@@ -52,8 +95,8 @@ def book_fill(state: State, out: Emitter, position: PerpetualPosition, fill: Fil
     """Move the money for an execution that the position already shows."""
     books, pool, listing = state.perpetuals, position.pool, state.listings[position.instrument_id]
     before, margin = qty_of(state, position) - fill.qty, books.balance(pool)
-    note_quantity(state, position, before)
-    if not position.is_isolated or position.account_id in books.forced[:1]:
+    note_quantity(state, out, position, before)
+    if not position.is_isolated or pool == books.liquidated:
         books.add(pool, fill.realised - fill.fee)
         return
     closed = min(abs(fill.qty), abs(before)) if before * fill.qty < 0 else 0
@@ -70,56 +113,10 @@ def book_fill(state: State, out: Emitter, position: PerpetualPosition, fill: Fil
         size, through = opened * listing.scale, fill.price - listing.contract.mark
         loss = max(through if fill.qty > 0 else -through, 0) * size
         books.add(pool, -opening_fee)
-        _draw(state, position, initial_of(position, fill.price * size) + loss + opening_fee)
+        draw(state, position, initial_of(position, fill.price * size) + loss + opening_fee)
 
 
-def _draw(state: State, position: PerpetualPosition, wanted: int) -> None:
+def draw(state: State, position: PerpetualPosition, wanted: int) -> None:
     """Fund an isolated position, as far as the wallet can without being liquidated."""
     amount = min(wanted, worth_of(state, position.wallet).surplus)
     state.perpetuals.move(position.wallet, position.pool, max(amount, 0))
-
-
-def judge_revision(state: State, record: TradeRecord, now: TradeRecord) -> Verdict:
-    """Whether both sides can pay for a trade becoming `now`, which has no quantity in a bust."""
-    listing = state.listings[record.instrument_id]
-    mark = listing.contract.mark
-    moved = ((mark - record.price) * record.qty - (mark - now.price) * now.qty) * listing.scale
-    moved *= record.buy_account_id != record.sell_account_id
-    for who, account_id, loss in (
-        ("the buyer's wallet", record.buy_account_id, now.buy_fee - record.buy_fee + moved),
-        ("the seller's wallet", record.sell_account_id, now.sell_fee - record.sell_fee - moved),
-    ):
-        position = state.perpetuals.position(account_id, record.instrument_id)
-        if now.qty != record.qty and position.forced_trade_id > record.trade_id:
-            return refuse(
-                R.TRADE_FINAL,
-                f"{who} was liquidated or deleveraged since, in trade {position.forced_trade_id}; "
-                "correct the price instead, or settle in cash",
-            )
-        means = worth_of(state, position.pool).equity
-        if position.is_isolated:
-            means += max(worth_of(state, position.wallet).surplus, 0)
-        if loss > max(means, 0):
-            return refuse(R.INSUFFICIENT_BALANCE, needs_text(who, loss, means, record.currency))
-    return Verdict()
-
-
-@contextmanager
-def revising(state: State, out: Emitter, record: TradeRecord) -> Iterator[None]:
-    """Around the booking of a bust or correction: a perpetual's pools take what it did to cash."""
-    listing, risk = state.listings[record.instrument_id], state.risk
-    sides = prepare_sides(state, out, record) if listing.perpetual else []
-    before = [(qty_of(state, x), risk.balance(x.account_id, record.currency)) for x in sides]
-    yield
-    for position, (qty, cash) in zip(sides, before, strict=True):
-        amount = risk.balance(position.account_id, record.currency) - cash
-        risk.add_cash(position.account_id, record.currency, -amount)
-        state.perpetuals.add(position.pool, amount)
-        note_quantity(state, position, qty)
-    for position in sides:
-        if position.is_isolated:
-            renew_warning(state, position.pool)
-            worth = worth_of(state, position.pool)
-            _draw(state, position, worth.initial - worth.equity)
-            if not worth.gross:
-                close_pool(state, out, listing, position.pool)

@@ -1,4 +1,8 @@
-"""The state of perpetual futures. Quantities and costs are kept with all other positions."""
+"""The state of perpetual futures.
+
+Quantities and costs are kept with all other positions. In hedge mode those are the sums of the long
+and the short, which are kept here.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,12 @@ from typing import NamedTuple
 import msgspec
 from sortedcontainers import SortedSet
 
+from exchange.model.enums import PositionSide
 from exchange.model.money.perpetual import MarginMode, PerpetualTerms
+
+ONE_WAY = (0,)
+HEDGED = (PositionSide.LONG.value, PositionSide.SHORT.value)
+"""The sides of an account's positions in a perpetual."""
 
 
 class Contract(msgspec.Struct, gc=False):
@@ -62,12 +71,14 @@ class PoolId(NamedTuple):
     account_id: int
     wallet_id: int
     instrument_id: int = 0
+    side: int = 0
 
 
 class PerpetualPosition(msgspec.Struct, gc=False):
     """An account's settings in a perpetual, and the `funding_index` up to which it has paid.
 
-    `forced_trade_id` is its last liquidation or deleveraging.
+    `forced_trade_id` is its last liquidation or deleveraging. In hedge mode there is one for each
+    `side`, with the same settings and its own signed `side_qty` and `side_cost`.
     """
 
     account_id: int
@@ -77,6 +88,9 @@ class PerpetualPosition(msgspec.Struct, gc=False):
     mode: int = MarginMode.CROSS.value
     funding_index: int = 0
     forced_trade_id: int = 0
+    side: int = 0
+    side_qty: int = 0
+    side_cost: int = 0
 
     @property
     def is_isolated(self) -> bool:
@@ -91,7 +105,12 @@ class PerpetualPosition(msgspec.Struct, gc=False):
     @property
     def pool(self) -> PoolId:
         """The pool that backs it."""
-        return PoolId(self.account_id, self.wallet_id, self.instrument_id * self.is_isolated)
+        return self.isolated_pool if self.is_isolated else self.wallet
+
+    @property
+    def isolated_pool(self) -> PoolId:
+        """The pool that backs it while it is isolated."""
+        return PoolId(self.account_id, self.wallet_id, self.instrument_id, self.side)
 
 
 class LiquidationRound(msgspec.Struct, gc=False):
@@ -102,6 +121,7 @@ class LiquidationRound(msgspec.Struct, gc=False):
     account_id: int = 0
     wallet_id: int = 0
     instrument_id: int = 0
+    side: int = 0
 
 
 class PerpetualBooks:
@@ -113,13 +133,13 @@ class PerpetualBooks:
         warned: when each pool that was warned can be warned again.
         unwarned: the pools that are due a warning; it follows from the rest.
         touched: pools that the running command has changed.
-        forced: the accounts whose forced orders are trading, the liquidated one first.
+        liquidated: the pool whose forced order is trading.
         refusal: the detail of the rejection that is about to be reported.
     """
 
     def __init__(self) -> None:
         self.contracts: dict[int, Contract] = {}
-        self.positions: dict[int, dict[int, PerpetualPosition]] = {}
+        self.positions: dict[int, dict[tuple[int, int], PerpetualPosition]] = {}
         self.balances: dict[int, dict[PoolId, int]] = {}
         self.round = LiquidationRound()
         self.endangered: SortedSet = SortedSet()
@@ -127,23 +147,31 @@ class PerpetualBooks:
         self.warned: dict[PoolId, int] = {}
         self.unwarned: SortedSet = SortedSet()
         self.touched: set[PoolId] = set()
-        self.forced: tuple[int, ...] = ()
+        self.liquidated: PoolId | None = None
         self.refusal = ""
 
-    def position(self, account_id: int, instrument_id: int) -> PerpetualPosition:
+    def position(self, account_id: int, instrument_id: int, side: int = 0) -> PerpetualPosition:
         """An account's settings, or defaults that are not kept yet."""
         contract = self.contracts[instrument_id]
-        return self.positions.get(account_id, {}).get(instrument_id) or PerpetualPosition(
-            account_id, instrument_id, contract.wallet_id, contract.terms.default_leverage
+        return self.positions.get(account_id, {}).get((instrument_id, side)) or PerpetualPosition(
+            account_id,
+            instrument_id,
+            contract.wallet_id,
+            contract.terms.default_leverage,
+            side=side,
         )
 
     def keep(self, position: PerpetualPosition) -> PerpetualPosition:
-        """Store an account's settings."""
-        self.positions.setdefault(position.account_id, {})[position.instrument_id] = position
+        """Store an account's settings. The two sides of a hedge are always kept together."""
+        account_id, number = position.account_id, position.instrument_id
+        kept = self.positions.setdefault(account_id, {})
+        for side in HEDGED if position.side else ():
+            kept[number, side] = self.position(account_id, number, side)
+        kept[number, position.side] = position
         return position
 
     def of_account(self, account_id: int) -> list[PerpetualPosition]:
-        """An account's settings, by instrument."""
+        """An account's settings, by instrument and side."""
         return [one for _, one in sorted(self.positions.get(account_id, {}).items())]
 
     def pools(self) -> list[PoolId]:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from msgspec.structs import replace
 
-from exchange.engine.reference.accounts.trade_booking import close_out
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.perpetuals.booking import Fill, book_fill
-from exchange.engine.reference.perpetuals.books import Contract
+from exchange.engine.reference.perpetuals.booking import Fill, book_fill, trade_position
+from exchange.engine.reference.perpetuals.books import Contract, PoolId
 from exchange.engine.reference.perpetuals.funding import book_funding, schedule_funding
 from exchange.engine.reference.perpetuals.insurance import fund_means
 from exchange.engine.reference.perpetuals.pools import holders, qty_of, worth_of
@@ -94,9 +95,10 @@ def judge_update(listing: Listing, instrument: Instrument, changed_unit: str) ->
 
 def judge_settlement(state: State, listing: Listing, price: int) -> Verdict:
     """Refuse a final price whose deficits the fund cannot pay: no position is left to bear them."""
-    move, deficits = (price - listing.contract.mark) * listing.scale, 0
+    move, held = (price - listing.contract.mark) * listing.scale, Counter[PoolId]()
     for position in holders(state, listing.instrument.instrument_id):
-        deficits += max(-worth_of(state, position.pool).equity - move * qty_of(state, position), 0)
+        held[position.pool] += qty_of(state, position)
+    deficits = sum(max(-worth_of(state, x).equity - move * qty, 0) for x, qty in held.items())
     if deficits <= (means := fund_means(state, listing)):
         return Verdict()
     what = "at this settlement price the insurance fund"
@@ -114,10 +116,9 @@ def settle_perpetual(
     for position in holders(state, number):
         book_funding(state, out, position)
         key, qty = (position.account_id, number), qty_of(state, position)
-        amount = close_out(state.risk.holding(*key), qty, -qty, -qty * price * listing.scale)
-        state.move_position(*key, -qty)
+        amount = trade_position(state, position, -qty, price)
         out.emit(VariationSettled(*key, price, qty, amount, currency))
-        out.emit(PositionAdjusted(*key, -qty, price, 0, *why))
+        out.emit(PositionAdjusted(*key, -qty, price, state.position(*key), *why))
         book_fill(state, out, position, Fill(-qty, price, amount, 0))
 
 

@@ -6,6 +6,7 @@ from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.perpetuals.books import Contract, PerpetualPosition
 from exchange.engine.reference.perpetuals.insurance import payment
+from exchange.engine.reference.perpetuals.margin_warnings import renew_side_warning
 from exchange.engine.reference.perpetuals.pools import funding_due, holders
 from exchange.engine.reference.perpetuals.review import request_slice
 from exchange.engine.reference.state import State
@@ -62,6 +63,7 @@ def book_funding(state: State, out: Emitter, position: PerpetualPosition) -> Non
     position.funding_index = listing.contract.funding_index
     if amount:
         state.perpetuals.add(position.pool, amount)
+        renew_side_warning(state, position.pool)
         out.emit(payment(listing, position.account_id, amount, PaymentCause.FUNDING.value))
 
 
@@ -70,8 +72,11 @@ def book_some_funding(state: State, out: Emitter) -> bool:
     for number, contract in sorted(state.perpetuals.contracts.items()):
         if contract.paying_from:
             unpaid = [x for x in holders(state, number) if x.account_id >= contract.paying_from]
-            for position in unpaid[:SLICE_PAYMENTS]:
+            later_ids = sorted({x.account_id for x in unpaid})[SLICE_PAYMENTS:]
+            contract.paying_from = later_ids[0] if later_ids else 0
+            for position in unpaid:
+                if position.account_id == contract.paying_from:
+                    break
                 book_funding(state, out, position)
-            contract.paying_from = next((x.account_id for x in unpaid[SLICE_PAYMENTS:]), 0)
             return True
     return False

@@ -5,6 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.perpetuals.books import PoolId
+from exchange.engine.reference.perpetuals.margin_warnings import renew_side_warning
 from exchange.engine.reference.perpetuals.pools import available, worth_of
 from exchange.engine.reference.perpetuals.review import request_slice
 from exchange.engine.reference.state import Listing, State
@@ -38,6 +39,7 @@ def pay_fund(
     (amount, cause), fund_id = paid, listing.contract.terms.insurance_account_id
     if amount:
         state.perpetuals.add(pool, -amount)
+        renew_side_warning(state, pool)
         state.risk.add_cash(fund_id, listing.instrument.currency, amount)
         out.emit(payment(listing, pool.account_id, -amount, cause.value))
         out.emit(payment(listing, fund_id, amount, cause.value))
@@ -53,7 +55,7 @@ def close_pool(state: State, out: Emitter, listing: Listing, pool: PoolId) -> No
             request_slice(state)
         pay_fund(state, out, listing, pool, (balance, PaymentCause.INSURANCE))
     elif pool.instrument_id:
-        books.move(pool, pool._replace(instrument_id=0), balance)
+        books.move(pool, PoolId(pool.account_id, pool.wallet_id), balance)
 
 
 def removable(state: State, pool: PoolId) -> int:

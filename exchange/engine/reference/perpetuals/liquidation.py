@@ -11,7 +11,6 @@ from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.paused_pools import has_paused_position, is_paused
-from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.validation import is_killed
 from exchange.engine.reference.perpetuals.backstop import (
@@ -34,9 +33,13 @@ from exchange.engine.reference.perpetuals.margin_warnings import warn, warn_some
 from exchange.engine.reference.perpetuals.order_checks import price_through
 from exchange.engine.reference.perpetuals.pools import (
     PoolWorth,
+    cost_of,
     holders,
     open_positions,
+    orders_for,
+    other_side,
     qty_of,
+    sign_of,
     unrealised_of,
     value_of,
     worth_of,
@@ -51,6 +54,8 @@ from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.money.perpetual import RATE_SCALE, SLICE_GAP_NS, SLICE_STEPS, PaymentCause
 from exchange.model.units import PRICE_MAX
 from exchange.model.versions.rules_version import RULES_11
+
+_DARK = OrderFlag.DARK_BOOK.value
 
 
 def run_slice(state: State, out: Emitter, _target_id: int) -> None:
@@ -79,7 +84,7 @@ def ranking(state: State, instrument_id: int, sign: int) -> list[PerpetualPositi
     listing = state.listings[instrument_id]
 
     def score(position: PerpetualPosition) -> Fraction:
-        cost = sign * state.risk.cost(position.account_id, instrument_id)
+        cost = sign * cost_of(state, position)
         entry = max(1, min(cost // (abs(qty_of(state, position)) * listing.scale), PRICE_MAX))
         return Fraction(sign * (listing.contract.mark - entry) * position.leverage, entry)
 
@@ -90,11 +95,14 @@ def ranking(state: State, instrument_id: int, sign: int) -> list[PerpetualPositi
 def _visit_next(state: State, out: Emitter) -> None:
     """The turn stays with a pool for as long as its steps trade."""
     turn, endangered = state.perpetuals.round, state.perpetuals.endangered
-    place = endangered.bisect_left((turn.account_id, turn.wallet_id, turn.instrument_id))
+    place = endangered.bisect_left((turn.account_id, turn.wallet_id, turn.instrument_id, turn.side))
     pool: PoolId = endangered[place % len(endangered)]
-    turn.account_id, turn.wallet_id, turn.instrument_id = pool
+    turn.account_id, turn.wallet_id, turn.instrument_id, turn.side = pool
     if not _step(state, out, pool):
-        turn.instrument_id += 1
+        if pool.side:
+            turn.side += 1
+        else:
+            turn.instrument_id += 1
         turn.visits -= 1
         is_news = state.rules_version >= RULES_11 and pool not in state.perpetuals.warned
         if is_news and (worth := worth_of(state, pool)).gross and worth.surplus < 0:
@@ -125,9 +133,10 @@ def _step(state: State, out: Emitter, pool: PoolId) -> bool:
         terms = state.listings[position.instrument_id].contract.terms
         return -terms.maintenance(abs(value_of(state, position)))
 
-    for position in sorted(live, key=priority):
+    hedged = [x for x in live if x.side and not x.is_isolated and other_side(state, x).side_qty]
+    for position in sorted(hedged or live, key=priority):
         listing = state.listings[position.instrument_id]
-        has_traded = _close_in_book(state, out, position, worth)
+        has_traded = (_offset if hedged else _close_in_book)(state, out, position, worth)
         if not has_traded and carries(state, listing, worth):
             for other in live:
                 keep_wait(state, other.instrument_id)
@@ -157,12 +166,11 @@ def _is_live(state: State, position: PerpetualPosition) -> bool:
 
 def _cancel_orders(state: State, out: Emitter, position: PerpetualPosition) -> None:
     """Reduce-only orders stay, and so do stops, as far as they close the position."""
-    for order in state.open_orders.select(
-        account_id=position.account_id, instrument_id=position.instrument_id
-    ):
+    lot = state.listings[position.instrument_id].instrument.lot_size
+    for order in orders_for(state, position):
         if order.flags & OrderFlag.REDUCE_ONLY:
             continue
-        room = reducible(state, order.account_id, order.instrument_id, order.side)
+        room = max(-sign_of(order.side) * qty_of(state, position), 0) // lot * lot
         is_stop = order.terms.stop_price and not order.is_suspended
         if not (is_stop and room and state.rules_version >= RULES_11):
             cancel(state, out, order, CancelReason.FORCED_LIQUIDATION)
@@ -192,7 +200,36 @@ def _order(
     head = (position.account_id, position.instrument_id, state.last_order_id + 1, forced.qty)
     figures = (worth.equity, worth.maintenance, worth.maintenance)
     out.emit(LiquidationOrdered(*head, *figures, 0, listing.instrument.currency))
-    return accept_forced(state, out, position.account_id, listing, forced)
+    return _accept(state, out, position, forced)
+
+
+def _accept(state: State, out: Emitter, position: PerpetualPosition, forced: Forced) -> Order:
+    listing, named = (
+        state.listings[position.instrument_id],
+        forced._replace(position_side=position.side),
+    )
+    return accept_forced(state, out, position.account_id, listing, named)
+
+
+def _cross(
+    state: State, out: Emitter, pool: PoolId, orders: tuple[Order, Order], price: int
+) -> None:
+    """Let a pool's forced order trade with another of the same size."""
+    buy, sell = sorted(orders, key=lambda x: x.side != Side.BUY)
+    state.perpetuals.liquidated = pool
+    execute(state, out, Print(buy, sell, price, buy.order_qty, NO_AGGRESSOR))
+    state.perpetuals.liquidated = None
+
+
+def _offset(state: State, out: Emitter, position: PerpetualPosition, worth: PoolWorth) -> bool:
+    """Close a cross long and short against each other. That frees margin and costs nothing."""
+    listing, other = state.listings[position.instrument_id], other_side(state, position)
+    qty = forced_qty(listing, min(abs(position.side_qty), abs(other.side_qty)))
+    closing = Forced(qty if position.side_qty < 0 else -qty, "LIQ", "liquidation", _DARK)
+    own = _order(state, out, position, worth, closing)
+    met = _order(state, out, other, worth, closing._replace(qty=-closing.qty))
+    _cross(state, out, position.pool, (own, met), listing.contract.mark)
+    return True
 
 
 def _close_in_book(
@@ -217,9 +254,9 @@ def _close_in_book(
     if not (qty and price_taken(state, listing, side, limit, qty)):
         return False
     order = _order(state, out, position, worth, Forced(sign * qty, "LIQ", "liquidation"))
-    order.cap_price, state.perpetuals.forced = limit, (position.account_id,)
+    order.cap_price, state.perpetuals.liquidated = limit, position.pool
     match(state, out, listing, order)
-    state.perpetuals.forced = ()
+    state.perpetuals.liquidated = None
     if order.leaves_qty:
         cancel(state, out, order, CancelReason.UNFILLED_REMAINDER)
     size, value = order.cum_qty * listing.scale, order.cum_notional * listing.scale
@@ -250,15 +287,9 @@ def _deleverage(state: State, out: Emitter, position: PerpetualPosition, worth: 
     others = worth_of(state, other.pool)
     most = others.equity // (qty * listing.scale) // tick
     price = price_through(listing, -sign, max(min(wanted, most), 0) * tick)
-    dark = OrderFlag.DARK_BOOK.value
-    own = _order(state, out, position, worth, Forced(sign * qty, "LIQ", "liquidation", dark))
-    met = accept_forced(
-        state, out, other.account_id, listing, Forced(-sign * qty, "ADL", "adl", dark)
-    )
-    buy, sell = (own, met) if sign > 0 else (met, own)
-    state.perpetuals.forced = (position.account_id, other.account_id)
-    execute(state, out, Print(buy, sell, price, qty, NO_AGGRESSOR))
-    state.perpetuals.forced = ()
+    own = _order(state, out, position, worth, Forced(sign * qty, "LIQ", "liquidation", _DARK))
+    met = _accept(state, out, other, Forced(-sign * qty, "ADL", "adl", _DARK))
+    _cross(state, out, position.pool, (own, met), price)
     _note_forced(state, out, other, others)
     fit_account(state, out, other.account_id, other.instrument_id)
     return True

@@ -31,13 +31,19 @@ def warn(state: State, out: Emitter, pool: PoolId) -> None:
     largest = max(open_positions(state, pool), key=lambda x: abs(value_of(state, x)))
     whose = (pool.account_id, largest.instrument_id, int(largest.is_isolated))
     worth, currency = worth_of(state, pool), state.listings[pool.wallet_id].instrument.currency
-    out.emit(MarginWarning(*whose, worth.equity, worth.maintenance, currency))
+    out.emit(MarginWarning(*whose, worth.equity, worth.maintenance, currency, pool.side))
 
 
 def renew_warning(state: State, pool: PoolId) -> None:
     """A pool's equity no longer follows from its last warning and the events since."""
     if state.rules_version >= RULES_12 and state.perpetuals.warned.pop(pool, None) is not None:
         state.perpetuals.touched.add(pool)
+
+
+def renew_side_warning(state: State, pool: PoolId) -> None:
+    """Money of a pool has changed. Events do not say to which isolated side of a hedge it went."""
+    if pool.side:
+        renew_warning(state, pool)
 
 
 def warning_is_due(state: State, _out: Emitter, account_id: int) -> None:

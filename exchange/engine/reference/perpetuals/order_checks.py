@@ -8,6 +8,7 @@ from exchange.engine.reference.book.availability import price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.paused_pools import is_paused
+from exchange.engine.reference.orders.position_sides import has_wrong_side
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.perpetuals.books import PerpetualPosition
@@ -17,6 +18,9 @@ from exchange.engine.reference.perpetuals.pools import (
     fee_for,
     initial_of,
     orders_of,
+    other_side,
+    position_of,
+    positions_in,
     qty_of,
     sign_of,
     worst_of,
@@ -67,6 +71,8 @@ class Allowance(NamedTuple):
 
 def refuse_perpetual_order(state: State, order: NewOrder, terms: OrderTerms) -> int:
     """The reason why a new order is refused, or 0. An exit is checked when it starts to work."""
+    if has_wrong_side(state, order, terms):  # a plain order has skipped the checks of terms
+        return R.POSITION_SIDE_MISMATCH
     orders = state.open_orders.select(
         account_id=order.account_id, instrument_id=order.instrument_id
     )
@@ -108,7 +114,7 @@ def refuse_ticket(state: State, order: NewOrder | Order, ticket: Ticket, stop_pr
 def admit_incoming(state: State, out: Emitter, listing: Listing, order: Order) -> bool:
     """Bound the price of an incoming order by what its account can pay; False = it is canceled."""
     books, sign, tick = state.perpetuals, sign_of(order.side), listing.instrument.tick_size
-    books.keep(books.position(order.account_id, order.instrument_id))
+    books.keep(position_of(state, order))
     trim(state, out, order.account_id, order.instrument_id)
     if not order.leaves_qty:
         return False
@@ -149,10 +155,13 @@ def price_through(listing: Listing, sign: int, reach: int) -> int:
 
 
 def above_tier(state: State, position: PerpetualPosition, value: int) -> str:
-    """Why a value is too large for the position's leverage, or "". A family counts as one."""
+    """Why a value is too large for the position's leverage, or "".
+
+    Both sides of a hedge count together, and a family counts as one.
+    """
     listing = state.listings[position.instrument_id]
     cap = listing.contract.terms.notional_cap(position.leverage)
-    others = sum(_of_relatives(state, position))
+    others, value = sum(_of_relatives(state, position)), value + _of_other_side(state, position)
     if value + others <= cap or not value:
         return ""
     whose = " with those of the owner's other accounts" if others else ""
@@ -162,28 +171,37 @@ def above_tier(state: State, position: PerpetualPosition, value: int) -> str:
     )[:TEXT_MAX]
 
 
+def _of_other_side(state: State, position: PerpetualPosition) -> int:
+    """The value that the other side of a hedge can reach."""
+    return worst_of(orders_of(state, other_side(state, position))) if position.side else 0
+
+
 def _of_relatives(state: State, position: PerpetualPosition) -> list[int]:
-    """The value that the position of each other account of the family can reach."""
+    """The value that each position of the family's other accounts can reach."""
     return [
-        worst_of(orders_of(state, state.perpetuals.position(other, position.instrument_id)))
+        worst_of(orders_of(state, one))
         for other in state.relatives(position.account_id)
+        for one in positions_in(state, other, position.instrument_id)
     ]
 
 
-def _splits_tiers(state: State, position: PerpetualPosition, value: int) -> str:
-    """Why a family's accounts would need much less maintenance margin than a single one, or ""."""
+def splits_tiers(state: State, position: PerpetualPosition, value: int) -> str:
+    """Why one owner's pools would need much less maintenance margin than a single one, or ""."""
     others = _of_relatives(state, position) if value else []
     if not (any(others) and trades_by_edition(state, UNSPLIT_TIERS_EDITIONS)):
+        others = []
+    if not (others or (value and position.side and position.is_isolated)):
         return ""
     listing = state.listings[position.instrument_id]
     maintenance = listing.contract.terms.maintenance
-    apart = sum(map(maintenance, (value, *others)))
-    together = maintenance(value + sum(others))
+    values = [x for x in (value, _of_other_side(state, position), *others) if x]
+    apart, together = sum(map(maintenance, values)), maintenance(sum(values))
     if apart * 100 >= together * SPLIT_MAINTENANCE_PERCENT:
         return ""
+    who, fix = ("the owner's accounts", "one account") if others else ("both sides", "cross margin")
     return (
-        f"the owner's accounts would keep {cash_text(apart)} {listing.instrument.currency} of "
-        f"maintenance margin, not {cash_text(together)}; use one account"
+        f"{who} would keep {cash_text(apart)} {listing.instrument.currency} of "
+        f"maintenance margin, not {cash_text(together)}; use {fix}"
     )[:TEXT_MAX]
 
 
@@ -196,10 +214,9 @@ def _above_cap(state: State, order: NewOrder | Order, ticket: Ticket) -> str:
     contract, cap = listing.contract, listing.contract.terms.open_interest_cap
     if not cap or order.flags & OrderFlag.REDUCE_ONLY:
         return ""
-    held = state.position(order.account_id, order.instrument_id)
-    opened = ticket.qty - max(-sign_of(order.side) * held, 0)
+    position = position_of(state, order)
+    opened = ticket.qty - max(-sign_of(order.side) * qty_of(state, position), 0)
     if listing.phase != Phase.CONTINUOUS:  # the whole side may execute at once
-        position = state.perpetuals.position(order.account_id, order.instrument_id)
         if ticket.qty + orders_of(state, position, ticket.replaces)[sign_of(order.side)].qty <= 0:
             return ""
         side = listing.book.side(order.side)
@@ -218,7 +235,7 @@ def _above_cap(state: State, order: NewOrder | Order, ticket: Ticket) -> str:
 
 def _allowance(state: State, order: NewOrder | Order, ticket: Ticket) -> Allowance:
     listing, sign = state.listings[order.instrument_id], sign_of(order.side)
-    position = state.perpetuals.position(order.account_id, order.instrument_id)
+    position = position_of(state, order)
     mark, closable = listing.contract.mark, -sign * qty_of(state, position)
     price, size = ticket.price or mark, ticket.qty * listing.scale
     sides = orders_of(state, position, ticket.replaces)
@@ -250,7 +267,7 @@ def _allowance(state: State, order: NewOrder | Order, ticket: Ticket) -> Allowan
         detail = needs_text("maintenance margin", worth.maintenance, worth.equity, currency)
         return Allowance(R.ACCOUNT_IN_MARGIN_CALL, detail)
     worst = sides[sign].worst
-    detail = above_tier(state, position, worst) or _splits_tiers(state, position, worst)
+    detail = above_tier(state, position, worst) or splits_tiers(state, position, worst)
     if detail or sides[sign].qty > POSITION_MAX:
         return Allowance(R.POSITION_LIMIT_EXCEEDED, detail)
     needed = initial_of(position, after) - initial_of(position, before)

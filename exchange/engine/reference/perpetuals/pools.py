@@ -7,9 +7,12 @@ from typing import NamedTuple
 import msgspec
 
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
-from exchange.engine.reference.perpetuals.books import PerpetualPosition, PoolId
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.perpetuals.books import HEDGED, ONE_WAY, PerpetualPosition, PoolId
 from exchange.engine.reference.state import State
+from exchange.model.command import NewOrder
 from exchange.model.enums import OrderFlag, Side
+from exchange.model.orders.position_side import position_side_of
 
 _AMOUNT_MAX = 1 << 190
 
@@ -73,9 +76,45 @@ def sign_of(side: int) -> int:
     return 1 if side == Side.BUY else -1
 
 
+def positions_in(state: State, account_id: int, instrument_id: int) -> list[PerpetualPosition]:
+    """An account's one position in a perpetual, or in hedge mode its long and its short."""
+    sides = HEDGED if state.is_hedged(account_id, instrument_id) else ONE_WAY
+    return [state.perpetuals.position(account_id, instrument_id, side) for side in sides]
+
+
+def position_of(state: State, order: NewOrder | Order) -> PerpetualPosition:
+    """The position that an order works on, in the account's present position mode."""
+    key = (order.account_id, order.instrument_id)
+    side = position_side_of(order.side, order.flags) if state.is_hedged(*key) else 0
+    return state.perpetuals.position(*key, side)
+
+
+def other_side(state: State, position: PerpetualPosition) -> PerpetualPosition:
+    """The short of a long in hedge mode, and the long of a short."""
+    side = sum(HEDGED) - position.side
+    return state.perpetuals.position(position.account_id, position.instrument_id, side)
+
+
+def orders_for(state: State, position: PerpetualPosition) -> list[Order]:
+    """The open orders that work on a position."""
+    orders = state.open_orders.select(
+        account_id=position.account_id, instrument_id=position.instrument_id
+    )
+    return [x for x in orders if x.terms.position_side == position.side]
+
+
 def qty_of(state: State, position: PerpetualPosition) -> int:
     """The signed quantity."""
+    if position.side:
+        return position.side_qty
     return state.position(position.account_id, position.instrument_id)
+
+
+def cost_of(state: State, position: PerpetualPosition) -> int:
+    """The signed value at the entry price."""
+    if position.side:
+        return position.side_cost
+    return state.risk.cost(position.account_id, position.instrument_id)
 
 
 def value_of(state: State, position: PerpetualPosition) -> int:
@@ -86,7 +125,7 @@ def value_of(state: State, position: PerpetualPosition) -> int:
 
 def unrealised_of(state: State, position: PerpetualPosition) -> int:
     """The unrealised P&L."""
-    return value_of(state, position) - state.risk.cost(position.account_id, position.instrument_id)
+    return value_of(state, position) - cost_of(state, position)
 
 
 def initial_of(position: PerpetualPosition, value: int) -> int:
@@ -107,12 +146,10 @@ def open_positions(state: State, pool: PoolId) -> list[PerpetualPosition]:
 
 
 def holders(state: State, instrument_id: int) -> list[PerpetualPosition]:
-    """The open positions in a perpetual, by account."""
-    return [
-        some[instrument_id]
-        for account_id, some in sorted(state.perpetuals.positions.items())
-        if state.position(account_id, instrument_id)
-    ]
+    """The open positions in a perpetual, by account and side."""
+    accounts = sorted(state.perpetuals.positions)
+    positions = (x for number in accounts for x in positions_in(state, number, instrument_id))
+    return [x for x in positions if qty_of(state, x)]
 
 
 def worth_of(state: State, pool: PoolId) -> PoolWorth:
@@ -143,12 +180,10 @@ def fee_for(state: State, position: PerpetualPosition, price: int, qty: int) -> 
 
 def orders_of(state: State, position: PerpetualPosition, without: int = 0) -> dict[int, SideOrders]:
     """Both sides by their sign, leaving out the order with the id `without`."""
-    account_id, listing = position.account_id, state.listings[position.instrument_id]
+    listing = state.listings[position.instrument_id]
     qty, value, mark = qty_of(state, position), value_of(state, position), listing.contract.mark
     sides = {sign: SideOrders(sign * qty, sign * value) for sign in (1, -1)}
-    for order in state.open_orders.select(
-        account_id=account_id, instrument_id=position.instrument_id
-    ):
+    for order in orders_for(state, position):
         if not order.is_resting or order.order_id == without:
             continue
         sign, size, price = (

@@ -9,6 +9,7 @@ from exchange.engine.reference.perpetuals.books import PoolId
 from exchange.engine.reference.perpetuals.pools import (
     commitments_of,
     holders,
+    orders_for,
     orders_of,
     sign_of,
     worth_of,
@@ -99,9 +100,7 @@ def _cancel_uncovered(state: State, out: Emitter, wallet: PoolId) -> None:
         if position.wallet != wallet:
             continue
         sides = orders_of(state, position)
-        for order in state.open_orders.select(
-            account_id=wallet.account_id, instrument_id=position.instrument_id
-        ):
+        for order in orders_for(state, position):
             opens = sides[sign_of(order.side)].qty > 0 and not order.flags & OrderFlag.REDUCE_ONLY
             if opens and order.is_resting:
                 cancel(state, out, order, CancelReason.UNFUNDED)

@@ -2,30 +2,55 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.accounts.trade_booking import close_out
+from collections import Counter
+
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.perpetuals.booking import note_quantity
-from exchange.engine.reference.perpetuals.books import PoolId
+from exchange.engine.reference.perpetuals.booking import note_quantity, trade_position
+from exchange.engine.reference.perpetuals.books import HEDGED, PerpetualPosition, PoolId
 from exchange.engine.reference.perpetuals.funding import book_funding
-from exchange.engine.reference.perpetuals.pools import worth_of
+from exchange.engine.reference.perpetuals.pools import qty_of, worth_of
 from exchange.engine.reference.state import Listing, State
+from exchange.model.enums import PositionSide
 from exchange.model.money.perpetual import MarginMoved
+from exchange.model.money.risk import POSITION_MAX
 from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
-from exchange.model.money.transfer import TransferLeg
+from exchange.model.money.transfer import OUTSIDE, TransferLeg
+from exchange.model.orders.position_side import side_holding
+
+
+def _position(state: State, leg: TransferLeg) -> PerpetualPosition:
+    """In hedge mode, a leg that names no side is for the side that its amount would reduce."""
+    key = (leg.account_id, leg.instrument_id)
+    side = (leg.position_side or side_holding(-leg.amount)) if state.is_hedged(*key) else 0
+    return state.perpetuals.position(*key, side)
+
+
+def fits_side(state: State, leg: TransferLeg, moved: Counter[tuple[int, int, int]]) -> bool:
+    """Whether a leg's position side is valid, and keeps its sign after the legs `moved` so far."""
+    if leg.account_id == OUTSIDE or not state.is_hedged(leg.account_id, leg.instrument_id):
+        return not leg.position_side
+    if leg.position_side not in {0, *HEDGED}:
+        return False
+    if leg.currency:
+        return True
+    position = _position(state, leg)
+    moved[key := (leg.account_id, leg.instrument_id, position.side)] += leg.amount
+    sign = 1 if position.side == PositionSide.LONG else -1
+    return 0 <= sign * (position.side_qty + moved[key]) <= POSITION_MAX
 
 
 def book_perpetual_leg(state: State, out: Emitter, leg: TransferLeg, why: tuple[str, str]) -> None:
     """Book and publish a change of position or, if the leg has a currency, of margin."""
     key, listing = (leg.account_id, leg.instrument_id), state.listings[leg.instrument_id]
-    position, before = state.perpetuals.keep(state.perpetuals.position(*key)), state.position(*key)
+    position = state.perpetuals.keep(_position(state, leg))
+    before = qty_of(state, position)
     book_funding(state, out, position)
     if leg.currency:
-        _fund(state, out, listing, position.pool if before else position.wallet, leg.amount)
+        is_named = before and position.side == leg.position_side
+        _fund(state, out, listing, position.pool if is_named else position.wallet, leg.amount)
         return
-    value = leg.amount * leg.price * listing.scale
-    realised = close_out(state.risk.holding(*key), before, leg.amount, value)
-    state.move_position(*key, leg.amount)
-    note_quantity(state, position, before)
+    realised = trade_position(state, position, leg.amount, leg.price)
+    note_quantity(state, out, position, before)
     out.emit(PositionAdjusted(*key, leg.amount, leg.price, state.position(*key), *why))
     if realised:
         state.perpetuals.add(position.pool, realised)
@@ -34,7 +59,7 @@ def book_perpetual_leg(state: State, out: Emitter, leg: TransferLeg, why: tuple[
 
 def settle_flat_pools(state: State, out: Emitter, leg: TransferLeg) -> None:
     """After the last leg: isolated margin returns to cash, and cash pays a deficit."""
-    position = state.perpetuals.position(leg.account_id, leg.instrument_id)
+    position = _position(state, leg)
     for pool in (position.pool, position.wallet):
         worth = worth_of(state, pool)
         if worth.balance and not worth.gross and (pool.instrument_id or worth.balance < 0):
@@ -48,4 +73,4 @@ def _fund(state: State, out: Emitter, listing: Listing, pool: PoolId, amount: in
     state.perpetuals.add(pool, amount)
     out.emit(MarginMoved(*key, 0, amount, currency))
     if pool.instrument_id:
-        out.emit(MarginMoved(*key, 1, amount, currency))
+        out.emit(MarginMoved(*key, 1, amount, currency, pool.side))

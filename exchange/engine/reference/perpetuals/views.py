@@ -84,7 +84,7 @@ def _position(state: State, position: PerpetualPosition, *, ranked: bool) -> Per
         position.leverage,
         position.mode,
         qty,
-        state.risk.cost(position.account_id, number),
+        pools.cost_of(state, position),
         contract.mark,
         pools.unrealised_of(state, position),
         worth.balance * position.is_isolated,
@@ -95,4 +95,5 @@ def _position(state: State, position: PerpetualPosition, *, ranked: bool) -> Per
         pools.funding_due(state, position),
         queue.index(position) + 1 if queue else 0,
         len(queue),
+        position.side,
     )

@@ -12,8 +12,8 @@ from exchange.engine.reference.risk.valuation import (
     NO_CHANGE,
     Change,
     appraise,
-    held_qty,
     open_quantities,
+    opened_by,
 )
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Side
@@ -26,7 +26,7 @@ from exchange.model.units import TEXT_MAX
 def worst_qty(state: State, account_id: int, listing: Listing, side: int) -> int:
     """The position in a side's direction if all open orders of that side execute."""
     buys, sells = open_quantities(state, account_id, listing.instrument.instrument_id)
-    held = held_qty(state, account_id, listing)
+    held = opened_by(state, account_id, listing, side)
     return held + buys if side == Side.BUY else sells - held
 
 
@@ -52,6 +52,21 @@ def above_family_position(state: State, account_id: int, listing: Listing, more:
     return (
         f"{main.name} and its sub-accounts may hold {decimal_text(most, decimals)} "
         f"{listing.instrument.symbol}, positions and orders come to {decimal_text(total, decimals)}"
+    )[:TEXT_MAX]
+
+
+def above_side_limit(state: State, account_id: int, listing: Listing, more: int) -> str:
+    """R18.13: why buying a signed quantity could take a side of a hedge beyond the limit, or ""."""
+    limits, instrument = state.risk.account_limits[account_id], listing.instrument
+    if not (more and limits.max_position and state.is_hedged(account_id, instrument.instrument_id)):
+        return ""
+    total = worst_qty(state, account_id, listing, Side.BUY if more > 0 else Side.SELL) + abs(more)
+    most, decimals = position_limit(state, limits, listing), instrument.qty_decimals
+    if total <= most:
+        return ""
+    return (
+        f"the {'long' if more > 0 else 'short'} may be {decimal_text(most, decimals)} "
+        f"{instrument.symbol}, position and orders come to {decimal_text(total, decimals)}"
     )[:TEXT_MAX]
 
 

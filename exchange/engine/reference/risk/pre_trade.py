@@ -35,6 +35,7 @@ from exchange.engine.reference.risk.doubtful_collateral import refuse_doubtful
 from exchange.engine.reference.risk.entry_bands import breaks_collar
 from exchange.engine.reference.risk.family_limits import (
     above_family_position,
+    above_side_limit,
     is_above_main_qty,
     is_over_family_credit,
 )
@@ -215,7 +216,8 @@ def _refuse_owner(state: State, limits: AccountLimits, ask: Ask) -> int:
         return R.ACCOUNT_REDUCE_ONLY
     if more and is_above_main_qty(state, account_id, listing, ask.order_qty):
         return R.ABOVE_MAX_ORDER_QTY
-    if detail := above_family_position(state, account_id, listing, more):
+    asked = state, account_id, listing, more
+    if detail := above_family_position(*asked) or above_side_limit(*asked):
         state.perpetuals.refusal = detail
         return R.POSITION_LIMIT_EXCEEDED
     is_over = is_over_family_credit(state, account_id, listing, change)
@@ -370,10 +372,15 @@ def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], pr
 def within_position(
     state: State, order: NewOrder | Order, twin: Order | None, change: Change
 ) -> Change:
-    """A reduce-only order adds only what other such orders leave of the position."""
+    """A reduce-only order adds only what other such orders leave of the position.
+
+    In hedge mode it adds nothing, as `open_quantities` does not count it.
+    """
     flags = order.flags & twin.flags if twin else order.flags
     if state.rules_version < RULES_9 or not flags & OrderFlag.REDUCE_ONLY:
         return change
+    if state.is_hedged(order.account_id, order.instrument_id):
+        return change._replace(qty=0)
     left = unexited_qty(state, order.account_id, order.instrument_id)
     return change._replace(qty=min(change.qty, left) - min(left, 0))
 

@@ -7,7 +7,7 @@ from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import fit_to_position
 from exchange.engine.reference.risk.family_limits import worst_qty
 from exchange.engine.reference.risk.order_holds import is_held
-from exchange.engine.reference.risk.valuation import held_qty
+from exchange.engine.reference.risk.valuation import opened_by
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, Side
 from exchange.model.notation.decimals import decimal_text
@@ -19,10 +19,11 @@ def would_open(state: State, account_id: int, listing: Listing, more: int) -> st
     """Why a reduce-only account may not buy a signed quantity, or ""."""
     if not more or account_id not in state.risk.reducing:
         return ""
-    room = _room(state, account_id, listing, Side.BUY if more > 0 else Side.SELL)
+    side = Side.BUY if more > 0 else Side.SELL
+    room = _room(state, account_id, listing, side)
     if abs(more) <= room:
         return ""
-    instrument, held = listing.instrument, held_qty(state, account_id, listing)
+    instrument, held = listing.instrument, opened_by(state, account_id, listing, side)
     text = (
         f"the account is reduce-only and can {'buy' if more > 0 else 'sell'} "
         f"{decimal_text(max(room, 0), instrument.qty_decimals)} more {instrument.symbol}"
@@ -44,7 +45,7 @@ def fit_account(state: State, out: Emitter, account_id: int, instrument_id: int 
         for order in reversed(group):
             listing = state.listings[order.instrument_id]
             is_live = order.leaves_qty and not order.is_suspended
-            may_go = listing.instrument.base_asset or not are_stops
+            may_go = listing.instrument.base_asset or not (are_stops or order.terms.position_side)
             if is_live and may_go and _room(state, account_id, listing, order.side) < 0:
                 cancel(state, out, order, _REASON)
 

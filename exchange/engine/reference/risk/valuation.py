@@ -37,6 +37,7 @@ from exchange.engine.reference.risk.requirements import (
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import OrderFlag, Side
 from exchange.model.money.risk import AccountLimits, AccountType, FeeSchedule
+from exchange.model.orders.position_side import position_side_of
 from exchange.model.versions.rules_version import RULES_9
 
 _BUY = Side.BUY.value
@@ -266,27 +267,44 @@ def held_qty(state: State, account_id: int, listing: Listing) -> int:
     return max(-_HELD_MAX, min(qty, _HELD_MAX))
 
 
+def opened_by(state: State, account_id: int, listing: Listing, side: int) -> int:
+    """The signed position that an order of a side works on, unless it is reduce-only."""
+    number = listing.instrument.instrument_id
+    if not state.is_hedged(account_id, number):
+        return held_qty(state, account_id, listing)
+    return state.perpetuals.position(account_id, number, position_side_of(side, 0)).side_qty
+
+
 def unexited_qty(state: State, account_id: int, instrument_id: int) -> int:
     """The size of a position less its reduce-only orders; negative where they overlap."""
     position = state.position(account_id, instrument_id)
-    left = abs(position)
+    closing = Side.SELL if position > 0 else Side.BUY
+    return abs(position) - _reducing_qty(state, account_id, instrument_id, closing)
+
+
+def _reducing_qty(state: State, account_id: int, instrument_id: int, side: int) -> int:
+    qty = 0
     for order in state.reduce_only.get((account_id, instrument_id), {}).values():
         twin = state.twin_of(order)
-        if (order.side == _BUY) == (position > 0) or (
-            twin and not twin.flags & OrderFlag.REDUCE_ONLY
-        ):
+        if order.side != side or (twin and not twin.flags & OrderFlag.REDUCE_ONLY):
             continue
         shared = twin.leaves_qty if twin and twin.order_id < order.order_id else 0
-        left -= max(order.leaves_qty - shared, 0)
-    return left
+        qty += max(order.leaves_qty - shared, 0)
+    return qty
 
 
 def open_quantities(state: State, account_id: int, instrument_id: int) -> tuple[int, int]:
-    """What open buys and sells can execute: reduce-only orders no more than the position."""
+    """What open buys and sells can execute: reduce-only orders no more than the position.
+
+    In hedge mode only those count that open, as the others work on the other position.
+    """
     key = (account_id, instrument_id)
     exposure = state.risk.exposures.of(*key)
     if key not in state.reduce_only or state.rules_version < RULES_9:
         return exposure.buy_qty, exposure.sell_qty
+    if state.is_hedged(*key):
+        buys, sells = (_reducing_qty(state, *key, side) for side in (Side.BUY, Side.SELL))
+        return exposure.buy_qty - buys, exposure.sell_qty - sells
     overlap = max(-unexited_qty(state, *key), 0)
     if state.position(*key) > 0:
         return exposure.buy_qty, exposure.sell_qty - overlap

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
+from exchange.engine.reference.perpetuals.booking import is_flipped
 from exchange.engine.reference.perpetuals.books import (
+    HEDGED,
+    ONE_WAY,
     Backstop,
     Contract,
     LiquidationRound,
@@ -16,7 +19,7 @@ from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
 from exchange.model.layout import Layout
 from exchange.model.money.perpetual import LEVERAGE_MAX
-from exchange.model.versions.rules_version import RULES_10, RULES_11
+from exchange.model.versions.rules_version import RULES_10, RULES_11, RULES_12
 from exchange.model.wire.perpetual_records import PERPETUAL_TERMS
 
 
@@ -27,6 +30,7 @@ class PoolRow(msgspec.Struct, frozen=True, gc=False):
     wallet_id: int
     instrument_id: int
     balance: int
+    side: int = 0
 
 
 class WarnedRow(msgspec.Struct, frozen=True, gc=False):
@@ -36,6 +40,7 @@ class WarnedRow(msgspec.Struct, frozen=True, gc=False):
     wallet_id: int
     instrument_id: int
     again_ns: int
+    side: int = 0
 
 
 _BACKSTOP = Layout(
@@ -53,8 +58,8 @@ _CONTRACT = Layout(
 _POSITION = Layout(
     PerpetualPosition,
     "account_id u32, instrument_id u32, wallet_id u32, leverage u32, mode u8, funding_index i256"
-    "| forced_trade_id u64",
-    since=RULES_11,
+    "| forced_trade_id u64 | side u8, side_qty i256, side_cost i256",
+    since=[RULES_11, RULES_12],
 )
 
 
@@ -75,18 +80,24 @@ def _positions(state: State) -> list[PerpetualPosition]:
 
 def _load_position(state: State, row: PerpetualPosition) -> None:
     wallet_id = state.perpetuals.contracts[row.instrument_id].wallet_id
-    if row.wallet_id != wallet_id or not 1 <= row.leverage <= LEVERAGE_MAX:
+    sides = HEDGED if state.is_hedged(row.account_id, row.instrument_id) else ONE_WAY
+    is_valid = row.side in sides and not is_flipped(row) and 1 <= row.leverage <= LEVERAGE_MAX
+    if row.wallet_id != wallet_id or not is_valid:
         raise ValueError("a position does not fit its perpetual")
     state.perpetuals.keep(row)
 
 
 def _pools(state: State) -> list[PoolRow]:
     books = state.perpetuals
-    return [PoolRow(*pool, books.balance(pool)) for pool in books.pools() if books.balance(pool)]
+    return [PoolRow(*x[:3], books.balance(x), x.side) for x in books.pools() if books.balance(x)]
+
+
+def _pool_id(row: PoolRow | WarnedRow) -> PoolId:
+    return PoolId(row.account_id, row.wallet_id, row.instrument_id, row.side)
 
 
 def _load_pool(state: State, row: PoolRow) -> None:
-    state.perpetuals.add(PoolId(row.account_id, row.wallet_id, row.instrument_id), row.balance)
+    state.perpetuals.add(_pool_id(row), row.balance)
 
 
 def _backstops(state: State) -> list[Backstop]:
@@ -98,11 +109,13 @@ def _load_backstop(state: State, row: Backstop) -> None:
 
 
 def _warned(state: State) -> list[WarnedRow]:
-    return [WarnedRow(*pool, ts_ns) for pool, ts_ns in sorted(state.perpetuals.warned.items())]
+    return [
+        WarnedRow(*x[:3], ts_ns, x.side) for x, ts_ns in sorted(state.perpetuals.warned.items())
+    ]
 
 
 def _load_warned(state: State, row: WarnedRow) -> None:
-    state.perpetuals.warned[PoolId(row.account_id, row.wallet_id, row.instrument_id)] = row.again_ns
+    state.perpetuals.warned[_pool_id(row)] = row.again_ns
 
 
 def _rounds(state: State) -> list[LiquidationRound]:
@@ -119,11 +132,21 @@ def _load_round(state: State, row: LiquidationRound) -> None:
 PERPETUAL_SECTIONS = (
     Section(_CONTRACT, _contracts, _load_contract, RULES_10),
     Section(_POSITION, _positions, _load_position, RULES_10),
-    Section(Layout(PoolRow, f"{_POOL_ID}, balance i256"), _pools, _load_pool, RULES_10),
-    Section(_BACKSTOP, _backstops, _load_backstop, RULES_11),
-    Section(Layout(WarnedRow, f"{_POOL_ID}, again_ns u64"), _warned, _load_warned, RULES_11),
     Section(
-        Layout(LiquidationRound, f"due_ns u64, visits u64, {_POOL_ID}"),
+        Layout(PoolRow, f"{_POOL_ID}, balance i256 | side u8", since=RULES_12),
+        _pools,
+        _load_pool,
+        RULES_10,
+    ),
+    Section(_BACKSTOP, _backstops, _load_backstop, RULES_11),
+    Section(
+        Layout(WarnedRow, f"{_POOL_ID}, again_ns u64 | side u8", since=RULES_12),
+        _warned,
+        _load_warned,
+        RULES_11,
+    ),
+    Section(
+        Layout(LiquidationRound, f"due_ns u64, visits u64, {_POOL_ID} | side u8", since=RULES_12),
         _rounds,
         _load_round,
         RULES_10,

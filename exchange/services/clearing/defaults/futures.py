@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from exchange.engine.reference.accounts.trade_booking import close_out
+from exchange.engine.reference.accounts.average_cost import close_out
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import VariationSettled

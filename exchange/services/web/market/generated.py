@@ -31,6 +31,7 @@ class NewTerms(Amendable, frozen=True, kw_only=True):
     parent_client_order_id: ClientId = ""
     activation_price: Amount | None = None
     trigger_protect_bp: Count = 0
+    position_side: Annotated[str, one_of(enums.PositionSide)] | None = None
     post_only: bool = False
     post_only_reprice: bool = False
     hidden: bool = False
@@ -61,6 +62,7 @@ class ShownTerms(View, kw_only=True):
     parent_client_order_id: str = ""
     activation_price: str | None = None
     trigger_protect_bp: int = 0
+    position_side: str | None = None
     post_only: bool = False
     post_only_reprice: bool = False
     hidden: bool = False

@@ -131,7 +131,7 @@ struct AccountEntry {
   uint32_t open_count = 0;
   bool has_limits = false;
   bool is_disabled = false;       // itself or its main account
-  bool has_owner_checks = false;  // it has had an obligation, a fence, commissions, a family or the reduce-only setting
+  bool has_owner_checks = false;  // it has had an obligation, a fence, commissions, a family, hedge mode or the reduce-only setting
   bool is_swept = false;   // the margin sweep may skip it
   uint64_t valued_in = 0;  // the era of `Stakes` in which `totals` hold
   Account row;

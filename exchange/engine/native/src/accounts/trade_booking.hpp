@@ -1,15 +1,15 @@
 // What a trade does to those who traded: position, cost, result, cash, fees, reservations (R8).
 //
 // Settlement is at once. Futures move no notional: what a trade closes is paid as variation.
-// Average cost: an execution against the position takes out cost in proportion, rounded down.
 #pragma once
 
 #include "accounts/accrued_interest.hpp"
+#include "accounts/average_cost.hpp"
 #include "accounts/commissions.hpp"
 #include "risk/day_trades.hpp"
 #include "risk/runaway_counters.hpp"
 #include "risk/sweep.hpp"
-#include "perpetuals/booking.hpp"
+#include "perpetuals/revisions.hpp"
 
 namespace lockstep {
 
@@ -26,29 +26,6 @@ inline void pay_variation(State& s, Emitter& out, const TradeRecord& r, uint32_t
   if (amount.zero()) return;
   s.add_cash(account_id, s.currency_id(r.currency), amount);
   out.emit(VariationSettled{account_id, r.instrument_id, r.price, Int256(), amount, r.currency});
-}
-
-// Moves the cost of a holding by a signed quantity at a price; `value` is the product of both and
-// `scale`. Returns what was realised.
-[[gnu::flatten]] inline Int256 close_out(Line& held, int64_t qty, int64_t price, uint64_t scale,
-                        const Int256& value) {
-  if (opens(held.qty, qty)) {
-    held.cost += value;
-    return {};
-  }
-  uint64_t closing = closing_qty(held.qty, qty);
-  u128 position = magnitude(held.qty);
-  Int256 realised = closing == position ? -held.cost : -in_proportion(held.cost, closing, position);
-  if (closing == magnitude(qty)) {
-    realised -= value;
-  } else {
-    auto sold = static_cast<i128>(price) * static_cast<int64_t>(closing);
-    realised -= product(qty < 0 ? -sold : sold, scale);
-  }
-  held.cost += value;
-  held.cost += realised;
-  held.realised += realised;
-  return realised;
 }
 
 // Ends a future: pays what its positions are worth at a price, and takes them away.
@@ -121,6 +98,7 @@ inline void book_trade(State& s, Emitter& out, TradeRecord& r, Line& bought, Lin
 }
 
 inline void rebook_trade(State& s, Emitter& out, TradeRecord& r) {
+  if (s.at(r.instrument_id).perpetual) return perp::rebook(s, out, r);
   Line& bought = s.holding(r.buy_account_id, r.instrument_id);
   Line& sold = s.holding(r.sell_account_id, r.instrument_id);
   if (s.at(r.instrument_id).is_pair)
@@ -147,6 +125,7 @@ inline void give_back(State& s, Emitter& out, const TradeRecord& r, uint32_t acc
 
 // Takes back exactly what `book_trade` did, whatever was traded since.
 inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
+  if (s.at(r.instrument_id).perpetual) return perp::unbook(s, out, r);
   if (s.at(r.instrument_id).is_pair) {
     swap_assets(s, r, -1);
     return pay_fees(s, r, -1);
@@ -167,7 +146,7 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
 [[gnu::noinline]] inline void charge_and_count(State& s, const Listing& l, TradeRecord& r, const Order* buy,
                                                const Order* sell) {
   auto fees_of = [&](const Order* o) {
-    bool is_forced = o->account_id == s.perpetuals.liquidated || o->account_id == s.perpetuals.deleveraged;
+    bool is_forced = s.perpetuals.liquidated.account_id && perp::is_forced(o);
     return is_forced ? nullptr : schedule_of(s, l.id(), o->member_id);
   };
   const FeeSchedule *buyer = fees_of(buy), *seller = fees_of(sell);
@@ -178,17 +157,18 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
 }
 
 // The rest of `settle` for a perpetual.
-[[gnu::noinline]] inline void book_perpetual(State& s, Emitter& out, Listing& l, TradeRecord& r) {
-  auto take = [&](uint32_t account_id, int64_t qty, const Int256& fee) {
-    Int256 realised = take_side(s, r, account_id, s.holding(account_id, l.id()), qty, product(i128{r.price} * qty, r.scale));
-    if (realised) out.emit(VariationSettled{account_id, l.id(), r.price, {}, realised, r.currency});
+[[gnu::noinline]] inline void book_perpetual(State& s, Emitter& out, Listing& l, TradeRecord& r, const Order* buy, const Order* sell) {
+  auto take = [&](const Order* o, int64_t qty, const Int256& fee) {
+    PositionEntry& p = perp::kept_position(s, o);
+    Int256 realised = perp::trade_position(s, p, qty, r.price);
+    if (realised) out.emit(VariationSettled{o->account_id, l.id(), r.price, {}, realised, r.currency});
     s.add_cash(0, l.currency_id, fee);
-    perp::book_fill(s, out, perp::kept_position(s, account_id, l), qty, r.price, realised, fee);
+    perp::book_fill(s, out, p, qty, r.price, realised, fee);
     return realised;
   };
-  r.buy_realised = take(r.buy_account_id, r.qty, r.buy_fee);
-  r.sell_realised = take(r.sell_account_id, -r.qty, r.sell_fee);
-  if (s.perpetuals.liquidated) r.status = kFinal;
+  r.buy_realised = take(buy, r.qty, r.buy_fee);
+  r.sell_realised = take(sell, -r.qty, r.sell_fee);
+  if (s.perpetuals.liquidated.account_id) r.status = kFinal;
   s.trades.add(r, l.currency_id);
   if (r.buy_fee || r.sell_fee) out.emit(TradeFees{r.trade_id, r.buy_account_id, r.sell_account_id, r.buy_fee, r.sell_fee, r.currency});
   if (!s.runaway.guards.empty()) schedule_sweep(s);
@@ -213,7 +193,7 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
                 .sell_account_id = sell->account_id,
                 .currency = l.currency_name};
   if (buy->in_dark_book() && s.rules_version >= kRules9) r.day_trades = kDarkTrade;
-  if (l.perpetual) [[unlikely]] perp::prepare_sides(s, out, r);
+  if (l.perpetual) [[unlikely]] perp::prepare_sides(s, out, buy, sell);
   bool has_fees = false;
   if (s.has_fees_or_guards) {
     charge_and_count(s, l, r, buy, sell);
@@ -229,7 +209,7 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
     out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->bare_state(), sell->bare_state()});
   else
     out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->state(), sell->state()});
-  if (l.perpetual) [[unlikely]] return book_perpetual(s, out, l, r);
+  if (l.perpetual) [[unlikely]] return book_perpetual(s, out, l, r, buy, sell);
   if (l.is_pair) {
     swap_assets(s, r, 1);
   } else {

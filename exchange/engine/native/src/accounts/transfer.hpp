@@ -74,6 +74,7 @@ inline Verdict judge(State& s, const Transfer& c) {
     if (Verdict v = judge_unchanged(s, c.unchanged_id, c.since_seq); v.reason) return v;
   std::map<std::tuple<uint32_t, int64_t, std::string_view>, Int256> sums;
   std::map<std::pair<uint32_t, uint32_t>, i128> positions;
+  perp::SideMoves sides;
   for (const TransferLeg& leg : c.legs) {
     if (leg.account_id && !s.account(leg.account_id))
       return refuse(R::UNKNOWN_ACCOUNT_, leg_name(c, leg));
@@ -81,6 +82,7 @@ inline Verdict judge(State& s, const Transfer& c) {
     if (leg.instrument_id && !l) return refuse(R::UNKNOWN_SYMBOL_, leg_name(c, leg));
     for (const char* field : {perpetual_fault(s, c, leg, l), fault_of(leg, l)})
       if (field) return refuse(R::INVALID_FIELD_, leg_name(c, leg) + "." + field);
+    if (!perp::fits_side(s, leg, sides)) return refuse(R::POSITION_SIDE_MISMATCH_, leg_name(c, leg));
     if (l && !leg.currency.empty()) continue;  // margin stays in its account
     if (l && leg.account_id) {
       i128 moved = positions[{leg.account_id, l->id()}] += qty_of(leg);

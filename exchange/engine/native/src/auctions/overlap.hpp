@@ -52,6 +52,7 @@ inline Idle beyond_position(State& s, const Listing& l, uint32_t account_id, int
     return a->is_buy() ? a->price > b->price : a->price < b->price;
   });
   for (Order* o : orders) {
+    if (o->terms().position_side && !(o->flags & OrderFlag::REDUCE_ONLY_)) continue;  // it opens the other position
     auto executable = static_cast<int64_t>(std::min<i128>(o->leaves_qty, room));
     room -= executable;
     if (executable < o->leaves_qty && o->flags & OrderFlag::REDUCE_ONLY_)
@@ -73,7 +74,10 @@ inline Idle overlap(State& s, Listing& l) {
     while (at != s.reduce_only.end() && at->is_of(account_id, l.id())) ++at;
     auto [known, is_new] = l.idle_reducers.try_emplace(account_id);
     l.has_idle = true;
-    if (is_new) known->second = beyond_position(s, l, account_id, side, seconds);
+    if (is_new)
+      for (int each : {Side::BUY_, Side::SELL_})
+        if (each == side || s.is_hedged(account_id, l.id()))
+          std::ranges::copy(beyond_position(s, l, account_id, each, seconds), std::back_inserter(known->second));
     found.insert(found.end(), known->second.begin(), known->second.end());
   }
   return found;

@@ -94,13 +94,13 @@ class Trial {
     if (uint64_t id = incoming_->linked_id()) gone_.insert(id);
     if (!s_.reduce_only.empty()) {
       i128 signed_qty = resting->is_buy() ? qty : -static_cast<i128>(qty);
-      moved_[resting->account_id] += signed_qty;
-      moved_[incoming_->account_id] -= signed_qty;
+      moved(resting) += signed_qty;
+      moved(incoming_) -= signed_qty;
     }
   }
+  i128& moved(const Order* o) { return moved_[{o->account_id, o->terms().position_side}]; }
   i128 reducible(Order* resting) {
-    i128 position = s_.position(resting->account_id, resting->instrument_id);
-    position += moved_[resting->account_id];
+    i128 position = s_.closed_by(resting->account_id, resting->instrument_id, resting->side) + moved(resting);
     return room_to_reduce(s_.at(resting), position, resting->side);
   }
 
@@ -110,7 +110,7 @@ class Trial {
   int to_meet_;
   std::vector<Order*> reserves_;
   std::set<uint64_t> gone_;
-  std::map<uint32_t, i128> moved_;
+  std::map<std::pair<uint32_t, uint8_t>, i128> moved_;  // by account and position side
 
  public:
   int64_t need;  // what the incoming order still lacks

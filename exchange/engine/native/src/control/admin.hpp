@@ -36,7 +36,7 @@ inline constexpr bool is_routine =
     is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex, CreateMember,
               CreateAccount, SetAccountLimits, DeleteRecord, Transfer, SetWithdrawalHold,
               SetQuoteProtection, MoveFunds, SetMarks, SetObligations, ExerciseOption,
-              SetRunawayLimits, SetLeverage, MoveMargin>;
+              SetRunawayLimits, SetLeverage, MoveMargin, SetPositionMode>;
 
 // Deduplication and acknowledgement of a request. Not a template, so that it is compiled once.
 class AdminRequest {

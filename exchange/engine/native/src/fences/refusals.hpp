@@ -121,7 +121,7 @@ inline std::string awaited_by(State& s, const Resume& c) {
 template <class Command>
 bool changes_paused_pool(State& s, const Command& c) {
   auto is_perpetual = [&](uint32_t id) { return s.perpetuals.contracts.contains(id); };
-  if constexpr (is_one_of<Command, MoveMargin, SetLeverage>) return is_paused(s, c.account_id);
+  if constexpr (is_one_of<Command, MoveMargin, SetLeverage, SetPositionMode>) return is_paused(s, c.account_id);
   if constexpr (is_one_of<Command, Transfer>)
     for (const TransferLeg& leg : c.legs)
       if (is_perpetual(leg.instrument_id) && is_paused(s, leg.account_id)) return true;

@@ -44,7 +44,7 @@ bool is_unmarked_short(State& s, const Listing& l, const AnyOrder& o, int64_t mo
   unsigned needed = rule == ShortSaleRule::MARKED_ ? kShortMarks : unsigned{OrderFlag::SHORT_EXEMPT_};
   if (o.flags & (needed | OrderFlag::REDUCE_ONLY_)) return false;
   i128 offered = open_qty(s, o.account_id, s.line(o.account_id, l.id()), Side::SELL_);
-  return offered + more > held_qty(s, o.account_id, l);
+  return offered + more > opened_by(s, o.account_id, l, o.side);
 }
 
 inline Reason refuse_exit(State& s, const NewOrder& o, const OrderTerms& t, const Order* sibling) {

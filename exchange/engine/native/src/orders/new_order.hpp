@@ -107,6 +107,7 @@ struct OrderVerdict {
 [[gnu::noinline]] inline OrderVerdict judge_order(State& s, const NewOrder& c, const OrderTerms& terms,
                                                   const Origin& origin, Reason reason) {
   NewOrder sized = c;
+  if (closes_side(c, terms)) sized.flags |= OrderFlag::REDUCE_ONLY_;  // whether or not it says so
   Reason if_empty = terms.cash_qty ? size_by_cash(s, sized, terms) : 0;
   if (!reason) reason = refuse_new_order(s, sized, origin, terms);
   if (if_empty && reason == R::INVALID_QUANTITY_) reason = if_empty;
@@ -133,7 +134,7 @@ inline void set_budget(State& s, Order* o, const MarketCost& cost, const OrderTe
   }
 }
 
-// A quote, an order for a cash amount, or one that was refused for `reason` and may yet be affordable.
+// A quote, an order for a cash amount or a position side, or one that was refused for `reason` and may yet be affordable.
 [[gnu::noinline]] inline void new_unusual_order(State& s, Emitter& out, const NewOrder& c,
                                                 const OrderTerms& terms, const Origin& origin,
                                                 Reason reason) {
@@ -150,7 +151,7 @@ inline void set_budget(State& s, Order* o, const MarketCost& cost, const OrderTe
 inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
                       const Origin& origin) {
   if (answer_repeat(s, out, c, origin)) return;
-  if (c.flags & OrderFlag::QUOTE_ || terms.cash_qty) [[unlikely]]
+  if (c.flags & OrderFlag::QUOTE_ || terms.cash_qty || terms.position_side) [[unlikely]]
     return new_unusual_order(s, out, c, terms, origin, 0);
   if (Reason reason = refuse_new_order(s, c, origin, terms))
     return new_unusual_order(s, out, c, terms, origin, reason);

@@ -12,7 +12,7 @@ inline i128 room_to_reduce(const Listing& l, i128 position, int side) {
 }
 
 inline i128 room_to_reduce(const State& s, uint32_t account_id, uint32_t instrument_id, int side) {
-  return room_to_reduce(s.at(instrument_id), s.position(account_id, instrument_id), side);
+  return room_to_reduce(s.at(instrument_id), s.closed_by(account_id, instrument_id, side), side);
 }
 
 // R18.6: a reduce-only stop without a limit may exceed the position while it waits.
@@ -25,7 +25,7 @@ bool is_sized_at_release(const Listing& l, const AnyOrder& o, const OrderTerms& 
 template <class AnyOrder>
 bool awaits_position(const State& s, const AnyOrder& o, const OrderTerms& t) {
   if (!(t.more_flags & OrderFlag::AWAITS_POSITION_)) return false;
-  i128 position = s.position(o.account_id, o.instrument_id);
+  i128 position = s.closed_by(o.account_id, o.instrument_id, o.side);
   return o.side == Side::SELL_ ? position >= 0 : position <= 0;
 }
 
@@ -49,7 +49,7 @@ inline void trim(State& s, Emitter& out, uint32_t account_id, uint32_t instrumen
       ++next;
       continue;
     }
-    i128 room = room_to_reduce(s.at(instrument_id), held->qty, o->side);
+    i128 room = room_to_reduce(s, account_id, instrument_id, o->side);
     if (o->leaves_qty && !room) {
       // Later fills of its entry would have no exit.
       if (uint64_t parent_id = o->extras().parent_id) s.brackets.touched[parent_id] = true;

@@ -12,7 +12,8 @@ namespace lockstep {
 
 // How much an account can trade on a side without opening a position; it can be negative.
 inline i128 closable(State& s, uint32_t account_id, const Listing& l, int side) {
-  return side == Side::BUY_ ? -held_qty(s, account_id, l) : held_qty(s, account_id, l);
+  i128 held = opened_by(s, account_id, l, side);
+  return side == Side::BUY_ ? -held : held;
 }
 
 // The margin that closing a quantity releases.

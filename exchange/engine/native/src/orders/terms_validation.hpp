@@ -1,6 +1,7 @@
 // R3: which order types, terms and instructions exist and go together.
 #pragma once
 
+#include "orders/position_sides.hpp"
 #include "orders/stops.hpp"
 
 namespace lockstep {
@@ -88,6 +89,7 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
   bool immediate = o.time_in_force == TimeInForce::IOC_ || o.time_in_force == TimeInForce::FOK_;
   bool stops = is_stop(type), trails = is_trailing(type), pegged = type == OrdType::PEGGED_;
   if (t.more_flags & ~kMoreFlags[s.rules_version]) return R::INSTRUCTION_NOT_SUPPORTED_;
+  if (has_wrong_side(s, o, t)) return R::POSITION_SIDE_MISMATCH_;
   auto misplaced = [&](const char* problem) -> Reason {
     s.perpetuals.refusal = problem;
     return R::INVALID_COMBINATION_;
@@ -131,6 +133,8 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
     Order* other = linked_order(s, o, t.oco_cl_ord_id);
     if (!other || !other->leaves_qty || other->cl_ord_id() != t.oco_cl_ord_id)
       return R::UNKNOWN_LINKED_ORDER_;
+    if (other->side == o.side && other->terms().position_side != t.position_side)
+      return R::LINKED_ORDER_NOT_ALLOWED_;  // the two would share one reservation
     if (other->linked_id() || other->account_id != o.account_id ||
         other->instrument_id != o.instrument_id || other->in_dark_book() || is_held(s, other))
       return R::LINKED_ORDER_NOT_ALLOWED_;

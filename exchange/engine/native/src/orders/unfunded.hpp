@@ -30,7 +30,7 @@ inline void shrink_by(State& s, Emitter& out, Order* o, const Int256& excess, in
   for (Order* o : orders) {
     if (!o->leaves_qty || o->is_suspended() || o->flags & OrderFlag::REDUCE_ONLY_) continue;
     const Listing& l = s.at(o);
-    i128 held = held_qty(s, o->account_id, l);
+    i128 held = opened_by(s, o->account_id, l, o->side);
     i128 excess = open_qty(s, o->account_id, s.line(o->account_id, l.id()), o->side) -
                   std::max<i128>(o->is_buy() ? -held : held, 0);
     shrink_by(s, out, o, Int256(excess), reason);

@@ -1,25 +1,64 @@
-// R18.5, R18.10: book executions, busts and corrections to margin pools.
+// R18.5: book executions to positions and margin pools.
 #pragma once
 
-#include "control/admin.hpp"
+#include "accounts/average_cost.hpp"
 #include "perpetuals/funding.hpp"
 #include "perpetuals/margin_warnings.hpp"
-#include "risk/shortfall.hpp"
 
 namespace lockstep::perp {
 
-// Books the funding of a trade's accounts before their positions change.
-[[gnu::noinline]] inline void prepare_sides(State& s, Emitter& out, const TradeRecord& r) {
-  auto [first, second] = std::minmax(r.buy_account_id, r.sell_account_id);
-  for (uint32_t id : {first, second}) book_funding(s, out, kept_position(s, id, s.at(r.instrument_id)));
+// Books the funding of a trade's positions before they change.
+[[gnu::noinline]] inline void prepare_sides(State& s, Emitter& out, const Order* buy, const Order* sell) {
+  PositionEntry *first = &kept_position(s, buy), *second = &kept_position(s, sell);
+  if (std::pair(second->account_id, second->side) < std::pair(first->account_id, first->side)) std::swap(first, second);
+  for (PositionEntry* p : {first, second}) book_funding(s, out, *p);
+}
+
+// Whether it is the venue's order that liquidates or deleverages.
+[[gnu::cold, gnu::noinline]] inline bool is_forced(const Order* o) {
+  OrderState shown = o->state();
+  return shown.source == "liquidation" || shown.source == "adl";
+}
+
+// Adds signed amounts to a position, and to its account's holding.
+inline void change_position(State& s, PositionEntry& p, int64_t qty, const Int256& cost, const Int256& realised) {
+  Line& held = s.holding(p.account_id, p.instrument_id);
+  held.cost += cost;
+  held.realised += realised;
+  s.trade_position(p.account_id, held, qty, cost);
+  if (!p.side) return;
+  p.side_qty += qty;
+  p.side_cost += cost;
+}
+
+// Lets a position buy a signed quantity; returns the P&L that this realises.
+[[gnu::noinline]] inline Int256 trade_position(State& s, PositionEntry& p, int64_t qty, int64_t price) {
+  Int256 value = size_of(*p.listing, i128{price} * qty);
+  if (!p.side) {
+    p.line->has_holding = true;
+    Int256 realised = close_out(*p.line, qty, price, p.listing->scale64, value);
+    s.trade_position(p.account_id, *p.line, qty, value + realised);
+    return realised;
+  }
+  Line own;
+  own.qty = p.qty();
+  own.cost = p.cost();
+  Int256 realised = close_out(own, qty, price, p.listing->scale64, value);
+  change_position(s, p, qty, value + realised, realised);
+  return realised;
 }
 
 // A position's quantity or cost has changed.
-inline void note_quantity(State& s, const PositionEntry& p, i128 before) {
+inline void note_quantity(State& s, Emitter& out, const PositionEntry& p, i128 before) {
+  if (p.side) {
+    if (p.is_flipped()) throw Invariant("a side keeps its sign");
+    out.emit(PositionSideChanged{p.account_id, p.instrument_id, p.side, p.side_qty, p.side_cost});
+  }
   contract_of(p).open_interest += std::max<i128>(p.qty(), 0) - std::max<i128>(before, 0);
   s.perpetuals.touched.insert(p.pool());
   if (!p.is_isolated()) return;
   renew_warning(s, p.wallet());
+  renew_side_warning(s, p.pool());
   if (p.qty() < std::min<i128>(before, 0) || p.qty() > std::max<i128>(before, 0)) renew_warning(s, p.pool());
 }
 
@@ -34,8 +73,8 @@ inline void draw(State& s, const PositionEntry& p, const Int256& wanted) {
   PerpetualBooks& books = s.perpetuals;
   PoolId pool = p.pool();
   i128 before = p.qty() - qty;
-  note_quantity(s, p, before);
-  if (!p.is_isolated() || p.account_id == books.liquidated) return books.add(pool, realised - fee);
+  note_quantity(s, out, p, before);
+  if (!p.is_isolated() || pool == books.liquidated) return books.add(pool, realised - fee);
   int sign = qty > 0 ? 1 : -1;
   i128 closed = std::clamp<i128>(-sign * before, 0, sign * qty), opened = sign * qty - closed;
   Int256 margin = books.balance(pool), opening_fee = quotient(fee * opened, sign * qty);
@@ -50,53 +89,6 @@ inline void draw(State& s, const PositionEntry& p, const Int256& wanted) {
   Int256 size = size_of(*p.listing, opened), loss = size * std::max<int64_t>(sign * (price - contract_of(p).mark), 0);
   books.add(pool, -opening_fee);
   draw(s, p, initial_for(p, size * price) + loss + opening_fee);
-}
-
-// Whether both sides can pay for a trade becoming `now`, which has no quantity in a bust.
-[[gnu::cold]] inline Verdict judge_revision(State& s, const TradeRecord& r, const TradeRecord& now) {
-  Listing& l = s.at(r.instrument_id);
-  i128 mark = l.perpetual->mark;
-  Int256 moved = r.buy_account_id == r.sell_account_id ? 0 : size_of(l, (mark - r.price) * r.qty - (mark - now.price) * now.qty);
-  for (bool is_buyer : {true, false}) {
-    Int256 loss = is_buyer ? now.buy_fee - r.buy_fee + moved : now.sell_fee - r.sell_fee - moved;
-    PositionEntry spare;
-    PositionEntry& p = position_or(s, is_buyer ? r.buy_account_id : r.sell_account_id, l, spare);
-    std::string who = is_buyer ? "the buyer's wallet" : "the seller's wallet";
-    if (now.qty != r.qty && p.forced_trade_id > r.trade_id)
-      return refuse(R::TRADE_FINAL_, who + " was liquidated or deleveraged since, in trade " + std::to_string(p.forced_trade_id) +
-                                         "; correct the price instead, or settle in cash");
-    Int256 means = worth_of(s, p.pool()).equity;
-    if (p.is_isolated()) means += max(worth_of(s, p.wallet()).surplus(), 0);
-    if (loss > max(means, 0))
-      return refuse(R::INSUFFICIENT_BALANCE_, needs_text(who, loss, means, l.currency));
-  }
-  return permit();
-}
-
-// Runs the booking of a bust or correction; a perpetual's pools take what that did to cash.
-template <class Booking>
-void revising(State& s, Emitter& out, const TradeRecord& r, Booking&& booking) {
-  Listing& l = s.at(r.instrument_id);
-  std::map<uint32_t, std::pair<i128, Int256>> before;
-  if (l.perpetual) {
-    prepare_sides(s, out, r);
-    for (uint32_t id : {r.buy_account_id, r.sell_account_id}) before[id] = {s.position(id, l.id()), s.balance(id, l.currency_id)};
-  }
-  booking();
-  for (auto& [id, was] : before) {
-    Int256 amount = s.balance(id, l.currency_id) - was.second;
-    s.add_cash(id, l.currency_id, -amount);
-    s.perpetuals.add(kept_position(s, id, l).pool(), amount);
-    note_quantity(s, kept_position(s, id, l), was.first);
-  }
-  for (auto& [id, was] : before) {
-    const PositionEntry& p = kept_position(s, id, l);
-    if (!p.is_isolated()) continue;
-    renew_warning(s, p.pool());
-    PoolWorth w = worth_of(s, p.pool());
-    draw(s, p, w.initial - w.equity);
-    if (!w.gross) close_pool(s, out, l, p.pool());
-  }
 }
 
 }  // namespace lockstep::perp

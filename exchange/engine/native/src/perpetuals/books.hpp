@@ -11,9 +11,17 @@ namespace lockstep {
 
 struct Listing;
 
+// The position side of an order in hedge mode, where exactly the closing ones are reduce-only.
+inline uint8_t position_side_of(int side, int flags) {
+  return (side == Side::BUY_) != bool(flags & OrderFlag::REDUCE_ONLY_) ? PositionSide::LONG_ : PositionSide::SHORT_;
+}
+// The position side that holds quantities of this sign.
+inline uint8_t side_holding(bool is_positive) { return is_positive ? PositionSide::LONG_ : PositionSide::SHORT_; }
+
 // A margin pool: an isolated position, or with `instrument_id` 0 a wallet.
 struct PoolId {
   uint32_t account_id, wallet_id, instrument_id = 0;
+  uint8_t side = 0;
   auto operator<=>(const PoolId&) const = default;
 };
 
@@ -35,12 +43,17 @@ struct PositionEntry : PerpetualPosition {
   Line* line = nullptr;
   ReviewKey review{};  // where the indexes have it; a price of 0 = nowhere
   RankKey rank{};
+  PositionEntry* other = nullptr;  // in hedge mode, once it is kept: the other side
   std::vector<uint64_t> order_ids{};  // every resting order, and some that have ended
 
   bool is_isolated() const { return mode == MarginMode::ISOLATED_; }
   PoolId wallet() const { return {account_id, wallet_id}; }
-  PoolId pool() const { return {account_id, wallet_id, is_isolated() ? instrument_id : 0}; }
-  i128 qty() const { return line->qty; }
+  PoolId isolated_pool() const { return {account_id, wallet_id, instrument_id, side}; }
+  PoolId pool() const { return is_isolated() ? isolated_pool() : wallet(); }
+  i128 qty() const { return side ? static_cast<i128>(side_qty.low()) : line->qty; }
+  const Int256& cost() const { return side ? side_cost : line->cost; }
+  // Whether a side of a hedge has the sign of the other.
+  bool is_flipped() const { return side_qty && side_holding(!side_qty.negative()) != side; }
 };
 
 // The open positions on one side of a perpetual.
@@ -58,8 +71,10 @@ struct Perpetual : Contract {
   PerpetualSide& side(bool is_long) { return is_long ? longs : shorts; }
 };
 
+inline uint64_t position_key(uint32_t instrument_id, uint8_t side) { return uint64_t{instrument_id} << 8 | side; }
+
 struct PerpetualAccount {
-  std::map<uint32_t, PositionEntry> positions;
+  std::map<uint64_t, PositionEntry> positions;  // by `position_key`
   std::map<PoolId, Int256> balances;  // zero is not kept
 };
 
@@ -71,8 +86,8 @@ struct PerpetualBooks {
   std::map<PoolId, uint64_t> warned;    // when each can be warned again
   std::set<PoolId> unwarned;            // the pools that are due a warning
   std::set<PoolId> touched;             // by the running command
-  uint32_t liquidated = 0, deleveraged = 0;  // the accounts whose forced orders are trading
-  std::string refusal;                       // the detail of the rejection that is about to be reported
+  PoolId liquidated{};                  // the pool whose forced order is trading, or zeros
+  std::string refusal;                  // the detail of the rejection that is about to be reported
 
   PerpetualAccount& of(uint32_t account_id) {
     if (accounts.size() <= account_id) accounts.resize(size_t{account_id} + 1);

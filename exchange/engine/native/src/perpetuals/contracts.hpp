@@ -3,7 +3,7 @@
 
 #include "control/instrument_fields.hpp"
 #include "control/scope.hpp"
-#include "perpetuals/booking.hpp"
+#include "perpetuals/revisions.hpp"
 #include "risk/sweep.hpp"
 #include "risk/price_guard.hpp"
 
@@ -72,7 +72,8 @@ inline const char* fault_of(const PerpetualTerms& t) {
   for (Contract* other : others)
     if (std::exchange(other->terms.insurance_account_id, c.terms.insurance_account_id) != c.terms.insurance_account_id)
       out.emit(PerpetualChanged{other->terms});
-  for (uint32_t id : contract.holders) perp::classify(s, perp::kept_position(s, id, l).pool());
+  for (uint32_t id : contract.holders)
+    perp::each_position(s, id, l.id(), [&](const PositionEntry& p) { perp::classify(s, p.pool()); });
   perp::start_round(s);
 }
 
@@ -87,10 +88,12 @@ inline Verdict judge_update(const Listing& l, const Instrument& i, bool changes_
 // Refuses a final price whose deficits the fund cannot pay: no position is left to bear them.
 [[gnu::cold]] inline Verdict judge_settlement(State& s, Listing& l, int64_t price) {
   Int256 move = size_of(l, price - l.perpetual->mark), deficits, means = fund_means(s, l);
-  for (uint32_t id : l.perpetual->holders) {
-    const PositionEntry& p = kept_position(s, id, l);
-    deficits += max(-worth_of(s, p.pool()).equity - move * p.qty(), 0);
-  }
+  std::map<PoolId, Int256> held;
+  for (uint32_t id : l.perpetual->holders)
+    each_position(s, id, l.id(), [&](const PositionEntry& p) {
+      if (p.qty()) held[p.pool()] += p.qty();
+    });
+  for (auto& [pool, qty] : held) deficits += max(-worth_of(s, pool).equity - move * qty, 0);
   if (deficits <= means) return permit();
   return refuse(R::INSUFFICIENT_BALANCE_, needs_text("at this settlement price the insurance fund", deficits, means, l.currency));
 }
@@ -98,17 +101,17 @@ inline Verdict judge_update(const Listing& l, const Instrument& i, bool changes_
 // Closes all positions at a price, and ends the funding.
 [[gnu::cold]] inline void settle_perpetual(State& s, Emitter& out, Listing& l, int64_t price, const Why& why) {
   s.timers.erase({l.perpetual->next_funding_ns, TimerKind::FUNDING, l.id()});
-  for (uint32_t id : l.perpetual->holders) {
-    PositionEntry& p = kept_position(s, id, l);
-    book_funding(s, out, p);
-    i128 qty = p.qty();
-    Int256 amount = size_of(l, qty) * price - std::exchange(p.line->cost, {});
-    p.line->realised += amount;
-    s.move_position(id, *p.line, -qty);
-    out.emit(VariationSettled{id, l.id(), price, qty, amount, l.currency});
-    out.emit(PositionAdjusted{id, l.id(), static_cast<int64_t>(-qty), price, {}, why.first, why.second});
-    book_fill(s, out, p, -qty, price, amount, {});
-  }
+  for (uint32_t id : l.perpetual->holders)
+    each_position(s, id, l.id(), [&](PositionEntry& p) {
+      i128 qty = p.qty();
+      if (!qty) return;
+      book_funding(s, out, p);
+      Int256 amount = size_of(l, qty) * price - p.cost();
+      change_position(s, p, static_cast<int64_t>(-qty), -p.cost(), amount);
+      out.emit(VariationSettled{id, l.id(), price, qty, amount, l.currency});
+      out.emit(PositionAdjusted{id, l.id(), static_cast<int64_t>(-qty), price, p.line->qty, why.first, why.second});
+      book_fill(s, out, p, -qty, price, amount, {});
+    });
 }
 
 }  // namespace perp

@@ -42,6 +42,7 @@ inline void schedule_funding(State& s, Contract& c) {
   p.funding_index = contract_of(p).funding_index;
   if (!amount) return;
   s.perpetuals.add(p.pool(), amount);
+  renew_side_warning(s, p.pool());
   report_payment(out, *p.listing, p.account_id, amount, PaymentCause::FUNDING_);
 }
 
@@ -51,7 +52,9 @@ inline bool book_some_funding(State& s, Emitter& out) {
     if (!c.paying_from) continue;
     auto next = c.holders.lower_bound(c.paying_from);
     for (uint32_t n = 0; n < kSlicePayments && next != c.holders.end(); ++n, ++next)
-      book_funding(s, out, kept_position(s, *next, s.at(id)));
+      each_position(s, *next, id, [&](PositionEntry& p) {
+        if (p.qty()) book_funding(s, out, p);
+      });
     c.paying_from = next == c.holders.end() ? 0 : *next;
     return true;
   }

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "accounts/withdrawable.hpp"
-#include "perpetuals/review.hpp"
+#include "perpetuals/margin_warnings.hpp"
 
 namespace lockstep::perp {
 
@@ -19,6 +19,7 @@ inline void report_payment(Emitter& out, const Listing& l, uint32_t account_id, 
 inline void pay_fund(State& s, Emitter& out, const Listing& l, const PoolId& pool, const Int256& amount, uint8_t cause) {
   if (!amount) return;
   s.perpetuals.add(pool, -amount);
+  renew_side_warning(s, pool);
   s.add_cash(fund_of(l), l.currency_id, amount);
   report_payment(out, l, pool.account_id, -amount, cause);
   report_payment(out, l, fund_of(l), amount, cause);

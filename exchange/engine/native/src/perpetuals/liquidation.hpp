@@ -36,7 +36,7 @@ inline bool is_live(const State& s, const Listing& l) {
 
 // Reduce-only orders stay, and so do stops, as far as they close the position.
 inline void cancel_orders(State& s, Emitter& out, const PositionEntry& p) {
-  for (Order* o : s.select(0, p.account_id, p.instrument_id, 0)) {
+  for (Order* o : orders_for(s, p)) {
     if (o->flags & OrderFlag::REDUCE_ONLY_) continue;
     i128 room = room_to_reduce(*p.listing, p.qty(), o->side);
     if (!o->terms().stop_price || o->is_suspended() || !room || s.rules_version < kRules11) {
@@ -65,7 +65,24 @@ inline Int256 forced_reach(State& s, const PositionEntry& p, const PoolWorth& w)
 inline Order* liquidation_order(State& s, Emitter& out, const PositionEntry& p, const PoolWorth& w, int64_t qty, uint16_t flags) {
   out.emit(LiquidationOrdered{p.account_id, p.instrument_id, s.head.last_order_id + 1, qty, w.equity, w.maintenance,
                               w.maintenance, 0, p.listing->currency});
-  return accept_forced(s, out, p.account_id, *p.listing, {qty, "LIQ", "liquidation", flags});
+  return accept_forced(s, out, p.account_id, *p.listing, {qty, "LIQ", "liquidation", flags, p.side});
+}
+
+// Lets a pool's forced order trade with another of the same size.
+inline void cross_forced(State& s, Emitter& out, const PoolId& pool, Order* own, Order* met, int64_t price) {
+  s.perpetuals.liquidated = pool;
+  execute(s, out, own->is_buy() ? own : met, own->is_buy() ? met : own, price, own->order_qty, 0);
+  s.perpetuals.liquidated = {};
+}
+
+// Closes a cross long and short against each other. That frees margin and costs nothing.
+[[gnu::cold]] inline bool offset(State& s, Emitter& out, const PositionEntry& p, const PoolWorth& w) {
+  int sign = p.qty() < 0 ? 1 : -1;
+  int64_t qty = sign * forced_qty(*p.listing, std::min(-sign * p.qty(), sign * p.other->qty()));
+  Order* own = liquidation_order(s, out, p, w, qty, OrderFlag::DARK_BOOK_);
+  Order* met = liquidation_order(s, out, *p.other, w, -qty, OrderFlag::DARK_BOOK_);
+  cross_forced(s, out, p.pool(), own, met, contract_of(p).mark);
+  return true;
 }
 
 inline bool close_in_book(State& s, Emitter& out, const PositionEntry& p, const PoolWorth& w) {
@@ -88,9 +105,9 @@ inline bool close_in_book(State& s, Emitter& out, const PositionEntry& p, const 
   if (!qty || !price_taken(s, l, side, limit, qty)) return false;
   Order* o = liquidation_order(s, out, p, w, sign * qty, 0);
   s.extras_of(o).cap_price = limit;
-  s.perpetuals.liquidated = p.account_id;
+  s.perpetuals.liquidated = p.pool();
   match(s, out, l, o);
-  s.perpetuals.liquidated = 0;
+  s.perpetuals.liquidated = {};
   if (o->leaves_qty) cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
   Int256 size = size_of(l, o->cum_qty), value = times(o->cum_notional, l.scale64);
   Int256 gained = w.distance(w.equity, mark) * size - signed_by(sign, value - size * mark);
@@ -111,7 +128,7 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
   Listing& l = *p.listing;
   int sign = p.qty() < 0 ? 1 : -1;
   Int256 tick = l.instrument.tick_size;
-  PositionEntry& other = kept_position(s, first_in_rank(*l.perpetual, sign > 0), l);
+  PositionEntry& other = position_holding(s, first_in_rank(*l.perpetual, sign > 0), l, sign > 0);
   book_funding(s, out, other);
   cancel_orders(s, out, other);
   int64_t qty = forced_qty(l, std::min(-sign * p.qty(), sign * other.qty()));
@@ -120,11 +137,8 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
   Int256 most = quotient(others.equity, size_of(l, qty) * tick);
   int64_t price = price_through(l, -sign, max(min(wanted, most), 0) * tick);
   Order* own = liquidation_order(s, out, p, w, sign * qty, OrderFlag::DARK_BOOK_);
-  Order* met = accept_forced(s, out, other.account_id, l, {-sign * qty, "ADL", "adl", OrderFlag::DARK_BOOK_});
-  s.perpetuals.liquidated = p.account_id;
-  s.perpetuals.deleveraged = other.account_id;
-  execute(s, out, sign > 0 ? own : met, sign > 0 ? met : own, price, qty, 0);
-  s.perpetuals.liquidated = s.perpetuals.deleveraged = 0;
+  Order* met = accept_forced(s, out, other.account_id, l, {-sign * qty, "ADL", "adl", OrderFlag::DARK_BOOK_, other.side});
+  cross_forced(s, out, p.pool(), own, met, price);
   note_forced(s, out, other, others);
   fit_account(s, out, other.account_id, l.id());
   return true;
@@ -134,7 +148,7 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
 inline bool liquidation_step(State& s, Emitter& out, const PoolId& pool) {
   if (fence::is_paused(s, pool.account_id)) return false;
   auto& positions = s.perpetuals.of(pool.account_id).positions;
-  std::vector<std::pair<Int256, uint32_t>> live;
+  std::vector<std::pair<Int256, uint64_t>> live;
   for (auto& [id, p] : positions) {
     if (p.pool() != pool || !p.qty()) continue;
     book_funding(s, out, p);
@@ -148,15 +162,18 @@ inline bool liquidation_step(State& s, Emitter& out, const PoolId& pool) {
   if (w.equity.negative())
     for (auto& [priority, id] : live) priority = unrealised_of(positions[id]);
   std::sort(live.begin(), live.end());
+  auto is_hedged = [](const PositionEntry& p) { return p.other && !p.is_isolated() && p.other->qty(); };
+  std::stable_partition(live.begin(), live.end(), [&](auto& one) { return is_hedged(positions[one.second]); });
   for (auto& [priority, id] : live) {
-    bool has_traded = close_in_book(s, out, positions[id], w);
-    if (!has_traded && carries(s, s.at(id), w)) {
-      for (auto& other : live) keep_wait(s.at(other.second).perpetual->backstop);
+    PositionEntry& p = positions[id];
+    bool has_traded = is_hedged(p) ? offset(s, out, p, w) : close_in_book(s, out, p, w);
+    if (!has_traded && carries(s, *p.listing, w)) {
+      for (auto& other : live) keep_wait(contract_of(positions[other.second]).backstop);
       return false;
     }
-    if (!has_traded && !deleverage(s, out, positions[id], w)) continue;
-    note_forced(s, out, positions[id], w);
-    if (!worth_of(s, pool).gross) close_pool(s, out, s.at(id), pool);
+    if (!has_traded && !deleverage(s, out, p, w)) continue;
+    note_forced(s, out, p, w);
+    if (!worth_of(s, pool).gross) close_pool(s, out, *p.listing, pool);
     return true;
   }
   return false;
@@ -166,10 +183,11 @@ inline bool liquidation_step(State& s, Emitter& out, const PoolId& pool) {
 inline void visit_next(State& s, Emitter& out) {
   LiquidationRound& turn = s.perpetuals.round;
   auto& endangered = s.perpetuals.endangered;
-  auto next = endangered.lower_bound({turn.account_id, turn.wallet_id, turn.instrument_id});
+  auto next = endangered.lower_bound({turn.account_id, turn.wallet_id, turn.instrument_id, turn.side});
   PoolId pool = (next == endangered.end() ? endangered.begin() : next)->first;
   bool is_done = !liquidation_step(s, out, pool);
-  turn = {turn.due_ns, turn.visits - is_done, pool.account_id, pool.wallet_id, pool.instrument_id + is_done};
+  turn = {turn.due_ns, turn.visits - is_done, pool.account_id, pool.wallet_id, pool.instrument_id + (is_done && !pool.side),
+          static_cast<uint8_t>(pool.side + (is_done && pool.side))};
   if (is_done && s.rules_version >= kRules11 && !s.perpetuals.warned.contains(pool))
     if (PoolWorth w = worth_of(s, pool); w.gross && w.surplus().negative()) warn(s, out, pool);  // it waits, so its owner can still add margin
   // Otherwise a round would count a carried deficit twice.

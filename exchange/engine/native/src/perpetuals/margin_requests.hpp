@@ -33,14 +33,14 @@ inline Plan planned(const State& s, const PositionEntry& p, const SetLeverage& c
 }
 
 inline void switch_to(State& s, PositionEntry& p, const Plan& plan) {
-  PoolId isolated{p.account_id, p.wallet_id, p.instrument_id};
+  PoolId isolated = p.isolated_pool();
   static_cast<PerpetualPosition&>(p) = plan.settings;
   s.perpetuals.move(p.wallet(), isolated, plan.amount);
   s.perpetuals.touched.insert({p.wallet(), isolated});
 }
 
 inline std::string shortfall_after(State& s, const PositionEntry& p, const Int256& spare, bool moves) {
-  for (const PoolId& pool : {p.wallet(), p.pool()}) {
+  for (const PoolId& pool : {p.wallet(), p.pool(), p.other ? p.other->pool() : p.pool()}) {
     PoolWorth w = worth_of(s, pool);
     Int256 equity = w.equity - commitments_of(s, pool, w).cost;
     if (moves && w.gross && equity < w.maintenance)
@@ -61,28 +61,39 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
     return refuse(R::INVALID_FIELD_, "leverage " + std::to_string(c.leverage) + " is above the maximum of " + std::to_string(most));
   if (c.mode > MarginMode::ISOLATED_) return refuse(R::INVALID_FIELD_, "mode");
   PositionEntry defaults;
-  PositionEntry& p = perp::position_or(s, c.account_id, l, defaults);
-  perp::Plan plan = perp::planned(s, p, c), back{p, -plan.amount};
-  Int256 worst = perp::orders_of(s, p).worst();
+  PositionEntry& p = perp::position_or(s, c.account_id, l, perp::side_for(s, c.account_id, Side::BUY_, 0), defaults);
+  Int256 own = perp::orders_of(s, p).worst(), worst = own + perp::of_other_side(s, p);
   if (!worst) return v;
-  std::string detail = c.leverage > p.leverage ? perp::above_tier(l, c.leverage, worst, perp::of_relatives(s, p.account_id, l)) : "";
+  Int256 others = perp::of_relatives(s, p.account_id, l);
+  std::string detail = c.leverage > p.leverage ? perp::above_tier(l, c.leverage, worst, others) : "";
+  if (detail.empty() && p.side && c.mode == MarginMode::ISOLATED_ && !p.is_isolated()) detail = perp::splits_tiers(s, p, true, own, others);
   if (!detail.empty()) return refuse(R::POSITION_LIMIT_EXCEEDED_, detail);
-  if (plan.amount && (perp::worth_of(s, p.wallet()).is_stale || perp::worth_of(s, p.pool()).is_stale))
-    return refuse(R::NO_INDEX_PRICE_, perp::kStaleDetail);
+  std::vector<std::tuple<PositionEntry*, perp::Plan, perp::Plan>> plans;  // there and back
+  bool moves = false, is_stale = perp::worth_of(s, p.wallet()).is_stale, changes_mode = c.mode && c.mode != p.mode;
+  for (PositionEntry* each : {&p, p.other}) {
+    if (!each) continue;
+    perp::Plan plan = perp::planned(s, *each, c);
+    plans.emplace_back(each, plan, perp::Plan{*each, -plan.amount});
+    moves |= bool(plan.amount);
+    is_stale |= perp::worth_of(s, each->pool()).is_stale;
+  }
+  if (moves && is_stale) return refuse(R::NO_INDEX_PRICE_, perp::kStaleDetail);
   Int256 spare = perp::available(s, p.wallet());
   std::set<PoolId> touched = s.perpetuals.touched;
-  perp::switch_to(s, p, plan);
-  detail = perp::shortfall_after(s, p, spare, plan.amount || p.mode != back.settings.mode);
-  perp::switch_to(s, p, back);
+  for (auto& [each, plan, back] : plans) perp::switch_to(s, *each, plan);
+  detail = perp::shortfall_after(s, p, spare, moves || changes_mode);
+  for (auto& [each, plan, back] : plans) perp::switch_to(s, *each, back);
   s.perpetuals.touched = touched;
   return detail.empty() ? v : refuse(R::INSUFFICIENT_MARGIN_, detail);
 }
 
 [[gnu::cold]] inline void effect(State& s, Emitter& out, const SetLeverage& c) {
-  PositionEntry& p = perp::kept_position(s, c.account_id, s.at(c.instrument_id));
-  perp::switch_to(s, p, perp::planned(s, p, c));
-  perp::renew_warning(s, p.wallet());
-  perp::renew_warning(s, {p.account_id, p.wallet_id, p.instrument_id});
+  const PositionEntry& p = perp::position_holding(s, c.account_id, s.at(c.instrument_id), true);
+  perp::each_position(s, c.account_id, c.instrument_id, [&](PositionEntry& each) {
+    perp::switch_to(s, each, perp::planned(s, each, c));
+    perp::renew_warning(s, each.wallet());
+    perp::renew_warning(s, each.isolated_pool());
+  });
   out.emit(LeverageChanged{p.account_id, p.instrument_id, p.leverage, p.mode});
 }
 
@@ -90,9 +101,11 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
   Verdict v = perp::judge_target(s, c.account_id, c.instrument_id);
   if (v.reason) return v;
   if (abs(c.amount) < Int256(1) || abs(c.amount) > Int256(kNotionalMax)) return refuse(R::INVALID_FIELD_, "amount");
+  if (c.isolated && s.is_hedged(c.account_id, c.instrument_id) ? !is_PositionSide(c.position_side) : c.position_side)
+    return refuse(R::POSITION_SIDE_MISMATCH_, "isolated margin in hedge mode needs a position side, and nothing else takes one");
   Listing& l = s.at(c.instrument_id);
   PositionEntry defaults;
-  const PositionEntry& p = perp::position_or(s, c.account_id, l, defaults);
+  const PositionEntry& p = perp::position_or(s, c.account_id, l, c.position_side, defaults);
   if (c.isolated && !(p.is_isolated() && p.qty()))
     return refuse(R::INVALID_FIELD_, "the account has no isolated position in " + l.symbol);
   bool is_deposit = !c.amount.negative() && !c.isolated;
@@ -109,13 +122,43 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
   const Listing& l = s.at(c.instrument_id);
   PoolId wallet{c.account_id, l.perpetual->wallet_id};
   if (c.isolated) {
-    s.perpetuals.move(wallet, {c.account_id, wallet.wallet_id, l.id()}, c.amount);
+    s.perpetuals.move(wallet, {c.account_id, wallet.wallet_id, l.id(), c.position_side}, c.amount);
   } else {
     s.add_cash(c.account_id, l.currency_id, -c.amount);
     s.perpetuals.add(wallet, c.amount);
     schedule_sweep(s);
   }
-  out.emit(MarginMoved{c.account_id, l.id(), c.isolated != 0, c.amount, l.currency});
+  out.emit(MarginMoved{c.account_id, l.id(), c.isolated != 0, c.amount, l.currency, c.position_side});
+}
+
+// R18.13: only an account without orders and positions in perpetuals can switch.
+[[gnu::cold]] inline Verdict judge(State& s, const SetPositionMode& c) {
+  const AccountEntry* a = s.account(c.account_id);
+  if (!a) return refuse(R::UNKNOWN_ACCOUNT_);
+  if (c.hedge_mode > 1) return refuse(R::INVALID_FIELD_, "hedge_mode");
+  if (c.hedge_mode == a->row.hedge_mode) return refuse(R::NO_CHANGE_);
+  for (const Order* o : s.select(0, c.account_id, 0, 0))
+    if (s.at(o).perpetual) return refuse(R::OPEN_ORDERS_EXIST_, s.at(o).symbol);
+  for (auto& [key, p] : s.perpetuals.of(c.account_id).positions)
+    if (p.qty()) return refuse(R::POSITIONS_EXIST_, p.listing->symbol);
+  return permit(c.account_id);
+}
+
+// Leverage and margin mode stay.
+[[gnu::cold]] inline void effect(State& s, Emitter& out, const SetPositionMode& c) {
+  for (auto& [key, old] : std::exchange(s.perpetuals.of(c.account_id).positions, {})) {
+    perp::kept_position(s, c.account_id, *old.listing, c.hedge_mode ? PositionSide::LONG_ : 0);
+    perp::each_position(s, c.account_id, old.instrument_id, [&](PositionEntry& p) {
+      PerpetualPosition settings = old;
+      settings.side = p.side;
+      settings.forced_trade_id = std::max(old.forced_trade_id, p.forced_trade_id);
+      static_cast<PerpetualPosition&>(p) = settings;
+    });
+  }
+  AccountEntry& a = *s.account(c.account_id);
+  a.row.hedge_mode = c.hedge_mode;
+  a.has_owner_checks = true;
+  out.emit(AccountChanged{0, a.row});
 }
 
 }  // namespace lockstep

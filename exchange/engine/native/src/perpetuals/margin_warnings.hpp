@@ -16,9 +16,9 @@ namespace lockstep::perp {
   }
   std::pair<Int256, uint32_t> largest;
   for (auto& [id, p] : books.of(pool.account_id).positions)
-    if (p.pool() == pool && abs(marked_value(p)) > largest.first) largest = {abs(marked_value(p)), id};
+    if (p.pool() == pool && abs(marked_value(p)) > largest.first) largest = {abs(marked_value(p)), p.instrument_id};
   PoolWorth w = worth_of(s, pool);
-  out.emit(MarginWarning{pool.account_id, largest.second, pool.instrument_id != 0, w.equity, w.maintenance, s.at(pool.wallet_id).currency});
+  out.emit(MarginWarning{pool.account_id, largest.second, pool.instrument_id != 0, w.equity, w.maintenance, s.at(pool.wallet_id).currency, pool.side});
 }
 
 // Sends one slice of warnings; returns whether there were any.
@@ -46,6 +46,11 @@ inline bool warn_some(State& s, Emitter& out) {
 // A pool's equity no longer follows from its last warning and the events since.
 inline void renew_warning(State& s, const PoolId& pool) {
   if (s.rules_version >= kRules12 && s.perpetuals.warned.erase(pool)) s.perpetuals.touched.insert(pool);
+}
+
+// Money of a pool has changed. Events do not say to which isolated side of a hedge it went.
+inline void renew_side_warning(State& s, const PoolId& pool) {
+  if (pool.side) renew_warning(s, pool);
 }
 
 }  // namespace lockstep::perp

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "fences/refusals.hpp"
+#include "orders/position_sides.hpp"
 #include "perpetuals/pools.hpp"
 #include "risk/edition.hpp"
 #include "risk/shortfall.hpp"
@@ -27,18 +28,24 @@ struct Allowance {
   Int256 reach{};
 };
 
+inline PositionEntry& position_or(State& s, Listing& l, const Ticket& t, PositionEntry& spare) {
+  return position_or(s, t.account_id, l, side_for(s, t.account_id, t.side, t.flags), spare);
+}
+
 // The price that is `reach` worse than the mark for a buyer (1) or seller (-1).
 inline int64_t price_through(const Listing& l, int sign, const Int256& reach) {
   return as_price(signed_by(sign, reach) + l.perpetual->mark);
 }
 
-// Visits the value that the position of each other account of the family can reach.
+// Visits the value that each position of the family's other accounts can reach.
 inline void each_relative_value(State& s, uint32_t account_id, const Listing& l, auto&& visit) {
   s.each_relative(account_id, [&](uint32_t other) {
-    auto& positions = s.perpetuals.of(other).positions;
-    if (auto found = positions.find(l.id()); found != positions.end()) visit(orders_of(s, found->second).worst());
+    each_position(s, other, l.id(), [&](const PositionEntry& p) { visit(orders_of(s, p).worst()); });
   });
 }
+
+// The value that the other side of a hedge can reach.
+inline Int256 of_other_side(const State& s, const PositionEntry& p) { return p.other ? orders_of(s, *p.other).worst() : Int256(); }
 
 // The sum of those values.
 inline Int256 of_relatives(State& s, uint32_t account_id, const Listing& l) {
@@ -47,19 +54,21 @@ inline Int256 of_relatives(State& s, uint32_t account_id, const Listing& l) {
   return others;
 }
 
-// Why a family's accounts would need much less maintenance margin than a single one, or "".
-[[gnu::noinline]] inline std::string splits_tiers(State& s, uint32_t account_id, const Listing& l, const Int256& value,
-                                                  const Int256& others) {
-  if (!value || !trades_by_edition(s, kUnsplitTiersEditions)) return "";
+// Why one owner's pools would need much less maintenance margin than a single one, or "".
+[[gnu::noinline]] inline std::string splits_tiers(State& s, const PositionEntry& p, bool is_isolated, const Int256& value, Int256 others) {
+  if (others && !trades_by_edition(s, kUnsplitTiersEditions)) others = {};
+  if (!value || !(others || (p.side && is_isolated))) return "";
+  const Listing& l = *p.listing;
   const PerpetualTerms& terms = l.perpetual->terms;
-  Int256 apart = maintenance_of(terms, value), together = maintenance_of(terms, value + others);
-  each_relative_value(s, account_id, l, [&](const Int256& other) { apart += maintenance_of(terms, other); });
+  Int256 own = of_other_side(s, p);
+  Int256 apart = maintenance_of(terms, value) + maintenance_of(terms, own), together = maintenance_of(terms, value + own + others);
+  if (others) each_relative_value(s, p.account_id, l, [&](const Int256& other) { apart += maintenance_of(terms, other); });
   if (times(apart, 100) >= times(together, kSplitMaintenancePercent)) return "";
-  return ("the owner's accounts would keep " + cash_text(apart) + " " + l.currency + " of maintenance margin, not " +
-          cash_text(together) + "; use one account").substr(0, kTextMax);
+  return (std::string(others ? "the owner's accounts" : "both sides") + " would keep " + cash_text(apart) + " " + l.currency +
+          " of maintenance margin, not " + cash_text(together) + (others ? "; use one account" : "; use cross margin")).substr(0, kTextMax);
 }
 
-// Why a value is too large for a leverage, or "". A family counts as one.
+// Why a value is too large for a leverage, or "". Both sides of a hedge count together, and a family counts as one.
 inline std::string above_tier(const Listing& l, uint32_t leverage, const Int256& value, const Int256& others) {
   Int256 cap;
   for (const MarginTier& tier : l.perpetual->terms.tiers)
@@ -86,10 +95,11 @@ inline std::string above_tier(const Listing& l, uint32_t leverage, const Int256&
 [[gnu::noinline]] inline std::string above_cap(State& s, Listing& l, const Ticket& t) {
   const Contract& c = *l.perpetual;
   if (!c.terms.open_interest_cap || t.flags & OrderFlag::REDUCE_ONLY_) return "";
-  i128 opened = t.qty - std::max<i128>(-sign_of(t.side) * s.position(t.account_id, l.id()), 0);
+  PositionEntry defaults;
+  const PositionEntry& p = position_or(s, l, t, defaults);
+  i128 opened = t.qty - std::max<i128>(-sign_of(t.side) * p.qty(), 0);
   if (l.phase != Phase::CONTINUOUS_) {  // the whole side may execute at once
-    PositionEntry defaults;
-    if (t.qty + orders_of(s, position_or(s, t.account_id, l, defaults), t.replaces).of(sign_of(t.side)).qty <= 0) return "";
+    if (t.qty + orders_of(s, p, t.replaces).of(sign_of(t.side)).qty <= 0) return "";
     for (Order* o = l.book.side(t.side).market.head; o; o = o->next) opened += o->leaves_qty;
     for (auto& rung : l.book.side(t.side).rungs) opened += rung.level->auction_qty;
   } else if (!price_taken(s, l, t.side, t.price, t.qty)) {
@@ -111,7 +121,7 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
 
 [[gnu::noinline]] inline Allowance allowance(State& s, Listing& l, const Ticket& t) {
   PositionEntry defaults;
-  const PositionEntry& p = position_or(s, t.account_id, l, defaults);
+  const PositionEntry& p = position_or(s, l, t, defaults);
   int sign = sign_of(t.side);
   int64_t mark = l.perpetual->mark, price = t.price ? t.price : mark;
   i128 closable = -sign * p.qty();
@@ -133,8 +143,8 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
   if (PoolWorth w = worth_of(s, p.pool()); w.surplus().negative())
     return {R::ACCOUNT_IN_MARGIN_CALL_, needs_text("maintenance margin", w.maintenance, w.equity, l.currency)};
   Int256 others = of_relatives(s, p.account_id, l);
-  std::string detail = above_tier(l, p.leverage, side.worst(), others);
-  if (others && detail.empty()) detail = splits_tiers(s, p.account_id, l, side.worst(), others);
+  std::string detail = above_tier(l, p.leverage, p.other ? side.worst() + of_other_side(s, p) : side.worst(), others);
+  if ((others || p.side) && detail.empty()) detail = splits_tiers(s, p, p.is_isolated(), side.worst(), others);
   if (!detail.empty() || side.qty > kPositionMax) return {R::POSITION_LIMIT_EXCEEDED_, detail};
   Int256 needed = initial_for(p, after) - initial_for(p, before) + fee_for(s, p, price, t.qty);
   Int256 spare = available(s, p.wallet(), t.replaces);
@@ -161,9 +171,9 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
 
 inline bool has_most_orders(State& s, uint32_t account_id, Listing& l) {
   PositionEntry defaults;
-  const PositionEntry& p = position_or(s, account_id, l, defaults);
+  const PositionEntry& p = position_or(s, account_id, l, side_for(s, account_id, Side::BUY_, 0), defaults);
   // The first order of a list that is being checked is open, but in no book and not in `order_ids`.
-  if (p.order_ids.size() + p.line->contingent < kOpenOrdersMax - 1) return false;
+  if (p.order_ids.size() + (p.other ? p.other->order_ids.size() : 0) + p.line->contingent < kOpenOrdersMax - 1) return false;
   size_t count = 0;
   s.account(account_id)->each_open([&](Order* o) { count += o->instrument_id == l.id(); });
   return count >= kOpenOrdersMax;
@@ -171,6 +181,7 @@ inline bool has_most_orders(State& s, uint32_t account_id, Listing& l) {
 
 // An exit is checked when it starts to work.
 inline Reason refuse_order(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
+  if (has_wrong_side(s, o, t)) return R::POSITION_SIDE_MISMATCH_;  // a plain order has skipped the checks of terms
   if (o.flags & (OrderFlag::ALL_OR_NONE_ | OrderFlag::DARK_BOOK_) || o.ord_type == OrdType::PEGGED_ ||
       o.time_in_force == TimeInForce::AT_THE_CLOSE_) {
     s.perpetuals.refusal = "a perpetual takes no pegged, all-or-none, at-the-close or dark order";
@@ -186,7 +197,7 @@ inline Reason refuse_order(State& s, Listing& l, const NewOrder& o, const OrderT
 
 // Bounds the price of an incoming order by what its account can pay; false = it is canceled.
 [[gnu::noinline]] inline bool admit_incoming(State& s, Emitter& out, Listing& l, Order* o) {
-  auto& ids = kept_position(s, o->account_id, l).order_ids;
+  auto& ids = kept_position(s, o).order_ids;
   std::erase_if(ids, [&](uint64_t id) {
     const Order* other = s.orders.find(id);
     return !other || other == o || !other->leaves_qty;

@@ -48,16 +48,50 @@ inline Int256 maintenance_of(const PerpetualTerms& terms, const Int256& value) {
 }
 
 // An account's settings, or defaults that `spare` holds and that are not kept yet.
-inline PositionEntry& position_or(State& s, uint32_t account_id, Listing& l, PositionEntry& spare) {
+inline PositionEntry& position_or(State& s, uint32_t account_id, Listing& l, uint8_t side, PositionEntry& spare) {
   auto& positions = s.perpetuals.of(account_id).positions;
-  if (auto found = positions.find(l.id()); found != positions.end()) return found->second;
-  return spare = {{account_id, l.id(), l.perpetual->wallet_id, l.perpetual->terms.default_leverage, MarginMode::CROSS_},
-                  &l, &s.line(account_id, l.id())};
+  if (auto found = positions.find(position_key(l.id(), side)); found != positions.end()) return found->second;
+  spare = {{account_id, l.id(), l.perpetual->wallet_id, l.perpetual->terms.default_leverage, MarginMode::CROSS_},
+           &l, &s.line(account_id, l.id())};
+  spare.side = side;
+  return spare;
 }
-inline PositionEntry& kept_position(State& s, uint32_t account_id, Listing& l) {
+// The two sides of a hedge are always kept together.
+inline PositionEntry& kept_position(State& s, uint32_t account_id, Listing& l, uint8_t side) {
   PositionEntry spare;
-  PositionEntry& found = position_or(s, account_id, l, spare);
-  return &found == &spare ? s.perpetuals.of(account_id).positions[l.id()] = spare : found;
+  if (PositionEntry& found = position_or(s, account_id, l, side, spare); &found != &spare) return found;
+  auto& positions = s.perpetuals.of(account_id).positions;
+  PositionEntry& p = positions[position_key(l.id(), side)] = spare;
+  if (side) {
+    spare.side = side_holding(side == PositionSide::SHORT_);
+    spare.other = &p;
+    p.other = &(positions[position_key(l.id(), spare.side)] = spare);
+  }
+  return p;
+}
+
+// The side of the position that an order works on, in the account's present position mode.
+inline uint8_t side_for(const State& s, uint32_t account_id, int side, int flags) {
+  return s.account(account_id)->row.hedge_mode ? position_side_of(side, flags) : 0;
+}
+inline PositionEntry& kept_position(State& s, const Order* o) {
+  return kept_position(s, o->account_id, s.at(o), side_for(s, o->account_id, o->side, o->flags));
+}
+// The position that holds an account's long or short quantities.
+inline PositionEntry& position_holding(State& s, uint32_t account_id, Listing& l, bool is_long) {
+  return kept_position(s, account_id, l, s.account(account_id)->row.hedge_mode ? side_holding(is_long) : 0);
+}
+// Visits an account's one position in a perpetual, or its long and its short, if they are kept.
+inline void each_position(State& s, uint32_t account_id, uint32_t instrument_id, auto&& visit) {
+  auto& positions = s.perpetuals.of(account_id).positions;
+  for (auto at = positions.lower_bound(position_key(instrument_id, 0)); at != positions.end() && at->second.instrument_id == instrument_id; ++at)
+    visit(at->second);
+}
+// The open orders that work on a position.
+inline std::vector<Order*> orders_for(State& s, const PositionEntry& p) {
+  std::vector<Order*> orders = s.select(0, p.account_id, p.instrument_id, 0);
+  if (p.side) std::erase_if(orders, [&](const Order* o) { return o->terms().position_side != p.side; });
+  return orders;
 }
 
 inline Perpetual& contract_of(const PositionEntry& p) { return *p.listing->perpetual; }
@@ -65,7 +99,7 @@ inline Int256 size_of(const Listing& l, i128 qty) { return product(qty, l.scale6
 inline Int256 marked_value(const PositionEntry& p) {
   return times(size_of(*p.listing, p.qty()), static_cast<uint64_t>(contract_of(p).mark));
 }
-inline Int256 unrealised_of(const PositionEntry& p) { return marked_value(p) - p.line->cost; }
+inline Int256 unrealised_of(const PositionEntry& p) { return marked_value(p) - p.cost(); }
 inline Int256 maintenance_of(const PositionEntry& p) { return maintenance_of(contract_of(p).terms, abs(marked_value(p))); }
 inline Int256 initial_for(const PerpetualPosition& p, const Int256& value) { return ceil_div(abs(value), p.leverage); }
 // Funding that is fixed but not booked; positive = the account receives it.
@@ -97,7 +131,7 @@ struct PoolWorth {
   for (auto& [id, p] : s.perpetuals.of(pool.account_id).positions) {
     if (p.pool() != pool || !p.qty()) continue;
     Int256 value = marked_value(p);
-    w.equity += value - p.line->cost;
+    w.equity += value - p.cost();
     w.gross += abs(value);
     w.initial += initial_for(p, value);
     w.maintenance += maintenance_of(contract_of(p).terms, abs(value));

@@ -18,7 +18,7 @@ inline void request_slice(State& s) {
 // The positions of a pool share its surplus by value. A short also needs more margin as it loses.
 inline int64_t safe_mark(const PositionEntry& p, const PoolWorth& w, bool warns) {
   const Perpetual& c = contract_of(p);
-  Int256 surplus = w.surplus() - (warns ? w.cushion() : 0) - int{2 * kPerpetualsMax};  // each position rounds its margin up
+  Int256 surplus = w.surplus() - (warns ? w.cushion() : 0) - int{4 * kPerpetualsMax};  // each position rounds its margin up
   if (surplus.negative()) return p.qty() > 0 ? kPriceMax + 1 : -1;
   Int256 distance = w.distance(surplus, c.mark);
   if (p.qty() > 0) return as_price(Int256(c.mark) - distance);
@@ -35,7 +35,7 @@ inline void reindex(PositionEntry& p, const PoolWorth& w, bool warns) {
   RankKey rank;
   ReviewKey review;
   if (p.qty()) {
-    Int256 entry = quotient(signed_by(sign, p.line->cost), abs(size_of(*p.listing, p.qty())));
+    Int256 entry = quotient(signed_by(sign, p.cost()), abs(size_of(*p.listing, p.qty())));
     rank = {p.leverage, sign * as_price(entry), p.account_id};
     if (!w.surplus().negative()) review = {-sign * safe_mark(p, w, warns), p.account_id};
   }
@@ -43,8 +43,10 @@ inline void reindex(PositionEntry& p, const PoolWorth& w, bool warns) {
   if (p.review.safe_mark) before.by_safe_mark.erase(p.review);
   if ((p.review = review).safe_mark) now.by_safe_mark.insert(review);
   if (rank == p.rank) return;
-  p.rank.entry ? before.by_rank.erase(p.rank) : c.holders.insert(p.account_id);
-  (p.rank = rank).entry ? now.by_rank.insert(rank) : c.holders.erase(p.account_id);
+  bool had_one = p.rank.entry, has_other = p.other && p.other->rank.entry;
+  if (had_one) before.by_rank.erase(p.rank);
+  if ((p.rank = rank).entry) now.by_rank.insert(rank);
+  if (!has_other && had_one != bool(rank.entry)) had_one ? c.holders.erase(p.account_id) : c.holders.insert(p.account_id);
 }
 
 // Notes and returns whether a pool is below its maintenance margin.
@@ -97,7 +99,7 @@ inline void review_marks(State& s, const SetMarks& command) {
     for (int sign : {1, -1})
       for (const ReviewKey& key : l.perpetual->side(sign > 0).by_safe_mark) {
         if (key.safe_mark >= -sign * l.perpetual->mark) break;
-        pools.push_back(kept_position(s, key.account_id, l).pool());
+        pools.push_back(position_holding(s, key.account_id, l, sign > 0).pool());
       }
   }
   for (const PoolId& pool : pools) classify(s, pool);
@@ -113,7 +115,7 @@ inline void cancel_uncovered(State& s, Emitter& out, const PoolId& wallet) {
   for (auto& [id, p] : s.perpetuals.of(wallet.account_id).positions) {
     if (p.wallet() != wallet) continue;
     Sides sides = orders_of(s, p);
-    for (Order* o : s.select(0, wallet.account_id, id, 0))
+    for (Order* o : orders_for(s, p))
       if (o->is_resting && sides.of(sign_of(o->side)).qty > 0 && !(o->flags & OrderFlag::REDUCE_ONLY_))
         cancel(s, out, o, CancelReason::UNFUNDED_);
   }

@@ -46,10 +46,10 @@ inline void show_positions(State& s, Out& rows, uint32_t account_id, bool ranked
       }
     PoolWorth w = worth_of(s, p.pool());
     Int256 initial = initial_for(p, marked_value(p));
-    put_row(rows, PerpetualPositionView{id, p.leverage, p.mode, p.qty(), p.line->cost, c.mark, unrealised_of(p),
+    put_row(rows, PerpetualPositionView{p.instrument_id, p.leverage, p.mode, p.qty(), p.cost(), c.mark, unrealised_of(p),
                                         p.is_isolated() ? w.balance : Int256(), initial,
                                         initial_for(p, orders_of(s, p).worst()) - initial, maintenance_of(p), w.surplus(),
-                                        funding_due(p), rank, count});
+                                        funding_due(p), rank, count, p.side});
   }
 }
 

@@ -13,7 +13,7 @@ namespace lockstep {
 // The position in a side's direction if all open orders of that side execute.
 inline i128 worst_qty(State& s, uint32_t account_id, const Listing& l, int side) {
   const Line* line = s.account(account_id)->find(l.id());
-  i128 held = held_qty(s, account_id, l);
+  i128 held = opened_by(s, account_id, l, side);
   return (line ? open_qty(s, account_id, *line, side) : 0) + (side == Side::BUY_ ? held : -held);
 }
 
@@ -34,6 +34,17 @@ inline std::string above_family_position(State& s, uint32_t account_id, const Li
   size_t decimals = l.instrument.qty_decimals;
   return (main.name + " and its sub-accounts may hold " + number_text(most, decimals) + " " + l.symbol +
           ", positions and orders come to " + number_text(total, decimals)).substr(0, kTextMax);
+}
+
+// R18.13: why buying a signed quantity could take a side of a hedge beyond the limit, or "".
+inline std::string above_side_limit(State& s, const AccountEntry& a, const Listing& l, i128 more) {
+  if (!more || !a.limits.max_position || !s.is_hedged(a.row.account_id, l.id())) return "";
+  i128 total = worst_qty(s, a.row.account_id, l, more > 0 ? Side::BUY_ : Side::SELL_) + std::max(more, -more);
+  i128 most = position_limit(a, l);
+  if (total <= most) return "";
+  size_t decimals = l.instrument.qty_decimals;
+  return (std::string(more > 0 ? "the long" : "the short") + " may be " + number_text(most, decimals) + " " + l.symbol +
+          ", position and orders come to " + number_text(total, decimals)).substr(0, kTextMax);
 }
 
 // An account's worst case and its loss, as R8.11 counts them for an order in an instrument.

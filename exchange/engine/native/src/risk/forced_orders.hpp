@@ -40,6 +40,7 @@ struct Forced {
   std::string prefix = "LIQ";
   std::string_view source{};
   uint16_t flags = 0;
+  uint8_t position_side = 0;
 };
 
 // Accepts and reports the venue's order; the caller executes it.
@@ -58,6 +59,7 @@ struct Forced {
   c.stp = StpMode::ALLOW_;
   c.order_qty = std::abs(forced.qty);
   c.flags = forced.flags;
+  if (forced.position_side) c.flags |= OrderFlag::REDUCE_ONLY_;
   c.source = forced.source;
   c.cl_ord_id = name;
   Order* o = accept(s, l, c, 0);
@@ -65,6 +67,13 @@ struct Forced {
   remember(s, const_cast<Remembered*>(o->name),
            {CommandKind::NEW_ORDER_, 0, 0, NameKey(member_id, name)}, EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
   out.emit(Accepted{o->state()});
+  if (forced.position_side) {
+    OrderTerms terms;
+    terms.position_side = forced.position_side;
+    s.extras_of(o).set_terms(terms);
+    s.watch(o);
+    out.emit(TermsChanged{o->state(), o->terms()});
+  }
   return o;
 }
 

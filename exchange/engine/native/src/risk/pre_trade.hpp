@@ -214,14 +214,15 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   return R::INSUFFICIENT_CASH_;
 }
 
-// The checks of accounts that are fenced or pay commissions (R20), are frozen (R16.10), reduce-only (R9.6) or in a family (R8.14).
+// The checks of accounts that are fenced or pay commissions (R20), are frozen (R16.10), reduce-only (R9.6), in a family (R8.14)
+// or in hedge mode (R18.13).
 [[gnu::noinline]] inline Reason refuse_owner(State& s, const AccountEntry& a, const Ask& ask) {
   const Change& c = ask.change;
   uint32_t id = ask.account_id;
   if (Reason r = s.fences.of_account.contains(id) ? refuse_fenced(s, a.limits, ask) : 0) return r;
   if (Reason r = s.has_commissions ? refuse_commission(s, a.limits, ask) : 0) return r;
   if (is_frozen(s, id)) return frozen_reason(a.limits, c.side);
-  if (!a.row.parent_id && !a.row.reduce_only && a.sub_accounts.empty()) return 0;
+  if (!a.row.parent_id && !a.row.reduce_only && !a.row.hedge_mode && a.sub_accounts.empty()) return 0;
   auto is_refused = [&](const std::string& detail) {
     if (!detail.empty()) s.perpetuals.refusal = detail;
     return !detail.empty();
@@ -233,7 +234,8 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
     return R::ACCOUNT_REDUCE_ONLY_;
   }
   if (more && is_above_main_qty(s, id, ask.listing, ask.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
-  if (is_refused(above_family_position(s, id, ask.listing, more))) return R::POSITION_LIMIT_EXCEEDED_;
+  if (is_refused(above_family_position(s, id, ask.listing, more)) || is_refused(above_side_limit(s, a, ask.listing, more)))
+    return R::POSITION_LIMIT_EXCEEDED_;
   return is_over_family_credit(s, id, ask.listing, c) ? R::CREDIT_LIMIT_EXCEEDED_ : 0;
 }
 
@@ -283,11 +285,13 @@ Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
   return reason;
 }
 
-// A reduce-only order adds only what other such orders leave of the position.
+// A reduce-only order adds only what other such orders leave of the position. In hedge mode it
+// adds nothing, as `open_qty` does not count it.
 template <class AnyOrder>
 i128 within_position(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
   if (!(o.flags & OrderFlag::REDUCE_ONLY_) || s.rules_version < kRules9) [[likely]] return qty;
   if (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_)) return qty;
+  if (s.is_hedged(o.account_id, o.instrument_id)) return 0;
   i128 left = unexited_qty(s, o.account_id, s.line(o.account_id, o.instrument_id));
   return std::min(qty, left) - std::min<i128>(left, 0);
 }

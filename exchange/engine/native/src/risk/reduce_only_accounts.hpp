@@ -20,8 +20,9 @@ inline Int256 room_to_close(State& s, uint32_t account_id, const Listing& l, int
 // Why a reduce-only account may not buy a signed quantity, or "".
 inline std::string would_open(State& s, uint32_t account_id, const Listing& l, i128 more) {
   if (!more || !s.reducing.contains(account_id)) return "";
-  i128 qty = std::max(more, -more), held = held_qty(s, account_id, l);
-  Int256 room = room_to_close(s, account_id, l, more > 0 ? Side::BUY_ : Side::SELL_);
+  int side = more > 0 ? Side::BUY_ : Side::SELL_;
+  i128 qty = std::max(more, -more), held = opened_by(s, account_id, l, side);
+  Int256 room = room_to_close(s, account_id, l, side);
   if (Int256(qty) <= room) return "";
   return std::string("the account is reduce-only and can ") + (more > 0 ? "buy " : "sell ") +
          number_text(max(room, 0), l.instrument.qty_decimals) + " more " + l.symbol +
@@ -39,7 +40,7 @@ inline std::string would_open(State& s, uint32_t account_id, const Listing& l, i
     fit_to_position(s, out, group, CancelReason::ACCOUNT_REDUCE_ONLY_);
     std::ranges::reverse(group);
     for (Order* o : group)
-      if (o->leaves_qty && !o->is_suspended() && (s.at(o).is_pair || !are_stops) &&
+      if (o->leaves_qty && !o->is_suspended() && (s.at(o).is_pair || !(are_stops || o->terms().position_side)) &&
           room_to_close(s, account_id, s.at(o), o->side).negative())
         cancel(s, out, o, CancelReason::ACCOUNT_REDUCE_ONLY_);
   }

@@ -42,26 +42,44 @@ inline i128 held_qty(State& s, uint32_t account_id, const Listing& l) {
   return static_cast<i128>(max(-most, min(qty, most)).low());
 }
 
-// The size of a position less its reduce-only orders; negative where they overlap.
-[[gnu::noinline]] inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) {
-  i128 left = line.qty < 0 ? -line.qty : line.qty;
+// The signed position that an order of a side works on, unless it is reduce-only.
+inline i128 opened_by(State& s, uint32_t account_id, const Listing& l, int side) {
+  if (!s.is_hedged(account_id, l.id())) return held_qty(s, account_id, l);
+  return s.side_qty(account_id, l.id(), position_side_of(side, 0));
+}
+
+[[gnu::noinline]] inline i128 reducing_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
+  i128 qty = 0;
   for (auto at = s.reduce_only.lower_bound({line.instrument_id, account_id, 0, nullptr});
        at != s.reduce_only.end() && at->is_of(account_id, line.instrument_id); ++at) {
     const Order *o = at->order, *twin = s.twin_of(o);
-    if (o->is_buy() == (line.qty > 0) || (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_))) continue;
+    if (o->is_buy() != is_buy || (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_))) continue;
     int64_t shared = twin && twin->order_id < o->order_id ? twin->leaves_qty : 0;
-    left -= std::max<int64_t>(o->leaves_qty - shared, 0);
+    qty += std::max<int64_t>(o->leaves_qty - shared, 0);
   }
-  return left;
+  return qty;
 }
 
-// What the open orders of a side can execute: reduce-only orders no more than the position.
+// The size of a position less its reduce-only orders; negative where they overlap.
+inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) {
+  return (line.qty < 0 ? -line.qty : line.qty) - reducing_qty(s, account_id, line, line.qty <= 0);
+}
+
+// How much of a side's reduce-only orders does not count.
+[[gnu::noinline]] inline i128 uncounted_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
+  if (s.is_hedged(account_id, line.instrument_id)) return reducing_qty(s, account_id, line, is_buy);
+  if (is_buy == (line.qty > 0) || s.rules_version < kRules9) return 0;
+  return std::max<i128>(-unexited_qty(s, account_id, line), 0);
+}
+
+// What the open orders of a side can execute: reduce-only orders no more than the position. In hedge
+// mode only those count that open, as the others work on the other position.
 [[gnu::always_inline]]
 inline i128 open_qty(const State& s, uint32_t account_id, const Line& line, int side) {
   bool is_buy = side == Side::BUY_;
   i128 qty = is_buy ? line.buy_qty : line.sell_qty;
-  if (!line.has_reducers || is_buy == (line.qty > 0) || s.rules_version < kRules9) [[likely]] return qty;
-  return qty + std::min<i128>(unexited_qty(s, account_id, line), 0);
+  if (!line.has_reducers) [[likely]] return qty;
+  return qty - uncounted_qty(s, account_id, line, is_buy);
 }
 
 // A line at given marks, as it would be with a change to its open orders.

@@ -451,23 +451,25 @@ class SnapshotReader {
     section<PerpetualPosition>([&](const PerpetualPosition& r) {
       known(s.account(r.account_id), "account");
       const Perpetual& c = contract(r.instrument_id);
-      PositionEntry& p = perp::kept_position(s, r.account_id, s.at(r.instrument_id));
-      if (r.wallet_id != c.wallet_id || !r.leverage || r.leverage > kLeverageMax || (p.qty() && c.mark <= 0))
-        throw BadSnapshot("a position does not fit its perpetual");
+      bool has_side = s.is_hedged(r.account_id, r.instrument_id) ? is_PositionSide(r.side) : !r.side;
+      if (!has_side || abs(r.side_qty) > Int256(i128{1} << 100)) throw BadSnapshot("a position does not fit its perpetual");
+      PositionEntry& p = perp::kept_position(s, r.account_id, s.at(r.instrument_id), r.side);
       static_cast<PerpetualPosition&>(p) = r;
+      if (r.wallet_id != c.wallet_id || !r.leverage || r.leverage > kLeverageMax || (p.qty() && c.mark <= 0) || p.is_flipped())
+        throw BadSnapshot("a position does not fit its perpetual");
     });
     section<PoolRow>([&](const PoolRow& r) {
       known(s.account(r.account_id), "account");
       contract(r.wallet_id);
       if (r.instrument_id) contract(r.instrument_id);
-      s.perpetuals.add({r.account_id, r.wallet_id, r.instrument_id}, r.balance);
+      s.perpetuals.add({r.account_id, r.wallet_id, r.instrument_id, r.side}, r.balance);
     });
     if (s.rules_version >= kRules11) {
       section<Backstop>([&](const Backstop& r) { known(listing(r.instrument_id).perpetual, "perpetual").backstop = r; });
       section<WarnedRow>([&](const WarnedRow& r) {
         known(s.account(r.account_id), "account");
         contract(r.wallet_id);
-        s.perpetuals.warned[{r.account_id, r.wallet_id, r.instrument_id}] = r.again_ns;
+        s.perpetuals.warned[{r.account_id, r.wallet_id, r.instrument_id, r.side}] = r.again_ns;
       });
     }
     section<LiquidationRound>([&](const LiquidationRound& r) { s.perpetuals.round = r; });
@@ -475,7 +477,7 @@ class SnapshotReader {
     for (const PoolId& pool : s.perpetuals.pools()) perp::classify(s, pool);
     for (auto& [id, each] : s.perpetuals.contracts)
       s.at(id).each_open([&](Order* o) {
-        if (o->is_resting) perp::kept_position(s, o->account_id, s.at(o)).order_ids.push_back(o->order_id);
+        if (o->is_resting) perp::kept_position(s, o).order_ids.push_back(o->order_id);
       });
   }
 

@@ -519,14 +519,14 @@ class SnapshotWriter {
     end();
     begin();
     for (auto& a : books.accounts)
-      for (auto& [pool, amount] : a.balances) row(PoolRow{pool.account_id, pool.wallet_id, pool.instrument_id, amount});
+      for (auto& [pool, amount] : a.balances) row(PoolRow{pool.account_id, pool.wallet_id, pool.instrument_id, amount, pool.side});
     end();
     if (s_.rules_version >= kRules11) {
       begin();
       for (auto& [id, contract] : books.contracts) row(contract.backstop);
       end();
       begin();
-      for (auto& [pool, again_ns] : books.warned) row(WarnedRow{pool.account_id, pool.wallet_id, pool.instrument_id, again_ns});
+      for (auto& [pool, again_ns] : books.warned) row(WarnedRow{pool.account_id, pool.wallet_id, pool.instrument_id, again_ns, pool.side});
       end();
     }
     begin();

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from exchange.engine.reference.accounts.average_cost import close_out
 from exchange.engine.reference.accounts.fees import fee_of
-from exchange.engine.reference.accounts.trade_booking import close_out
 from exchange.engine.reference.risk.risk_books import Holding
 from exchange.model.command import CloseSession, OpenSession, UpdateInstrument
 from exchange.model.enums import AssetClass
