@@ -66,6 +66,8 @@ class OrderLists:
                 stop_price=price * is_stop,
                 oco_cl_ord_id=legs[-1].order.cl_ord_id if is_oco or number else "",
                 parent_cl_ord_id="" if is_oco else first.cl_ord_id,
+                position_side=legs[0].terms.position_side
+                and pick((legs[0].terms.position_side,) * 5 + (1, 2)),
             )
             legs.append(c.ListedOrder(order, terms))
         self._sent.append(encode_command(c.NewOrderList(tuple(legs)), head.session_id))

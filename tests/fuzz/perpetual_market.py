@@ -15,9 +15,11 @@ from exchange.model.money.perpetual import (
     PerpetualTerms,
     SetLeverage,
     SetPerpetual,
+    SetPositionMode,
 )
 from exchange.model.money.transfer import Transfer, TransferLeg
-from exchange.model.orders.terms import OrderTerms
+from exchange.model.orders.position_side import position_side_of, side_holding
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
 from exchange.model.store.namespaces import CLEARING_DUE
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from exchange.model.units import CASH_SCALE, PRICE_MAX
@@ -29,7 +31,7 @@ PERCENT = 10**6
 
 
 class PerpetualMarket(MarginMarket):
-    """The margin market with two perpetuals in USD and one in EUR."""
+    """The margin market with two perpetuals in USD and one in EUR. Some accounts hedge."""
 
     def __init__(self, chance, engine):
         super().__init__(chance, engine)
@@ -48,6 +50,9 @@ class PerpetualMarket(MarginMarket):
     def opening(self):
         found = [*super().opening(), c.CreateMember("fund", *self.by())]
         found += [self.contract(number) for number in PERPETUALS]
+        found += [
+            SetPositionMode(self.account(), 1, *self.by()) for _ in range(self.pick(0, 3, 12))
+        ]
         return found + [one for _ in range(2 * MEMBERS) for one in self.top_up()]
 
     def commands(self):
@@ -56,9 +61,55 @@ class PerpetualMarket(MarginMarket):
             draw = self.pick(
                 *(self.index, self.top_up, self.leverage, self.move_margin, self.cross) * 3,
                 *(self.contract, self.release, self.stops, self.stops, self.hand_over, self.pause),
+                self.position_mode,
             )()
             found += draw if isinstance(draw, list) else [draw]
-        return found
+        return self.with_sides(found)
+
+    def with_sides(self, found):
+        """Give the orders of accounts in hedge mode a position side. A few get a wrong one."""
+        hedged = {x.account_id for x in self.engine().accounts() if x.hedge_mode}
+
+        def side(order, terms):
+            if order.account_id not in hedged or order.instrument_id not in PERPETUALS:
+                return self.pick(*[0] * 300, 1)
+            is_exit = bool(terms.parent_cl_ord_id)
+            closing = self.pick(0, 0, OrderFlag.REDUCE_ONLY, OrderFlag.REDUCE_ONLY * is_exit)
+            return self.pick(*[position_side_of(order.side, order.flags | closing)] * 60, 0, 1, 3)
+
+        def named(order, terms):
+            return order, replace(terms, position_side=side(order, terms))
+
+        def changed(one):
+            match one:
+                case c.NewOrder():
+                    return c.with_terms(*named(one, NO_TERMS))
+                case c.NewOrderWithTerms():
+                    return c.NewOrderWithTerms(*named(one.order, one.terms))
+            return one
+
+        return list(map(changed, found)) if hedged else found
+
+    def position_mode(self):
+        """Mostly after the account's positions and orders have gone to make that possible."""
+        account, taker = self.account(), self.account()
+        found = [c.OperatorCancel(account, account, 0, 0, *self.by(), "why")] * self.pick(0, 1, 1)
+        for held in self.engine().perpetual_account(account).positions * self.pick(0, 0, 1):
+            legs = self.legs(account, taker, held.instrument_id, held.qty, held.mark)
+            found += [Transfer(1, tuple(legs), *self.by(), "why")] * bool(held.qty)
+        mode = self.pick(0, 1, 1, 1, 2)
+        return [*found, SetPositionMode(self.pick(*[account] * 20, 99), mode, *self.by())]
+
+    def side(self, account, qty):
+        """The position side of a request; it is rarely wrong."""
+        is_hedged = any(x.hedge_mode for x in self.engine().accounts() if x.account_id == account)
+        return self.pick(*[side_holding(qty) * is_hedged] * 20, 0, 1, 2, 3)
+
+    def legs(self, giver, taker, number, qty, price):
+        return [
+            TransferLeg(giver, number, -qty, price, "", self.side(giver, qty) * self.pick(0, 1)),
+            TransferLeg(taker, number, qty, price, "", self.side(taker, qty)),
+        ]
 
     def contract(self, number=0):
         unit, rate = self.size * CASH_SCALE, self.pick(PERCENT, 4 * PERCENT)
@@ -144,12 +195,10 @@ class PerpetualMarket(MarginMarket):
         number, qty = self.pick(*held * 3, (self.pick(*self.favoured), self.qty()))
         price, margin = self.pick(*[self.price()] * 20, 0, 1), self.qty() * CASH_SCALE // 7
         currency = self.pick(*[self.listed[number - 1].currency] * 20, "EUR")
-        legs = [
-            TransferLeg(giver, number, -qty, price, ""),
-            TransferLeg(taker, number, qty, price, ""),
-        ]
+        legs = self.legs(giver, taker, number, qty, price)
         for account, amount in ((taker, margin), (giver, -margin))[: self.pick(0, 1, 1, 2)]:
-            legs.insert(self.pick(0, 3), TransferLeg(account, number, amount, 0, currency))
+            side = self.side(account, qty) * self.pick(0, 1)
+            legs.insert(self.pick(0, 3), TransferLeg(account, number, amount, 0, currency, side))
         return Transfer(self.pick(*[1] * 20, 0), tuple(legs), *self.by(), "why")
 
     def pause(self):
@@ -168,4 +217,6 @@ class PerpetualMarket(MarginMarket):
         wallets = self.engine().perpetual_account(account).wallets
         amount = self.pick(1, -1) * self.qty() * CASH_SCALE // 30
         amount = self.pick(amount, *(-wallet.transferable for wallet in wallets))
-        return MoveMargin(account, number, self.pick(0, 1), amount, *self.by())
+        isolated = self.pick(0, 1)
+        side = self.side(account, self.pick(1, -1)) * self.pick(*[isolated] * 20, 1)
+        return MoveMargin(account, number, isolated, amount, *self.by(), side)

@@ -1,4 +1,4 @@
-"""The adversary with two perpetuals, gaps of 50 % and traders who collude.
+"""The adversary with two perpetuals, gaps of 50 % and traders who collude and hedge.
 
 Run `python -m tests.properties.perpetual_adversary --seeds 2000`.
 """
@@ -11,19 +11,31 @@ from fractions import Fraction
 from msgspec.structs import replace
 
 from exchange.model import command as cmd
-from exchange.model.enums import AssetClass, InstrumentStatus, OrderFlag, OrdType, Phase, Side
+from exchange.model.enums import (
+    AssetClass,
+    InstrumentStatus,
+    OrderFlag,
+    OrdType,
+    Phase,
+    Side,
+    StpMode,
+)
 from exchange.model.market.instrument import mask_of
 from exchange.model.money import perpetual as p
 from exchange.model.money import risk_command as rc
 from exchange.model.money.margin import SetMarks, SuppliedMark
-from exchange.model.orders.terms import OrderTerms
-from exchange.model.versions.rules_version import RULES_11
+from exchange.model.orders.position_side import position_side_of
+from exchange.model.orders.terms import NO_TERMS, OrderTerms
+from exchange.model.versions.rules_version import RULES_11, RULES_12
 from tests.properties import adversary
 from tests.properties.adversary import BIDDER, CASH, CENT, HOUR, MARGIN, ONE, SECOND, SELLER
 from tests.properties.perpetual_oracle import BRACKETS, FUND, PERPETUALS, PerpetualOracle
 
 TRADERS = CASH + MARGIN
-OWN_MOVES = ("lever", "lever", "collude", "collude", "offer", "stop", "drain", "relever", "top_up")
+OWN_MOVES = (
+    *("lever", "lever", "collude", "collude", "offer", "stop", "drain", "relever", "top_up"),
+    *("hedge", "unwind", "switch"),
+)
 """What traders can do by themselves. None of it may cost anybody else money."""
 MARKET_MOVES = ("gap",) * 7 + ("outage", "halt", "bust", "bust", "fail_over")
 
@@ -62,6 +74,9 @@ class PerpetualAdversary(adversary.Adversary):
                 *(p.SetLeverage(one, key, 2, 0, *by()) for one in (BIDDER, SELLER)),
                 self.index(key),
             )
+        if self.venue.engine.rules_version >= RULES_12:
+            for account in TRADERS[: self.pick(0, 2, 4, 4)]:
+                self.venue.must(p.SetPositionMode(account, 1, *by()))
         for account in range(1, SELLER + 1 if self.has_makers else BIDDER):
             self.top_up(account)
         self.requote(*PERPETUALS)
@@ -87,6 +102,20 @@ class PerpetualAdversary(adversary.Adversary):
             for account in step["liquidation"].keys() - step["trade"].keys():
                 self.oracle.find("liquidation without a market move", account, f"after {name}")
 
+    def send(self, *commands):
+        return super().send(*map(self.with_side, commands))
+
+    def with_side(self, command):
+        """In hedge mode, reduce-only orders close a side and all others open one."""
+        order, terms = getattr(command, "order", command), getattr(command, "terms", NO_TERMS)
+        if not isinstance(order, cmd.NewOrder) or order.instrument_id not in PERPETUALS:
+            return command
+        if order.account_id not in self.oracle.hedged:
+            return command
+        side = position_side_of(order.side, order.flags)
+        unflagged = replace(order, flags=order.flags & ~OrderFlag.REDUCE_ONLY)
+        return cmd.NewOrderWithTerms(unflagged, replace(terms, position_side=side))
+
     def view(self, account):
         return self.venue.engine.perpetual_account(account)
 
@@ -100,6 +129,8 @@ class PerpetualAdversary(adversary.Adversary):
         phases = {self.venue.engine.instrument(key).phase for key in PERPETUALS}
         is_live = is_marked and phases == {Phase.CONTINUOUS} and not self.oracle.stale
         self.oracle.judge_fund()
+        for key in PERPETUALS:
+            self.oracle.judge_open_interest(key, self.venue.engine.perpetual(key).open_interest)
         for account in range(1, FUND):
             self.oracle.judge_account(account, view := self.view(account))
             if is_live and min(equities(view), default=0) < 0:
@@ -133,6 +164,25 @@ class PerpetualAdversary(adversary.Adversary):
         self.requote(self.key)
         self.send(*self.ladder(account, self.pick(*Side), 0, ord_type=OrdType.MARKET, price=0))
 
+    def hedge(self, account):
+        """It trades with itself, so that it has both sides at a price of its choice."""
+        cents, flags = self.away(), self.pick(0, 0, OrderFlag.REDUCE_ONLY)
+        sides = self.pick((Side.BUY, Side.SELL), (Side.SELL, Side.BUY))
+        orders = self.ladder(account, sides[0], cents, stp=StpMode.ALLOW)
+        orders += self.ladder(account, sides[1], cents, stp=StpMode.ALLOW, flags=flags)
+        self.send(*self.pull(self.key), *orders, *self.withdrawals(account))
+
+    def unwind(self, account):
+        """It closes one side, and takes out what that frees."""
+        self.requote(self.key)
+        how = {"ord_type": OrdType.MARKET, "price": 0, "flags": OrderFlag.REDUCE_ONLY}
+        self.send(*self.ladder(account, self.pick(*Side), 0, **how), *self.withdrawals(account))
+
+    def switch(self, account):
+        self.say(f"m{account} asks for the other position mode")
+        mode = int(account not in self.oracle.hedged)
+        self.send(p.SetPositionMode(account, mode, *self.venue.by()))
+
     def offer(self, account):
         flags = self.pick(0, 0, OrderFlag.REDUCE_ONLY)
         self.send(*self.ladder(account, self.pick(*Side), self.away(), flags=flags))
@@ -153,9 +203,10 @@ class PerpetualAdversary(adversary.Adversary):
 
     def withdrawals(self, account):
         self.say(f"m{account} takes out what it can")
+        sides = (1, 2) if account in self.oracle.hedged else (0,)
         return [
-            p.MoveMargin(account, self.key, isolated, -(2**n) * ONE, *self.venue.by())
-            for isolated in (1, 0)
+            p.MoveMargin(account, self.key, isolated, -(2**n) * ONE, *self.venue.by(), side)
+            for isolated, side in (*((1, x) for x in sides), (0, 0))
             for n in range(12, -1, -1)
         ]
 
@@ -193,11 +244,23 @@ class PerpetualAdversary(adversary.Adversary):
                     self.oracle.find("isolated loss beyond its margin", one, str(before[one]))
 
     def judge_liquidation_price(self, account, before):
-        place = PERPETUALS.index(self.key)
-        was, now = before.positions[place], self.view(account).positions[place]
-        price = was.liquidation_price(self.venue.engine.perpetual(self.key).terms, 10**9)
-        if was.qty and (now.surplus < 0) != ((now.mark - price) * was.qty < 0):
-            self.oracle.find("wrong liquidation price", account, f"was shown {price}: {now}")
+        """A cross hedge can have such a price on either side of the mark, and shows the nearer."""
+        terms = self.venue.engine.perpetual(self.key).terms
+        for was, now in zip(before.positions, self.view(account).positions, strict=True):
+            if was.instrument_id != self.key or not was.qty:
+                continue
+            other = before.pooled_with(was)
+            price = was.liquidation_price(terms, 10**9, other)
+            if not (other and other.qty):
+                is_beyond = (now.mark - price) * was.qty < 0
+            elif was.surplus >= 0 and (now.mark - was.mark) * (price - was.mark) > 0:
+                is_beyond = (now.mark - price) * (price - was.mark) > 0
+            elif was.surplus >= 0 and abs(now.mark - was.mark) <= abs(price - was.mark):
+                is_beyond = False
+            else:
+                continue
+            if (now.surplus < 0) != is_beyond:
+                self.oracle.find("wrong liquidation price", account, f"was shown {price}: {now}")
 
     def outage(self, _):
         self.say(f"the index of PERP{self.key} goes stale")

@@ -52,6 +52,7 @@ def test_the_search_finds_nothing_in_perpetuals(engine):
         assert not found, "\n".join(map(str, found.values()))
     assert seen["insurance"]
     assert seen["perpetual adl"]
+    assert seen["hedges"]
 
 
 @pytest.mark.parametrize(
