@@ -205,6 +205,7 @@ def _set(app: App, member: str, name: str, standing: str, request_id: str | None
 
 def _standing(row: Account) -> str:
     traits = ", independent" * row.independent + ", reduce-only" * row.reduce_only
+    traits += ", hedge mode" * row.hedge_mode
     main = f", under {row.main_account}" if row.main_account else ""
     return enum_name(row, "standing") + traits + main
 
@@ -230,6 +231,12 @@ def _notes(row: Portfolio, scales: Scales) -> list[str]:
             f"{held.symbol}: position limit {scales[held.symbol].qty(held.max_position):f}"
             for held in row.holdings
             if held.max_position
+        ),
+        *(
+            f"{held.symbol}: long {qty(held.long_qty):f}, short {qty(held.short_qty):f}"
+            for held in row.holdings
+            if held.long_qty or held.short_qty
+            for qty in [scales[held.symbol].qty]
         ),
     ]
 

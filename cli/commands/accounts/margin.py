@@ -154,11 +154,14 @@ def set_margin(
 def _pools(held: GetPerpetualAccountResponse) -> Iterator[tuple[Balance, str]]:
     """An account's pools that have positions, each in the shape of a balance."""
     from exchange.client.messages import Balance
+    from exchange.model.enums import PositionSide
     from exchange.model.money.perpetual import MarginMode
 
     pools: list[tuple[Any, str, str]] = [(x, x.balance, "cross") for x in held.wallets]
     isolated = (x for x in held.positions if x.mode == MarginMode.ISOLATED.value)
-    pools += [(x, x.isolated_margin, f"isolated {x.symbol}") for x in isolated]
+    for one in isolated:
+        side = f" {PositionSide(one.position_side).name.lower()}" if one.position_side else ""
+        pools.append((one, one.isolated_margin, f"isolated {one.symbol}{side}"))
     for pool, cash, name in pools:
         if Decimal(pool.initial_margin):
             balance = Balance(

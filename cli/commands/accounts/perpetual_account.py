@@ -61,6 +61,11 @@ def set_leverage(app: App, /, symbol: str, member: str | None, **given: Any) -> 
 @click.argument("direction", type=click.Choice(["add", "remove"], case_sensitive=False))
 @click.argument("amount", type=NUMBER)
 @click.option("--isolated", is_flag=True, help="Between the wallet and this isolated position.")
+@click.option(
+    "--position-side",
+    type=click.Choice(["long", "short"], case_sensitive=False),
+    help="In hedge mode: which isolated position.",
+)
 @account_option
 @member_option
 @request_id_option
@@ -84,6 +89,41 @@ def move_margin(
     )
     target = "isolated margin" if given["isolated"] else "wallet"
     app.output.record(told, {"symbol": symbol, f"change of {target}": signed})
+
+
+@click.command("position-mode", cls=Verb)
+@click.argument(
+    "mode", type=click.Choice(["hedge", "one-way"], case_sensitive=False), required=False
+)
+@account_option
+@member_option
+@request_id_option
+@with_app
+def position_mode(
+    app: App, mode: str | None, account: str, member: str | None, request_id: str | None
+) -> None:
+    """Show or change whether an account holds a long and a short in each perpetual.
+
+    A change needs an account without positions and open orders in perpetuals.
+
+    \b
+    Examples:
+      exctl perpetual position-mode --member trader
+      exctl perpetual position-mode hedge --member trader
+    """
+    if mode is None:
+        held = app.run(
+            lambda client: client.perpetual_account(account, member=member or ""), member=member
+        )
+        app.output.record(held, {"position mode": enum_name(held, "position_mode")})
+        return
+    told = app.run(
+        lambda client: client.set_position_mode(
+            mode.replace("-", "_"), account=account, member=member or "", request_id=request_id
+        ),
+        member=member,
+    )
+    app.output.record(told, {"position mode": mode})
 
 
 @click.command("wallets", cls=Verb)
@@ -131,11 +171,13 @@ def positions(app: App, account: str, member: str | None) -> None:
         lambda client: client.perpetual_account(account, member=member or "", with_rank=True),
         member=member,
     )
+    is_hedged = any(row.position_side for row in told.positions)
     app.output.rows(
         "positions",
         list(told.positions),
         {
             "symbol": lambda row: row.symbol,
+            **({"side": lambda row: enum_name(row, "position_side")} if is_hedged else {}),
             "mode": lambda row: f"{enum_name(row, 'mode')} {row.leverage}x",
             "qty": lambda row: row.qty,
             "entry": lambda row: row.entry_price,
@@ -177,4 +219,4 @@ def income(app: App, /, member: str | None, **filters: Any) -> None:
     )
 
 
-COMMANDS = (set_leverage, move_margin, wallets, positions, income)
+COMMANDS = (set_leverage, move_margin, position_mode, wallets, positions, income)

@@ -25,7 +25,7 @@ def forced_orders(batches: Sequence[EventBatch]) -> dict[int, str]:
             elif isinstance(event, Trade) and is_dark(event.buy.flags):
                 ids = event.buy.order_id, event.sell.order_id
                 if min(ids) in found:
-                    found[max(ids)] = DELEVERAGING
+                    found.setdefault(max(ids), DELEVERAGING)  # unless it offsets a hedge
     return found
 
 

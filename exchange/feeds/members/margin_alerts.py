@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from typing import NamedTuple
 
 from exchange.feeds.refdata.directory import Directory
-from exchange.model.enums import KillScope
+from exchange.model.enums import KillScope, PositionSide
 from exchange.model.money.perpetual import MarginWarning
 from exchange.model.money.risk import MarginCallStatus
 from exchange.model.money.risk_event import MarginCall
@@ -41,7 +41,13 @@ def margin_alert(event: MarginCall | MarginWarning, directory: Directory) -> Mar
     if isinstance(event, MarginWarning):
         symbol = directory.symbol(event.instrument_id)
         data |= {"symbol": symbol, "mode": "isolated" if event.is_isolated else "cross"}
-        pool = f"isolated {symbol} position" if event.is_isolated else "wallet for perpetuals"
+        side = PositionSide(event.position_side).name.lower() if event.position_side else ""
+        data |= {"position_side": side} if side else {}
+        pool = (
+            f"isolated {symbol} {side or 'position'}"
+            if event.is_isolated
+            else "wallet for perpetuals"
+        )
         text += f" in its {pool}. Liquidation begins below {needed}: add margin or reduce."
         return MarginAlert("WARNING", member, account, "Margin warning", text, data)
     status = MarginCallStatus(event.status)

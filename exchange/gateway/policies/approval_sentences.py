@@ -50,6 +50,7 @@ TEMPLATES = {
     "SetMemberLimitsRequest": "replace the fee tier and rates of {member} with: {limits}",
     "SetObligationsRequest": "record under {name}: {amounts}",
     "SetPerpetualRequest": "set the terms of a perpetual: {terms}",
+    "SetPositionModeRequest": "change the position mode of {owner}",
     "SetWithdrawalHoldRequest": "set the withdrawal hold of {owner} to {amount} {asset}",
     "SplitInstrumentRequest": "split {symbol} {num} for {den}",
     "SubmitDepositoryMessageRequest": "apply the depository's file with SHA-256 {content}",

@@ -219,6 +219,7 @@ def describe_account(account: Account, directory: Directory) -> pb.Account:
         independent=bool(account.independent),
         main_account=directory.main_account(account).name if account.parent_id else "",
         reduce_only=bool(account.reduce_only),
+        hedge_mode=bool(account.hedge_mode),
     )
 
 

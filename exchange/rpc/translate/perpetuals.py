@@ -11,7 +11,7 @@ from exchange.api.v1 import perpetual_service_pb2 as pb
 from exchange.engine.perpetual_views import PerpetualPositionView, PerpetualView, WalletView
 from exchange.errors import invalid
 from exchange.feeds.refdata.directory import Directory
-from exchange.model.enums import KillScope
+from exchange.model.enums import KillScope, PositionSide
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.perpetual import (
     LEVERAGE_MAX,
@@ -155,6 +155,13 @@ def describe_perpetual(
     return message
 
 
+def position_side_of(given: int, field: str = "position_side") -> int:
+    """The `PositionSide` of a request; 0 = none."""
+    if given not in {0, *PositionSide}:
+        raise invalid(field, f"{given} is not a position side; choose long or short")
+    return given
+
+
 def describe_wallet(view: WalletView, symbols: Sequence[str]) -> pb.PerpetualWallet:
     """A wallet, with the perpetuals that use it."""
     message = pb.PerpetualWallet(currency=view.currency, symbols=symbols)
@@ -164,9 +171,12 @@ def describe_wallet(view: WalletView, symbols: Sequence[str]) -> pb.PerpetualWal
 
 
 def describe_position(
-    view: PerpetualPositionView, terms: PerpetualTerms, listed: Instrument
+    view: PerpetualPositionView,
+    terms: PerpetualTerms,
+    listed: Instrument,
+    pooled: PerpetualPositionView | None = None,
 ) -> pb.PerpetualPosition:
-    """An account in one perpetual."""
+    """An account in one perpetual. `pooled` is the other side of a cross hedge."""
     scale = listed.cash_scale
     message = pb.PerpetualPosition(
         symbol=listed.symbol,
@@ -176,11 +186,12 @@ def describe_position(
         qty=decimal_text(view.qty, listed.qty_decimals),
         entry_price=PriceScale.of(listed).text(view.entry_price(scale)),
         mark_price=shown_price(listed, view.mark),
-        liquidation_price=shown_price(listed, view.liquidation_price(terms, scale)),
+        liquidation_price=shown_price(listed, view.liquidation_price(terms, scale, pooled)),
         notional=cash_text(view.qty * view.mark * scale),
         max_notional=cash_text(terms.notional_cap(view.leverage)),
         adl_rank=view.adl_rank,
         adl_count=view.adl_count,
+        position_side=api_enum(view.position_side),
     )
     for name in _MARGINS:
         setattr(message, name, cash_text(getattr(view, name)))

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from exchange.api.v1 import risk_service_pb2 as pb
+from exchange.engine.perpetual_views import PerpetualPositionView
 from exchange.engine.risk_views import BalanceView, HoldingView, PortfolioView, RiskView, TradeView
 from exchange.errors import invalid
 from exchange.feeds.refdata.directory import Directory
@@ -203,6 +204,22 @@ def describe_portfolio(
         holdings=[_holding(row, directory) for row in view.holdings],
         day_trades=view.day_trades,
     )
+
+
+def add_sides(
+    portfolio: pb.Portfolio, sides: Sequence[PerpetualPositionView], directory: Directory
+) -> None:
+    """Add the longs and shorts of an account in hedge mode to its holdings."""
+    holdings = {row.symbol: row for row in portfolio.holdings}
+    for side in sides:
+        if (
+            side.position_side
+            and side.qty
+            and (row := holdings.get(directory.symbol(side.instrument_id)))
+        ):
+            setattr(row, "long_qty" if side.qty > 0 else "short_qty", abs(side.qty))
+            if row.long_qty and row.short_qty:
+                row.average_px = 0
 
 
 def withdrawal_figures(view: PortfolioView | None, currency: str, amount: int) -> str:

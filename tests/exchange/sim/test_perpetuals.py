@@ -76,3 +76,18 @@ def test_a_backtest_refuses_a_perpetual():
     backtest.market.set_perpetual("PERP", tiers=TIERS)
     with pytest.raises(ValueError, match="PERP is a perpetual"):
         backtest.run(Strategy(), duration="1s")
+
+
+def test_an_even_hedge_is_liquidated_when_its_maintenance_margin_has_grown(market):
+    open_longs(market, ["carol"])
+    market.set_perpetual("PERP", tiers=[(1_000, 10, "0.01"), (100_000, 10, "0.05")])
+    market.deposit("alice", 200)
+    market.move_margin("alice", "PERP", 200)
+    market.set_position_mode("alice", "hedge")
+    for side, opposite, held in (("buy", "sell", "long"), ("sell", "buy", "short")):
+        market.submit("bob", "PERP", opposite, 10, 100)
+        assert market.submit("alice", "PERP", side, 10, 100, position_side=held).trades
+    short = market.perpetual_position("alice", "PERP", position_side="short")
+    assert (short.qty, short.liquidation_price) == (-10, 280)  # 200 = 2 * (10 + 5 % of 1,800)
+    with pytest.raises(ValueError, match="position_side"):
+        market.perpetual_position("alice", "PERP")

@@ -37,6 +37,7 @@ from exchange.rpc.translate.header import response_header
 from exchange.rpc.translate.money import cash_amount, cash_bound, cash_text
 from exchange.rpc.translate.named import named_account, named_instrument, named_member
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token, page_size
+from exchange.rpc.translate.perpetuals import position_side_of
 
 ACCOUNTS_A_PAGE = 1000
 """Accounts looked at for one page of amounts owed."""
@@ -174,15 +175,16 @@ class AssetServicer:
         is_inside = leg.member or leg.account
         account_id = self._account_id(leg.member, leg.account) if is_inside else OUTSIDE
         amount = cash_amount(leg.amount, f"{field}.amount")
-        if leg.asset and amount and not (leg.symbol or leg.qty or leg.price):
+        side = position_side_of(leg.position_side, f"{field}.position_side")
+        if leg.asset and amount and not (leg.symbol or leg.qty or leg.price or side):
             return TransferLeg(account_id, 0, amount, 0, check.name(leg.asset, f"{field}.asset"))
         if leg.symbol and leg.qty and not (leg.asset or amount):
             instrument = named_instrument(self._core.directory, leg.symbol, f"{field}.symbol")
-            return TransferLeg(account_id, instrument.instrument_id, leg.qty, leg.price, "")
+            return TransferLeg(account_id, instrument.instrument_id, leg.qty, leg.price, "", side)
         if leg.symbol and leg.asset and amount and not (leg.qty or leg.price):
             instrument = named_instrument(self._core.directory, leg.symbol, f"{field}.symbol")
             asset = check.name(leg.asset, f"{field}.asset")
-            return TransferLeg(account_id, instrument.instrument_id, amount, 0, asset)
+            return TransferLeg(account_id, instrument.instrument_id, amount, 0, asset, side)
         raise invalid(field, "give asset and a nonzero amount, or symbol and a nonzero qty")
 
 

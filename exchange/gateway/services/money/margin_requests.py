@@ -12,7 +12,7 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.gateway.services.admin_desk import A, AdminDesk, Signature
 from exchange.model.enums import Standing
 from exchange.model.market.instrument import Account
-from exchange.model.money.perpetual import MoveMargin, SetLeverage
+from exchange.model.money.perpetual import MoveMargin, SetLeverage, SetPositionMode
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.rpc.call import Call
@@ -56,7 +56,7 @@ class AccountRate:
 
 
 class MarginRequests:
-    """Signs and submits SetLeverage and MoveMargin."""
+    """Signs and submits an account's own requests about perpetuals."""
 
     def __init__(self, core: Core) -> None:
         self._core, self._desk = core, AdminDesk(core)
@@ -72,7 +72,7 @@ class MarginRequests:
 
     async def submit(
         self,
-        command: SetLeverage | MoveMargin,
+        command: SetLeverage | MoveMargin | SetPositionMode,
         response: type[A],
         call: Call,
         account: Account,

@@ -18,7 +18,13 @@ from exchange.gateway.services.money.margin_requests import AccountRate, MarginR
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.funding_defaults import scale_defaults
-from exchange.model.money.perpetual import MoveMargin, PerpetualTerms, SetLeverage, SetPerpetual
+from exchange.model.money.perpetual import (
+    MoveMargin,
+    PerpetualTerms,
+    SetLeverage,
+    SetPerpetual,
+    SetPositionMode,
+)
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import shown_price
 from exchange.model.units import TIMESTAMP_MAX_NS
@@ -114,7 +120,12 @@ class PerpetualServicer:
             raise invalid("amount", "must not be 0: above 0 adds margin, and below 0 removes it")
         by = self._requests.signature(request, call, account)
         command = MoveMargin(
-            account.account_id, listed.instrument_id, int(request.isolated), amount, **by
+            account.account_id,
+            listed.instrument_id,
+            int(request.isolated),
+            amount,
+            position_side=to.position_side_of(request.position_side),
+            **by,
         )
         try:
             answer, outcome = await self._requests.submit(
@@ -132,11 +143,30 @@ class PerpetualServicer:
         answer.seq = outcome.moved_seq
         return answer
 
+    async def SetPositionMode(
+        self, request: pb.SetPositionModeRequest, call: Call
+    ) -> pb.SetPositionModeResponse:
+        """Switch an account's position mode on this shard."""
+        account = account_of(request, call, self._directory)
+        if request.mode not in {pb.POSITION_MODE_ONE_WAY, pb.POSITION_MODE_HEDGE}:
+            raise invalid("mode", f"{request.mode} is not a position mode; choose one_way or hedge")
+        by = self._requests.signature(request, call, account)
+        hedges = request.mode == pb.POSITION_MODE_HEDGE
+        answer, _ = await self._requests.submit(
+            SetPositionMode(account.account_id, int(hedges), **by),
+            pb.SetPositionModeResponse,
+            call,
+            account,
+            validate_only=request.validate_only,
+        )
+        return answer
+
     async def GetPerpetualAccount(
         self, request: pb.GetPerpetualAccountRequest, call: Call
     ) -> pb.GetPerpetualAccountResponse:
         """Wallets and positions on this shard."""
-        number, ranked = account_of(request, call, self._directory).account_id, request.with_rank
+        account = account_of(request, call, self._directory)
+        number, ranked = account.account_id, request.with_rank
         if ranked and not call.principal.operator:
             self._rankings.take(number)
         view = await self._core.query(
@@ -145,11 +175,18 @@ class PerpetualServicer:
         contracts = await self._views([row.instrument_id for row in view.positions])
         listed = self._listed()
         answer = pb.GetPerpetualAccountResponse(header=response_header(self._core))
+        hedges = view.positions[0].position_side if view.positions else account.hedge_mode
+        answer.position_mode = pb.POSITION_MODE_HEDGE if hedges else pb.POSITION_MODE_ONE_WAY
         for wallet in view.wallets:
             symbols = [one.symbol for one in listed.values() if one.currency == wallet.currency]
             answer.wallets.append(to.describe_wallet(wallet, symbols))
         answer.positions.extend(
-            to.describe_position(row, contracts[row.instrument_id].terms, listed[row.instrument_id])
+            to.describe_position(
+                row,
+                contracts[row.instrument_id].terms,
+                listed[row.instrument_id],
+                view.pooled_with(row),
+            )
             for row in view.positions
         )
         return answer

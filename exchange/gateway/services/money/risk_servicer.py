@@ -8,6 +8,7 @@ from functools import partial
 from typing import TypeVar
 
 from exchange.api.v1 import risk_service_pb2 as pb
+from exchange.engine.perpetual_views import PerpetualPositionView
 from exchange.engine.port import Engine
 from exchange.engine.risk_pages import (
     BEGINNING,
@@ -226,13 +227,16 @@ class RiskServicer:
         ids = directory.account_ids(member_id)
         if request.account:
             ids = (named_account(directory, member_id, request.account).account_id,)
-        views, following = await self._portfolios(ids[bisect_right(ids, after) :], size)
+        views, sides, following = await self._portfolios(ids[bisect_right(ids, after) :], size)
         mains = {view.account_id: await self._main_limits(view.account_id) for view in views}
+        portfolios = await self._core.feeds.turns.read(
+            to.describe_portfolio(view, directory, mains[view.account_id]) for view in views
+        )
+        for view, portfolio in zip(views, portfolios, strict=True):
+            to.add_sides(portfolio, sides.get(view.account_id, ()), directory)
         return pb.GetPortfolioResponse(
             header=response_header(self._core),
-            portfolios=await self._core.feeds.turns.read(
-                to.describe_portfolio(view, directory, mains[view.account_id]) for view in views
-            ),
+            portfolios=portfolios,
             next_page_token=encode_page_token(following, *filters) if following else "",
         )
 
@@ -245,18 +249,21 @@ class RiskServicer:
     # One account at a time, so that the market goes on between them.
     async def _portfolios(
         self, account_ids: Sequence[int], size: int
-    ) -> tuple[list[PortfolioView], int]:
-        """At most `size` accounts, and the one after which to go on; 0 = there are no more."""
+    ) -> tuple[list[PortfolioView], dict[int, list[PerpetualPositionView]], int]:
+        """At most `size` accounts, their hedges, and the one after which to go on; 0 = none."""
         found: list[PortfolioView] = []
+        sides: dict[int, list[PerpetualPositionView]] = {}
         holdings = 0
         for place, account_id in enumerate(account_ids, start=1):
-            view = await self._core.query(partial(_portfolio, account_id))
+            account = self._core.directory.account(account_id)
+            read = partial(_portfolio, account_id, is_hedged=bool(account and account.hedge_mode))
+            view, sides[account_id] = await self._core.query(read)
             if view is not None:
                 found.append(view)
                 holdings += len(view.holdings)
             if place == size or holdings >= HOLDINGS_A_PAGE:
-                return found, account_id if place < len(account_ids) else 0
-        return found, 0
+                return found, sides, account_id if place < len(account_ids) else 0
+        return found, sides, 0
 
     async def _revise(
         self, command: c.BustTrade | c.CorrectTrade, response: type[Revision], *, checks: bool
@@ -301,8 +308,11 @@ def _settings_place(page_token: str) -> RiskPlace:
     return RiskPlace(part, (first, second, third))
 
 
-def _portfolio(account_id: int, engine: Engine) -> PortfolioView | None:
-    return engine.portfolio(account_id)
+def _portfolio(
+    account_id: int, engine: Engine, *, is_hedged: bool
+) -> tuple[PortfolioView | None, list[PerpetualPositionView]]:
+    sides = engine.perpetual_account(account_id).positions if is_hedged else []
+    return engine.portfolio(account_id), sides
 
 
 def _direction(amount: int) -> int:

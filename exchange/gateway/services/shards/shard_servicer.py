@@ -20,6 +20,7 @@ from exchange.gateway.policies.new_accounts import is_cash_only
 from exchange.gateway.policies.shard_guard import ShardGuard
 from exchange.model.command import Command, CreateAccount, CreateMember, UpdateAccount, UpdateMember
 from exchange.model.enums import Standing
+from exchange.model.money.perpetual import SetPositionMode
 from exchange.model.orders.identity import (
     LIFT_REDUCE_ONLY,
     MAKE_INDEPENDENT,
@@ -31,7 +32,7 @@ from exchange.model.store.namespaces import CONTROLS, COPIED, MAP, SELF, SHARED_
 from exchange.model.store.record_store import ANY_VERSION, VALUE_BYTES_MAX, DeleteRecord, PutRecord
 from exchange.model.store.shard_transfer import SHARDS_MAX, SetShardNumber
 from exchange.model.store.shards import ROWS_MAX, Placement, Progress, ShardEntry
-from exchange.model.versions.rules_version import RULES_11
+from exchange.model.versions.rules_version import RULES_11, RULES_12
 from exchange.model.wire.codec import encode_command
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -228,6 +229,8 @@ class ShardServicer:
                     check.required_name(row.member, "member"), *_by(call), "", cash_only
                 )
                 created[row.member], next_member = next_member, next_member + 1
+            if row.hedge_mode and directory.rules_version >= RULES_12:  # later changes reach all
+                yield SetPositionMode(row.account_id, 1, *_by(call))
             next_account += 1
 
     def _updates(self, state: pb.SharedState, call: Call) -> Iterable[Command]:

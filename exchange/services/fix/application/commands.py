@@ -15,6 +15,7 @@ from exchange.fix.tags import TERM_TAGS, Tag, named
 from exchange.link.commands import PlainCancel, PlainOrder, PlainReplace
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.orders.position_side import closes
 from exchange.model.orders.term_table import LOW_FLAGS, NAMED_TERMS, Term, Unit
 from exchange.services.fix.application.listings import Listings
 from exchange.services.fix.application.values import (
@@ -157,6 +158,8 @@ def _translate(message: Message, instrument: Instrument) -> pb.NewOrder:
     _add_instructions(order, message, instrument)
     terms = _terms(order, message, instrument)
     _add_trigger(order, terms, message, px)
+    if closes(order.side, terms.position_side):  # as reports show it, so a replace can repeat it
+        order.flags |= api.ORDER_FLAG_REDUCE_ONLY
     if terms.ByteSize():
         order.terms.CopyFrom(terms)
     return order
@@ -248,7 +251,11 @@ def _term_value(term: Term, message: Message, px: PriceScale, qty: int) -> int |
             return units(
                 term.fix, message[term.fix], px.decimals if term.unit is Unit.OFFSET else qty
             )
-        case Unit.COUNT | Unit.CHOICE:
+        case Unit.CHOICE:
+            return choice(
+                {str(x.value): x.value for x in term.choices}, term.fix, message[term.fix]
+            )
+        case Unit.COUNT:
             return _number(message, term.fix, digits_max=9)
     return message[term.fix]
 

@@ -1,4 +1,4 @@
-"""Set a perpetual's leverage (AL, answered by AM), and move its margin (AY, answered by AZ)."""
+"""Set leverage or position mode (AL, answered by AM), and move margin (AY, answered by AZ)."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from decimal import Decimal
 from hashlib import sha256
 from typing import Any
 
+from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import perpetual_service_pb2 as pb
 from exchange.client import OutcomeUnknownError
 from exchange.fix.codec import Field, Message
@@ -20,8 +21,18 @@ from exchange.services.fix.application.values import RefusalError, choice
 from exchange.services.runtime import Permission
 
 _ID_TAGS = {"AL": 710, "AY": 902}
+_POSITION_SIDE = 20009
 _SIGNS = {"0": "", "3": "-"}
-_NOT_APPLIED = {"AL": (704, 705, 708), "AY": (Tag.Leverage.value,)}
+_NOT_APPLIED = {
+    "AL": (704, 705, 708, _POSITION_SIDE),
+    "AY": (Tag.Leverage.value, Tag.PositionMode.value),
+}
+_POSITION_MODES = {"O": pb.POSITION_MODE_ONE_WAY, "H": pb.POSITION_MODE_HEDGE}
+_SIDES = {
+    "0": api.POSITION_SIDE_UNSPECIFIED,
+    "1": api.POSITION_SIDE_LONG,
+    "2": api.POSITION_SIDE_SHORT,
+}
 
 
 class MarginRequests(Desk):
@@ -36,10 +47,15 @@ class MarginRequests(Desk):
         for tag in _NOT_APPLIED[kind]:
             if any(value.strip("0.") for value in message.every(tag)):
                 raise RefusalError(f"{named(tag)} is not supported in {kind}; leave it out")
-        instrument, own_id = await peer.instrument(message), message[_ID_TAGS[kind]]
-        choice({instrument.currency: None}, 15, message.get(15, instrument.currency))
-        request: Any = _leverage(message) if kind == "AL" else _move(message)
-        request.symbol, request.account = instrument.symbol, account_of(peer, message)
+        own_id = message[_ID_TAGS[kind]]
+        if kind == "AL" and Tag.PositionMode in message:
+            request: Any = _position_mode(message)
+        else:
+            instrument = await peer.instrument(message)
+            choice({instrument.currency: None}, 15, message.get(15, instrument.currency))
+            request = _leverage(message) if kind == "AL" else _move(message)
+            request.symbol = instrument.symbol
+        request.account = account_of(peer, message)
         name = ascii((peer.session.identity.remote, kind, own_id))
         request.request_id = f"fix-{sha256(name.encode()).hexdigest()[:28]}"
         try:
@@ -71,9 +87,21 @@ class MarginRequests(Desk):
         peer.reply(request, kind, *body, (58, text))
 
 
-def _leverage(message: Message) -> pb.SetLeverageRequest:
+def _check_maintenance(message: Message) -> None:
     choice({"3": None}, 709, message[709])
     choice(dict.fromkeys("12"), 712, message[712])
+
+
+def _position_mode(message: Message) -> pb.SetPositionModeRequest:
+    _check_maintenance(message)
+    if Tag.Leverage in message or Tag.MarginMode in message:
+        raise RefusalError(f"send {named(Tag.PositionMode)} in a request of its own")
+    mode = choice(_POSITION_MODES, Tag.PositionMode, message[Tag.PositionMode])
+    return pb.SetPositionModeRequest(mode=mode)
+
+
+def _leverage(message: Message) -> pb.SetLeverageRequest:
+    _check_maintenance(message)
     leverage, mode = message.get(Tag.Leverage), message.get(Tag.MarginMode)
     if not (leverage or mode):
         raise RefusalError(f"send {named(Tag.Leverage)}, {named(Tag.MarginMode)} or both")
@@ -91,4 +119,5 @@ def _move(message: Message) -> pb.MoveMarginRequest:
     return pb.MoveMarginRequest(
         amount=f"{choice(_SIGNS, 903, message[903])}{amount:f}",
         isolated=mode == pb.MARGIN_MODE_ISOLATED,
+        position_side=choice(_SIDES, _POSITION_SIDE, message.get(_POSITION_SIDE, "0")),
     )

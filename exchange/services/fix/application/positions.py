@@ -70,6 +70,7 @@ def _report(position: pb.PerpetualPosition, wallet: pb.PerpetualWallet) -> list[
     long, _, short = position.qty.partition("-")
     is_isolated = position.mode == pb.MARGIN_MODE_ISOLATED
     text = pairs(
+        position_side=position.position_side,
         leverage=position.leverage,
         margin_mode=_CODES[position.mode],
         liquidation_price=position.liquidation_price,

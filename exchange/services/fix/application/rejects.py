@@ -25,6 +25,7 @@ _ORD_REJ_REASONS: dict[int, tuple[int, ...]] = {
     11: (
         R.INSTRUCTION_NOT_SUPPORTED,
         R.INVALID_COMBINATION,
+        R.POSITION_SIDE_MISMATCH,
         R.TIME_IN_FORCE_NOT_IN_PHASE,
         R.NO_INDEX_PRICE,
         R.STALE_PRICE,

@@ -180,7 +180,8 @@ class Closure:
                         yield f"{words} {amount} {balance.currency}"
             for row in held.holdings:
                 listed = shard.directory.instrument_by_symbol(row.symbol)
-                if row.qty and not (listed and listed.base_asset):  # a pair's coins are a balance
+                is_pair = listed and listed.base_asset  # its coins are a balance
+                if (row.qty or row.long_qty) and not is_pair:
                     yield f"a position in {row.symbol}"
                 if row.open_buy_qty or row.open_sell_qty:
                     yield f"open orders in {row.symbol}"
