@@ -35,6 +35,7 @@ from exchange.model.money.perpetual import (
     MarginMoved,
     MarginWarning,
     PerpetualChanged,
+    PositionSideChanged,
 )
 from exchange.model.money.transfer import ObligationChanged, WithdrawalHoldChanged
 from exchange.model.money.valuation import ValuationChanged
@@ -113,6 +114,7 @@ _OTHERS = (
     MarkChanged,
     OptionExercised,
     PerpetualChanged,
+    PositionSideChanged,
     RecordChanged,
     RulesActivated,
     RunawayAlert,

@@ -2,7 +2,8 @@
 
 Margin moves between a wallet and its isolated positions without an event. But a pool whose
 liquidation waits is warned each hour and after such a move (R18.11), and a warning states its
-equity.
+equity. Positions and isolated pools go by their instrument's id, and the short of a hedge by the
+negated id.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from exchange.ledger.claims import Pool
+from exchange.model.enums import PositionSide
 from exchange.model.money.perpetual import LeverageChanged, MarginMode, MarginMoved, MarginWarning
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import WarnedPool
@@ -31,22 +33,24 @@ def follow(books: Books, event: LeverageChanged | MarginMoved | MarginWarning) -
     warned = dict(books.general.warned.get((account, instrument.currency), {}))
     match event:
         case LeverageChanged():
-            warned.pop(key, None)
-            warned.pop(0, None)
+            for pool in (key, -key, 0):
+                warned.pop(pool, None)
         case MarginMoved():
             to_wallet = -event.amount if event.isolated else event.amount
-            for pool, amount in (0, to_wallet), (key, event.amount * event.isolated):
+            slot = _slot(key, event.position_side)
+            for pool, amount in (0, to_wallet), (slot, event.amount * event.isolated):
                 if pool in warned:
                     warned[pool].money += amount
         case MarginWarning(is_isolated=0):
             held = _positions(books, account, instrument.currency)
-            apart = {x: held[x] for x in held if (account, x) in books.general.isolated}
+            apart = {x: held[x] for x in held if (account, abs(x)) in books.general.isolated}
             gain = sum(_gain(books, x, held[x]) for x in held if x not in apart)
             warned[0] = WarnedPool(event.equity - gain, apart)
         case MarginWarning():
             books.general.isolated.put((account, key), 1)
-            own = _position(books, account, key)
-            warned[key] = WarnedPool(event.equity - _gain(books, key, own), {key: own})
+            slot = _slot(key, event.position_side)
+            own = _positions_in(books, account, key).get(slot, (0, 0))
+            warned[slot] = WarnedPool(event.equity - _gain(books, key, own), {slot: own})
     _keep(books, (account, instrument.currency), warned)
 
 
@@ -81,7 +85,7 @@ def _deficits(books: Books, balance: tuple[int, str]) -> dict[int, Pool]:
     found = {}
     warned = books.general.warned.get(balance, {})
     held = _positions(books, *balance) if warned else {}
-    apart = {key: held[key] for key in held if (balance[0], key) in books.general.isolated}
+    apart = {key: held[key] for key in held if (balance[0], abs(key)) in books.general.isolated}
     for key, pool in warned.items():
         if key and _is_rest_of(held.get(key, (0, 0)), pool.isolated[key]):
             found[key] = Pool(*balance, pool.money, _gain(books, key, held[key]))
@@ -102,7 +106,24 @@ def _positions(books: Books, account: int, currency: str) -> dict[int, Position]
     market = books.market
     held = (market.security(unit) for (_, unit), qty in books.totals([account]).items() if qty)
     keys = (one.instrument_id for one in held if one and one.currency == currency)
-    return {key: _position(books, account, key) for key in keys if key in market.perpetuals}
+    hedged = (
+        key
+        for owner, key, _ in books.position_sides
+        if owner == account and market.instruments[key].currency == currency
+    )
+    found = (
+        _positions_in(books, account, key) for key in {*keys, *hedged} if key in market.perpetuals
+    )
+    return dict(sorted(row for some in found for row in some.items()))
+
+
+def _slot(key: int, side: int) -> int:
+    return -key if side == PositionSide.SHORT else key
+
+
+def _positions_in(books: Books, account: int, key: int) -> dict[int, Position]:
+    sides = books.sides_of(account, key) or {0: _position(books, account, key)}
+    return {_slot(key, side): held for side, held in sides.items()}
 
 
 def _position(books: Books, account: int, key: int) -> Position:
@@ -111,4 +132,4 @@ def _position(books: Books, account: int, key: int) -> Position:
 
 def _gain(books: Books, key: int, position: Position) -> int:
     qty, cost = position
-    return qty * books.market.unit_value(books.market.instruments[key]) - cost
+    return qty * books.market.unit_value(books.market.instruments[abs(key)]) - cost

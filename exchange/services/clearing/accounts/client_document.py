@@ -50,6 +50,14 @@ _AMOUNTS = {
     "settlement_date": "Settlement date",
 }
 _ACTIVITY = {name: name.capitalize() for name in ("date", "kind", "detail", "amount", "asset")}
+_SIDES = {
+    "asset": "Perpetual",
+    "side": "Side",
+    "qty": "Quantity",
+    "price": "Entry price",
+    "pnl": "Unrealised P&L",
+    "currency": "Currency",
+}
 _LOTS = {
     "lot_id": "Lot",
     "asset": "Asset",
@@ -123,6 +131,11 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
             Section("Other activity", _titled(sections["Other activity"], _ACTIVITY)),
             Section("Closed lots", _titled(sections["Closed lots"], _LOTS)),
         ]
+        if sides := sections.get("Position sides"):
+            tables.insert(2, Section("Position sides", _titled(sides, _SIDES)))
+            notes.append(
+                "Holdings and lots count a long and a short in one perpetual as their sum."
+            )
         if fees := sections.get("Payment fees"):
             tables.append(Section("Payment fees", _titled(fees, _ACTIVITY)))
             notes.append("Deposits and withdrawals are shown with their fees already charged.")

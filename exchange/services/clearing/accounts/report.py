@@ -9,7 +9,7 @@ from functools import cached_property
 from itertools import starmap
 
 from exchange.api.v1 import clearing_service_pb2 as pb
-from exchange.services.clearing.accounts import valuation
+from exchange.services.clearing.accounts import hedges, valuation
 from exchange.services.clearing.accounts.currencies import Rates
 from exchange.services.clearing.amounts import ONE, text, unit_of, unit_size
 from exchange.services.clearing.assets.perpetuals import PAYMENTS
@@ -68,6 +68,7 @@ class Report:
         is_live = self.end == today
         self._today = valuation.valuations(books, account) if is_live else []
         self._today += valuation.open_results(books, account) if is_live else []
+        self._today += hedges.as_valuations(books, account) if is_live else []
         self._prices = valuation.prices(books) if is_live else books.history.prices(self.end)
 
     def trades(self, start: str = "") -> Iterator[TradeRow]:
@@ -168,7 +169,14 @@ class Report:
         for day, unit, amount in self._movements():
             closing[unit] += amount
             opening[unit] += amount if day < self.start else 0
-        return {u: (opening[u], closing[u]) for u in sorted(closing) if opening[u] or closing[u]}
+        shown = {unit for unit in closing if opening[unit] or closing[unit]}
+        shown.update(side.unit for side in self.held_sides())  # they may add up to 0
+        return {unit: (opening[unit], closing[unit]) for unit in sorted(shown)}
+
+    def held_sides(self) -> list[hedges.HeldSide]:
+        """In hedge mode, the longs and shorts at the end of the period."""
+        rows = (row for row in self._valuations.values() if row.date == self.end)
+        return list(hedges.held_sides(rows))
 
     @cached_property
     def _valuations(self) -> dict[tuple[str, str], Valuation]:
@@ -177,7 +185,7 @@ class Report:
 
     @cached_property
     def _days(self) -> dict[tuple[str, str], Valuation]:
-        return {k: row for k, row in self._valuations.items() if not self.market.security(k[1])}
+        return {k: row for k, row in self._valuations.items() if "#" not in k[1]}
 
     def open_result(self, unit: str) -> int:
         """A perpetual's unrealised P&L at the end of the period; 0 for any other future."""

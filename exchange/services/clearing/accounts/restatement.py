@@ -6,6 +6,7 @@ from collections import Counter
 from fractions import Fraction
 
 from exchange.model.enums import AssetClass
+from exchange.services.clearing.accounts import hedges
 from exchange.services.clearing.amounts import unit_of, unit_size
 from exchange.services.clearing.assets.bonds import accrued_amount
 from exchange.services.clearing.books.ledger import Books
@@ -22,6 +23,8 @@ def replace_trade(books: Books, old: TradeRow, new: TradeRow) -> None:
     costs: Counter[int] = Counter()
     is_perpetual = old.instrument in market.perpetuals
     for trade, direction in ((old, -1), (new, 1)):
+        if is_perpetual and trade.status != "busted" and old.date < books.head.date:
+            hedges.restate(books, trade, direction)
         for account, sign, _, _, cash in sides(market, trade) if trade.status != "busted" else ():
             moved[account, instrument.currency] += direction * cash
             costs[account] += direction * sign * trade.value

@@ -83,6 +83,7 @@ def tabulate(report: Report, form: str, capacity: str) -> dict[str, Rows]:
         sections = {
             "Summary": _summary(report, balances),
             "Balances": balances,
+            **({"Position sides": sides} if (sides := _sides(report)) else {}),
             **sections,
             "Other activity": [_activity(report, entry) for entry in moved],
             "Closed lots": table(map(report.lot_view, report.lots(closed=True)), _LOTS),
@@ -155,6 +156,26 @@ def _away_trades(report: Report, capacity: str) -> Iterator[dict[str, str | Deci
 
 def _balances(report: Report) -> Rows:
     return [_balance(report, unit, *ends) for unit, ends in report.balances().items()]
+
+
+def _sides(report: Report) -> Rows:
+    """The longs and shorts of a hedge. Their sum is among the balances."""
+    rows: Rows = []
+    for unit, side, qty, cost in report.held_sides():
+        if listed := report.market.security(unit):
+            gain = report.value(unit, qty) - report.value(listed.currency, cost)
+            currency, entry = report.market.rate(unit)[0], cost // (qty * listed.cash_scale)
+            rows.append(
+                {
+                    "asset": listed.symbol,
+                    "side": side.name.lower(),
+                    "qty": Decimal(report.market.text(unit, qty)),
+                    "price": Decimal(text(entry, listed.price_decimals)),
+                    "pnl": _padded(report, currency, report.money(currency, gain)),
+                    "currency": currency,
+                }
+            )
+    return rows
 
 
 def _results(report: Report, balances: list[Any]) -> dict[str, Any]:

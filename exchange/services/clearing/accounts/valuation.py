@@ -8,6 +8,7 @@ from fractions import Fraction
 from functools import cache
 
 from exchange.model.enums import AssetClass, InstrumentStatus
+from exchange.services.clearing.accounts import hedges
 from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.assets.bonds import accrued_amount, unpaid_coupons
 from exchange.services.clearing.assets.corporate_actions import net_amounts
@@ -83,7 +84,7 @@ def valuations(books: Books, only: int = 0) -> list[Valuation]:
 
 def end_day(books: Books) -> None:
     """Store today's values and prices."""
-    for row in valuations(books) + open_results(books):
+    for row in valuations(books) + open_results(books) + hedges.as_valuations(books):
         books.history.add(VALUATIONS, *row[:3], *map(str, row[3:]))
     books.history.add(PRICES, books.head.date, json_text(prices(books)))
     books.flows.drop(*books.flows)

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from exchange.model.event import Event
-from exchange.model.money.perpetual import LeverageChanged, MarginMoved, MarginWarning, PaymentCause
+from exchange.model.money.perpetual import (
+    LeverageChanged,
+    MarginMoved,
+    MarginWarning,
+    PaymentCause,
+    PositionSideChanged,
+)
 from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
 from exchange.services.clearing.accounting import pools
 from exchange.services.clearing.amounts import value_at
@@ -29,6 +35,8 @@ class MarginPools:
         if isinstance(event, _OF_POOLS):
             pools.follow(books, event)
         match event:
+            case PositionSideChanged(account_id=account, instrument_id=key):
+                books.put_side(account, key, event.position_side, (event.qty, event.cost))
             case MarginMoved(isolated=0):
                 books.add_margin(event.account_id, event.instrument_id, event.amount)
             case PositionAdjusted(instrument_id=key) if key in market.perpetuals:

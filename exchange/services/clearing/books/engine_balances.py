@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from itertools import chain, islice
+from itertools import chain, islice, product
 
 from msgspec.structs import replace
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.engine.port import Engine
-from exchange.model.enums import InstrumentStatus
+from exchange.model.enums import InstrumentStatus, PositionSide
 from exchange.model.market.fences import BY_SHARD, EXPIRY_DELAY
 from exchange.model.money.clearing_holds import number_in
 from exchange.model.money.margin import MarginTermsChanged
@@ -27,6 +27,7 @@ from exchange.services.clearing.calendars import date_at
 
 BREAKS_MAX = 10_000
 Amounts = Mapping[tuple[int, str], int]
+Sides = dict[tuple[int, int, int], tuple[int, int]]
 
 
 def compare(books: Books, engines: Mapping[int, Engine]) -> pb.VerifyClearingResponse:
@@ -54,6 +55,7 @@ def compare(books: Books, engines: Mapping[int, Engine]) -> pb.VerifyClearingRes
         _breaks(books, "total", ours, theirs),
         _breaks(books, "in_perpetuals", own_margins, margins),
         _breaks(books, "cost", _by_unit(own_costs), _by_unit(costs)),
+        _side_breaks(books, engines),
         _breaks(books, "cost", _known(books, books.future_costs), _known(books, dated)),
         *(_shard_breaks(books, shard, engine) for shard, engine in engines.items() if shard),
     )
@@ -112,14 +114,47 @@ def _perpetuals(
     books: Books, engines: Mapping[int, Engine]
 ) -> tuple[Amounts, Mapping[tuple[int, int], int]]:
     """The engines' `in_perpetuals` and `perpetual_costs`."""
-    margins, costs = Counter[tuple[int, str]](), {}
+    margins, costs = Counter[tuple[int, str]](), Counter[tuple[int, int]]()
     for shard, engine in engines.items() if books.market.perpetuals else ():
         for account in engine.accounts():
             wallets, positions = engine.perpetual_account(key := account.account_id)
             margins.update({(key, x.currency): x.balance + x.isolated_margin for x in wallets})
             for position in positions:
-                costs[key, book_id(books, shard, position.instrument_id)] = position.cost
+                costs[key, book_id(books, shard, position.instrument_id)] += position.cost
     return margins, costs
+
+
+def _sides(books: Books, engines: Mapping[int, Engine]) -> Sides:
+    """The engines' `position_sides`."""
+    return {
+        (account.account_id, book_id(books, shard, x.instrument_id), x.position_side): (
+            x.qty,
+            x.cost,
+        )
+        for shard, engine in engines.items()
+        for account in engine.accounts()
+        if account.hedge_mode
+        for x in engine.perpetual_account(account.account_id).positions
+        if x.qty
+    }
+
+
+def _side_breaks(books: Books, engines: Mapping[int, Engine]) -> Iterator[pb.ClearingBreak]:
+    """Without the accounts whose hand-over a default has booked ahead."""
+    ahead = {account for case in books.default_cases.values() for account in case.margins_ahead}
+    both = dict(books.position_sides.items()), _sides(books, engines)
+    for side, (place, name) in product(PositionSide, enumerate(("total", "cost"))):
+        ours, theirs = (
+            {
+                (x, f"#{key}"): held[place]
+                for (x, key, own), held in rows.items()
+                if own == side and x not in ahead
+            }
+            for rows in both
+        )
+        for found in _breaks(books, name, ours, theirs):
+            found.item += f" {side.name.lower()}"
+            yield found
 
 
 def open_from(books: Books, engine: Engine, shard: int) -> None:
@@ -170,6 +205,8 @@ def open_from(books: Books, engine: Engine, shard: int) -> None:
         books.in_perpetuals.add(balance, amount)
     for position, cost in costs.items():
         books.perpetual_costs.add(position, cost)
+    for side, held in _sides(books, {shard: engine}).items():
+        books.put_side(*side, held)
     read_shards(books, {shard: engine})
     read_futures(books, {shard: engine})
 

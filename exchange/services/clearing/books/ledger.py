@@ -15,7 +15,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from exchange.model.enums import AssetClass, InstrumentStatus
+from exchange.model.enums import AssetClass, InstrumentStatus, PositionSide
 from exchange.model.market.fences import CLEARING_PREFIX
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.perpetual import PaymentCause
@@ -91,6 +91,7 @@ class Books:
         in_perpetuals: the part of a settled balance that is in wallets and isolated margins.
         perpetual_costs: the signed entry value of each position in a perpetual, by account and id.
         future_costs: the same for dated futures, since their last settlement.
+        position_sides: in hedge mode, the signed quantity and cost by account, id and side.
         unread_futures: what older books lack of a future: the accounts whose cost is unknown, and
             for a perpetual the margin modes.
         expiries: when each live contract or bond expires.
@@ -165,6 +166,7 @@ class Books:
         self.holds = Stored(db, "hold", tuple[int, str], tuple[int, int])
         self.in_perpetuals = StoredBalances(db, "in_perpetuals", self._index)
         self.perpetual_costs = Stored(db, "perpetual_cost", tuple[int, int], int)
+        self.position_sides = Stored(db, "position_side", tuple[int, int, int], tuple[int, int])
         self.expiries = Stored(db, "expiry", int, int)
         self.final_prices = Stored(db, "final_price", int, int)
         self.fixings = Stored(db, "fixing", int, tuple[int, int])
@@ -298,9 +300,25 @@ class Books:
             balance = account, self.market.instruments[key].currency
             self.add_margin(account, key, margin)
             for own, pool in self.general.warned.get(balance, {}).items():
-                if own == key or not (own or key in pool.isolated):
+                # An isolated side of a hedge is warned again instead (R18.11).
+                is_own = own == key and not self.sides_of(account, key)
+                if is_own or not (own or {key, -key} & pool.isolated.keys()):
                     pool.money += margin
                     self.general.warned.changed.add(balance)
+
+    def sides_of(self, account: int, key: int) -> dict[int, tuple[int, int]]:
+        """The quantity and cost of the open sides of a hedge, by `PositionSide`."""
+        found = (
+            (side.value, self.position_sides.get((account, key, side))) for side in PositionSide
+        )
+        return {side: held for side, held in found if held}
+
+    def put_side(self, account: int, key: int, side: int, held: tuple[int, int]) -> None:
+        """Keep the quantity and cost of one side of a hedge, unless it is closed."""
+        if held[0]:
+            self.position_sides.put((account, key, side), held)
+        else:
+            self.position_sides.drop((account, key, side))
 
     def add_margin(self, account: int, key: int, amount: int) -> None:
         """Add to the money that an account has in the pools of a perpetual's shard."""

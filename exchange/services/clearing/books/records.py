@@ -296,7 +296,7 @@ class WarnedPool(msgspec.Struct):
     """The money of a margin pool that has been warned.
 
     `isolated` has the quantity and cost at the warning, by instrument: of its own position, or for
-    a wallet of the account's isolated positions.
+    a wallet of the account's isolated positions. The short of a hedge has the negated id.
     """
 
     money: int

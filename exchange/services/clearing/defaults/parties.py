@@ -52,9 +52,13 @@ def unported(books: Books, member: int) -> list[int]:
 
 
 def holdings(books: Books, accounts: Collection[int]) -> dict[tuple[int, str], int]:
-    """The trade-date balances other than 0, without the margin of perpetuals."""
+    """The trade-date balances other than 0, without the margin of perpetuals.
+
+    A hedge is among them even if its long and short add up to 0.
+    """
     keys = books.totals(list(accounts)) if accounts else {}
-    return {key: amount for key in keys if (amount := books.free_total(*key))}
+    hedges = {(x, f"#{key}"): 0 for x, key, _ in sorted(books.position_sides) if x in accounts}
+    return hedges | {key: amount for key in keys if (amount := books.free_total(*key))}
 
 
 def note_investors(books: Books, member: int, accounts: Collection[int]) -> None:

@@ -136,9 +136,12 @@ def _sell(books: Books, member: int, perpetual: Instrument, sellers: list[tuple[
     for account, qty in sellers:
         cost, value = books.perpetual_costs.get((account, key), 0), qty * value_at(perpetual, price)
         futures.book_gain(books, case, perpetual, account, value - cost)
+        sides = books.sides_of(account, key)
         books.count_perpetual(account, key, -cost, value - cost)
         books.count_perpetual(successor, key, value, 0)
-        legs += [Leg(account, unit, -qty, price), Leg(successor, unit, qty, price)]
+        for part in [held for held, _ in sides.values()] or [qty]:  # a leg closes one side
+            legs += [Leg(account, unit, -part, price), Leg(successor, unit, part, price)]
+        books.position_sides.drop(*((account, key, side) for side in sides))
     books.book("close-out", name, legs)
     _add(books, case, successor, key, margin := case.successor_margins.get(key, 0))
     for start in range(0, len(legs), 2 * SELLERS_MAX):

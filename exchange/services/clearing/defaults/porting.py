@@ -101,7 +101,8 @@ def forward(books: Books, accounts: list[int], case: DefaultCase) -> None:
     for old in books.general.reversed.keys() & accounts:
         books.general.reversed.put(books.ported[old], 1)
     futures: dict[int, list[tuple[int, int]]] = {}
-    for account, unit in books.totals(accounts):
+    hedges = [(x, f"#{key}") for x, key, _ in sorted(books.position_sides) if x in accounts]
+    for account, unit in dict.fromkeys([*books.totals(accounts), *hedges]):
         prices, security = futures.setdefault(account, []), books.market.security(unit)
         if security and security.asset_class == AssetClass.FUTURE:
             prices.append((security.instrument_id, Prices(books, case).of(security)))

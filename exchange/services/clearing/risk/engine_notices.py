@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from exchange.model.enums import KillScope
+from exchange.model.enums import KillScope, PositionSide
 from exchange.model.event import Trade
 from exchange.model.market.dark import is_dark
 from exchange.model.market.runaway import RunawayAlert, RunawayMeasure
@@ -11,7 +11,7 @@ from exchange.model.money.perpetual import MarginWarning
 from exchange.model.money.risk import MarginCallStatus
 from exchange.model.money.risk_event import MarginCall
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.forced import DELEVERAGING
+from exchange.model.orders.forced import DELEVERAGING, LIQUIDATION
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.views import owner
@@ -40,6 +40,8 @@ def relay(
     elif isinstance(event, MarginWarning):
         kind, data["symbol"] = "warning", market.name(f"#{event.instrument_id}")
         data["mode"] = "isolated" if event.is_isolated else "cross"
+        if event.position_side:
+            data["position_side"] = PositionSide(event.position_side).name.lower()
     else:
         kind, unit = "forced_order", f"#{event.instrument_id}"
         data |= {
@@ -52,9 +54,11 @@ def relay(
 
 
 def relay_deleveraging(books: Books, trade: Trade) -> None:
-    """Queue a notice if a trade has deleveraged an account. Perpetuals have no other dark trade."""
+    """Queue a notice if a trade has deleveraged an account."""
     market = books.market
     if trade.instrument_id not in market.perpetuals or not is_dark(trade.buy.flags):
+        return
+    if trade.buy.source == trade.sell.source == LIQUIDATION:  # it offsets the sides of a hedge
         return
     order, sign = (trade.buy, 1) if trade.buy.source == DELEVERAGING else (trade.sell, -1)
     instrument = market.instruments[trade.instrument_id]

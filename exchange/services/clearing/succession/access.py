@@ -7,6 +7,7 @@ from collections.abc import Mapping
 import msgspec
 
 from exchange.api.v1.admin_service_pb2 import UpdateAccountRequest
+from exchange.api.v1.perpetual_service_pb2 import POSITION_MODE_HEDGE
 from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.risk_service_pb2 import GetRiskSettingsRequest
 from exchange.client import kill_target, new_id
@@ -40,7 +41,7 @@ async def with_investor(keeper: Bookkeeper, member: int) -> list[int]:
 
 
 async def copy_controls(keeper: Bookkeeper, old: int, new: int, reason: str) -> None:
-    """Copy limits, stops, restrictions, withdrawal holds and leverage."""
+    """Copy limits, stops, restrictions, withdrawal holds, position mode and leverage."""
     ctx, market = keeper.ctx, keeper.market
     client, former = ctx.client, tuple(owner(market, old).values())
     member, name = owner(market, new).values()
@@ -74,8 +75,11 @@ async def copy_controls(keeper: Bookkeeper, old: int, new: int, reason: str) -> 
         with ignoring("NO_CHANGE"):
             await shard.client.set_withdrawal_hold(member, unit, text(amount), account=name)
     for shard in ctx.shards:
-        terms = await perpetual_terms(shard, market)
-        for one in (await read(shard, market, old)).pools.positions:
+        terms, pools = await perpetual_terms(shard, market), (await read(shard, market, old)).pools
+        if pools.position_mode == POSITION_MODE_HEDGE:
+            with ignoring("NO_CHANGE"):
+                await shard.client.set_position_mode("hedge", member=member, account=name)
+        for one in pools.positions:
             if one.symbol in terms:
                 leverage = min(one.leverage, terms[one.symbol].tiers[0].max_leverage)
                 with ignoring("NO_CHANGE"):

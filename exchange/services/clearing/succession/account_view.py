@@ -8,7 +8,9 @@ from typing import NamedTuple
 from exchange.api.v1 import perpetual_service_pb2 as perp
 from exchange.api.v1.risk_service_pb2 import Holding, Portfolio
 from exchange.model.market.instrument import Instrument
+from exchange.model.orders.position_side import side_holding
 from exchange.rpc.translate.money import cash_amount
+from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.views import owner
 from exchange.services.runtime import Shard
@@ -21,8 +23,22 @@ class AccountView(NamedTuple):
     pools: perp.GetPerpetualAccountResponse
 
     def positions(self, market: Market) -> Iterator[tuple[Instrument, Holding]]:
-        """The open ones."""
-        return ((market.instrument(x.symbol), x) for x in self.portfolio.holdings if x.qty)
+        """The open ones. A hedge has one for each side."""
+        for held in self.portfolio.holdings:
+            if held.qty or held.long_qty:
+                listed = market.instrument(held.symbol)
+                sides = [self._side(listed, qty) for qty in (held.long_qty, -held.short_qty) if qty]
+                yield from ((listed, one) for one in sides or [held])
+
+    def _side(self, listed: Instrument, qty: int) -> Holding:
+        row = self.settings(listed.symbol, qty)
+        cost = units(row.notional) - units(row.unrealised)
+        price = cost // (qty * listed.cash_scale)
+        return Holding(symbol=listed.symbol, qty=qty, cost=text(cost), average_px=price)
+
+    def side_for(self, qty: int) -> int:
+        """The `PositionSide` that holds a signed quantity; 0 in one-way mode."""
+        return side_holding(qty) if self.pools.position_mode == perp.POSITION_MODE_HEDGE else 0
 
     def cash(self) -> dict[str, int]:
         """The balances other than 0, without the margin of perpetuals."""
@@ -34,9 +50,10 @@ class AccountView(NamedTuple):
         (row,) = (x for x in self.portfolio.balances if x.currency == currency)
         return units(row.equity) - units(row.initial_margin) - units(row.withdrawable)
 
-    def settings(self, symbol: str) -> perp.PerpetualPosition:
-        """In a perpetual; empty if it has the defaults."""
-        found = (one for one in self.pools.positions if one.symbol == symbol)
+    def settings(self, symbol: str, qty: int = 1) -> perp.PerpetualPosition:
+        """In a perpetual, on the side of a signed quantity; empty if it has the defaults."""
+        wanted = symbol, self.side_for(qty)
+        found = (one for one in self.pools.positions if (one.symbol, one.position_side) == wanted)
         return next(found, perp.PerpetualPosition())
 
 

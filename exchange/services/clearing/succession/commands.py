@@ -13,6 +13,7 @@ from exchange.model.enums import AssetClass
 from exchange.model.money.risk import AccountType
 from exchange.model.money.transfer import LEGS_MAX
 from exchange.model.versions.rules_version import RULES_11
+from exchange.rpc.translate.api_enum import api_enum
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.records import Effect, Leg
@@ -137,11 +138,11 @@ class DefaultCommands:
         for shard in self._ctx.shards:
             view = await read(shard, market, old)
             groups = [self._payment(old, new, unit, n) for unit, n in view.cash().items()]
-            perpetuals = {}
+            perpetuals = []
             for listed, held in view.positions(market):
                 key, price, variation = listed.instrument_id, max(held.average_px, 0), 0
                 if key in market.perpetuals:
-                    perpetuals[held.symbol] = held
+                    perpetuals.append(held)
                     continue
                 if listed.asset_class == AssetClass.FUTURE:
                     price = dict(prices).get(key) or held.mark_px
@@ -151,19 +152,26 @@ class DefaultCommands:
             moves_perpetuals = await self._moves_perpetuals(shard)
             if moves_perpetuals:
                 parts = pool_parts(market, view, perpetuals)
-                groups += [self._port_part(old, new, part) for part in parts]
+                target = await read(shard, market, new) if perpetuals else view
+                groups += [self._port_part(old, new, x, target.side_for(x.qty)) for x in parts]
             await self._transfer(shard, groups)
             if not (moves_perpetuals or perpetuals):
                 await self._empty_wallets(shard, old, view)
 
-    def _port_part(self, old: int, new: int, part: PoolPart) -> list[TransferLeg]:
-        """The order matters: a margin leg reaches an isolated pool only while it has a position."""
+    def _port_part(self, old: int, new: int, part: PoolPart, side: int) -> list[TransferLeg]:
+        """The order matters: a margin leg reaches an isolated pool only while it has a position.
+
+        `side` is the part's position side in the new account.
+        """
         symbol, currency = part.symbol, self._market.instrument(part.symbol).currency
+        moved = self._position(old, new, symbol, part.qty, part.price) if part.qty else []
+        moved += self._margin(new, symbol, part.isolated)
+        for leg in moved[1:]:  # the first only closes
+            leg.position_side = api_enum(side)
         return [
             *self._payment(old, new, currency, part.wallet + part.isolated),
             *self._margin(new, symbol, part.wallet),
-            *(self._position(old, new, symbol, part.qty, part.price) if part.qty else ()),
-            *self._margin(new, symbol, part.isolated),
+            *moved,
             *self._margin(old, symbol, -part.wallet),
         ]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from exchange.api.v1.perpetual_service_pb2 import MARGIN_MODE_ISOLATED
@@ -22,28 +22,31 @@ class PoolPart(NamedTuple):
 
 
 def pool_parts(
-    market: Market, view: AccountView, positions: Mapping[str, Holding]
+    market: Market, view: AccountView, positions: Sequence[Holding]
 ) -> Iterator[PoolPart]:
     """The parts of an account that has these `positions` in perpetuals."""
     shares = _wallet_shares(view, positions)
-    for symbol, held in positions.items():
-        price, settings = max(held.average_px, 1), view.settings(symbol)
-        rounding = gain(market.instrument(symbol), held, price)
-        share = shares.pop(symbol, 0)
+    for held in positions:
+        symbol, price = held.symbol, max(held.average_px, 1)
+        settings, rounding = (
+            view.settings(symbol, held.qty),
+            gain(market.instrument(symbol), held, price),
+        )
+        share = shares.pop((symbol, settings.position_side), 0)
         if settings.mode == MARGIN_MODE_ISOLATED:
             margin = units(settings.isolated_margin) + rounding
             yield PoolPart(symbol, held.qty, price, share, margin)
         else:
             yield PoolPart(symbol, held.qty, price, share + rounding)
-    for symbol, share in shares.items():
+    for (symbol, _), share in shares.items():
         yield PoolPart(symbol, wallet=share)
 
 
-def _wallet_shares(view: AccountView, positions: Mapping[str, Holding]) -> dict[str, int]:
+def _wallet_shares(view: AccountView, positions: Sequence[Holding]) -> dict[tuple[str, int], int]:
     """Cross positions share the equity by maintenance margin, so none gets nearer liquidation."""
-    rows = (view.settings(symbol) for symbol in positions)
+    rows = (view.settings(held.symbol, held.qty) for held in positions)
     cross = [row for row in rows if row.mode != MARGIN_MODE_ISOLATED]
-    shares = {}
+    shares: dict[tuple[str, int], int] = {}
     for wallet in view.pools.wallets:
         backed = [row for row in cross if row.currency == wallet.currency]
         left = units(wallet.balance)
@@ -51,7 +54,8 @@ def _wallet_shares(view: AccountView, positions: Mapping[str, Holding]) -> dict[
         required = max(sum(units(row.maintenance_margin) for row in backed), 1)
         for row in backed[1:]:
             own_equity = equity * units(row.maintenance_margin) // required
-            shares[row.symbol] = own_equity - units(row.unrealised)
-            left -= shares[row.symbol]
-        shares[backed[0].symbol if backed else wallet.symbols[0]] = left
+            share = shares[row.symbol, row.position_side] = own_equity - units(row.unrealised)
+            left -= share
+        first = (backed[0].symbol, backed[0].position_side) if backed else (wallet.symbols[0], 0)
+        shares[first] = left
     return shares

@@ -11,7 +11,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.api.v1.common_pb2 import Order
-from exchange.api.v1.perpetual_service_pb2 import PerpetualTerms
+from exchange.api.v1.perpetual_service_pb2 import POSITION_MODE_HEDGE, PerpetualTerms
 from exchange.model.enums import AssetClass
 from exchange.model.money.risk import AccountType
 from exchange.model.notation.price_scale import PriceScale
@@ -293,6 +293,8 @@ class _Trial:
                 freed = [wallet.transferable] if stays else [wallet.balance, wallet.isolated_margin]
                 books.in_perpetuals.add((account, wallet.currency), -sum(map(units, freed)))
         view = shard.views[self._successor]
+        if bought and view.pools.position_mode == POSITION_MODE_HEDGE:
+            self._faults.append("is in hedge mode, but needs one-way mode to take over perpetuals")
         for key, margin in account_view.margins(market, view, shard.terms, bought).items():
             listed = market.instruments[key]
             self._margins[listed.currency] += margin.cash
