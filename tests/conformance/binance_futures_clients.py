@@ -79,8 +79,14 @@ async def _ccxt_exits(client):
     """Place exits while there is no position, and return their ids."""
     import ccxt
 
-    with pytest.raises(ccxt.BaseError, match="hedge"):
-        await client.set_position_mode(hedged=True)
+    await client.set_position_mode(hedged=True)
+    assert (await client.fetch_position_mode(SWAP))["hedged"]
+    bid = await client.create_order(SWAP, "limit", "buy", 0.1, 2900, {"hedged": True})
+    assert bid["info"]["positionSide"] == "LONG"
+    with pytest.raises(ccxt.BaseError, match="-4067"):
+        await client.set_position_mode(hedged=False)
+    await client.cancel_order(bid["id"], SWAP)
+    await client.set_position_mode(hedged=False)
     loss, limit, trailing = [
         await client.create_order(SWAP, "limit" if price else "market", "sell", 1, price, terms)
         for price, terms in (

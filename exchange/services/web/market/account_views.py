@@ -123,7 +123,10 @@ class Balance(View):
 
 
 class Position(View):
-    """An account in one instrument; a short position is negative."""
+    """An account in one instrument; a short position is negative.
+
+    In hedge mode it is the sum of a long and a short, whose sizes are given too.
+    """
 
     symbol: str
     currency: str
@@ -135,6 +138,8 @@ class Position(View):
     unrealised_pnl: str
     initial_margin: str
     maintenance_margin: str
+    long_quantity: str | None = None
+    short_quantity: str | None = None
 
 
 class LimitsInForce(View):
@@ -297,7 +302,7 @@ def balance_view(row: messages.Balance) -> Balance:
 
 async def portfolio_view(markets: Markets, row: messages.Portfolio) -> Portfolio:
     """An account with its open positions, and the closed ones that left a profit or loss."""
-    held = [holding for holding in row.holdings if holding.qty or holding.realised != "0"]
+    held = [x for x in row.holdings if x.qty or x.long_qty or x.realised != "0"]
     return Portfolio(
         member=row.member,
         account=row.account,
@@ -329,6 +334,7 @@ def _limits(row: messages.AccountLimits) -> LimitsInForce | None:
 
 
 def _position(market: Market, row: messages.Holding) -> Position:
+    is_hedged = row.long_qty or row.short_qty
     return Position(
         symbol=row.symbol,
         currency=row.currency,
@@ -340,6 +346,8 @@ def _position(market: Market, row: messages.Holding) -> Position:
         maintenance_margin=row.maintenance_margin or "0",
         realised_pnl=row.realised,
         unrealised_pnl=row.unrealised,
+        long_quantity=market.quantity(row.long_qty) if is_hedged else None,
+        short_quantity=market.quantity(row.short_qty) if is_hedged else None,
     )
 
 

@@ -12,7 +12,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import OrderTerms
 from exchange.client import ClientError
 from exchange.errors import invalid
-from exchange.model.enums import Side
+from exchange.model.enums import PositionSide, Side
 from exchange.model.venue.editions import default_of
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Amount, ClientId, Name, Params, View, choose, one_of
@@ -73,6 +73,7 @@ class Oco(Params, frozen=True):
     client_order_id: ClientId = ""
     stop_trigger: TriggerName | None = None
     extended_hours: bool = False
+    position_side: Annotated[str, one_of(PositionSide)] | None = None
 
 
 class OrderList(View):
@@ -112,6 +113,7 @@ async def place_bracket(call: Call, params: Bracket) -> OrderList:
         time_in_force="GTC",
         quantity=params.quantity,
         reduce_only=params.reduce_only_exits,
+        position_side=params.position_side,
         extended_hours=params.extended_hours,
     )
     prices = {"stopLossPrice": stop, "stopLossLimitPrice": limit, "takeProfitPrice": profit}
@@ -144,6 +146,7 @@ async def place_oco(call: Call, params: Oco) -> OrderList:
         time_in_force=params.time_in_force,
         quantity=params.quantity,
         reduce_only=params.reduce_only,
+        position_side=params.position_side,
         extended_hours=params.extended_hours,
     )
     prices = {

@@ -30,6 +30,7 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
         digest: of the terms of the whole list, by which a retry is recognised.
         stp: the self-trade prevention mode of a futures order, which reports do not carry.
         act: the `activatePrice` of a futures order in price units; the term ends at activation.
+        ps: the `PositionSide` of a futures order, which its fills do not carry.
     """
 
     sid: int | None = None
@@ -41,6 +42,7 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
     digest: str = ""
     stp: int = 0
     act: int = 0
+    ps: int = 0
     name: str = ""
 
     def text(self) -> str:

@@ -248,7 +248,7 @@ async def test_refusals_have_the_codes_of_the_futures_api(rig):
         (-4028, "125", await post("leverage", leverage=126)),
         (-2019, "USDT", await post("leverage", leverage=1)),
         (-4046, "margin type", await post("marginType", marginType="CROSSED")),
-        (-1020, "hedge", await trader.post("positionSide/dual", dualSidePosition="true")),
+        (-4068, "ETH-PERP", await trader.post("positionSide/dual", dualSidePosition="true")),
         (-1102, "countdownTime", await post("countdownCancelAll")),
         (-1130, "JSON array", await trader.post("batchOrders", batchOrders="[1")),
         (-5013, "398.5", await trader.transfer(399, "UMFUTURE_MAIN")),

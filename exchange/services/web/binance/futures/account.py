@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from exchange.api.v1 import perpetual_service_pb2 as perps
+from exchange.model.enums import PositionSide
 from exchange.services.runtime import Permission, allows
 from exchange.services.web.binance.account import commission_fields
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
@@ -14,6 +15,7 @@ from exchange.services.web.binance.futures.contracts import (
     position_view,
     unused_position,
 )
+from exchange.services.web.binance.futures.position_mode import SIDE_NAMES
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
 from exchange.services.web.trading.account import account_of
 
@@ -37,10 +39,12 @@ async def _assets(call: Caller, state: State) -> list[Json]:
 
 
 async def _every_position(call: Caller, state: State, symbol: str = "") -> list[Json]:
-    used = {row.symbol: row for row in state.positions}
+    used = {(row.symbol, int(row.position_side)): row for row in state.positions}
+    sides = [*PositionSide] if state.position_mode == perps.POSITION_MODE_HEDGE else [0]
     return [
-        position_view(pair, used.get(pair.symbol) or unused_position(contract))
+        position_view(pair, used.get((pair.symbol, side)) or unused_position(contract, side))
         for pair, contract in await contracts(call.ctx.client, call.pairs, symbol)
+        for side in sides
     ]
 
 
@@ -70,7 +74,7 @@ async def account_v2(call: Caller) -> Json:
     """Settings, balances, and a position in every perpetual."""
     state = await _state(call)
     positions = {"positions": await _every_position(call, state)}
-    return await configuration(call) | await _totals(call, state) | positions
+    return await _configuration(call, state) | await _totals(call, state) | positions
 
 
 @endpoint("GET /fapi/v3/account", "v2/account.status", Permission.ACCOUNT_READ)
@@ -105,13 +109,19 @@ async def adl_quantiles(call: Caller, params: AnySymbol) -> list[Json]:
     """Where each position is in the deleveraging queue."""
     symbol = await call.pairs.filter(params.symbol)
     state = await call.client.perpetual_account(account_of(call), with_rank=True)
+    found: dict[str, dict[str, int]] = {}
+    for row in state.positions:
+        if not row.adl_count or symbol not in {"", row.symbol}:
+            continue
+        quantiles = found.setdefault(row.symbol, {"LONG": 0, "SHORT": 0})
+        if row.position_side and row.mode == perps.MARGIN_MODE_CROSS:  # both show the higher
+            highest = max(adl_quantile(row), quantiles["LONG"])
+            quantiles |= {"LONG": highest, "SHORT": highest, "HEDGE": 0}
+        else:
+            quantiles |= {"BOTH": 0} | {SIDE_NAMES[row.position_side]: adl_quantile(row)}
     return [
-        {
-            "symbol": (await call.pairs.get(row.symbol)).name,
-            "adlQuantile": {"LONG": 0, "SHORT": 0, "BOTH": adl_quantile(row)},
-        }
-        for row in state.positions
-        if row.adl_count and symbol in {"", row.symbol}
+        {"symbol": (await call.pairs.get(name)).name, "adlQuantile": quantiles}
+        for name, quantiles in found.items()
     ]
 
 
@@ -127,18 +137,24 @@ async def symbol_settings(call: Caller, params: AnySymbol) -> list[Json]:
             "maxNotionalValue": row["maxNotionalValue"],
         }
         for row in await every_position(call, params)
+        if row["positionSide"] != "SHORT"  # it has the settings of the long
     ]
 
 
 @endpoint("GET /fapi/v1/accountConfig", "", Permission.ACCOUNT_READ)
 async def configuration(call: Caller) -> Json:
     """Deposits and withdrawals are transfers between the caller's own wallets here."""
+    return await _configuration(call, await _state(call))
+
+
+async def _configuration(call: Caller, state: State) -> Json:
     settings, member = await call.ctx.reader.risk_settings(), call.member()
     may_trade = allows(call.principal, Permission.TRADE)
     return {
         "feeTier": next((x.fee_tier for x in settings.member_limits if x.member == member), 0),
         **dict.fromkeys(("canTrade", "canDeposit", "canWithdraw"), may_trade),
-        **dict.fromkeys(("dualSidePosition", "multiAssetsMargin"), False),
+        "dualSidePosition": state.position_mode == perps.POSITION_MODE_HEDGE,
+        "multiAssetsMargin": False,
         "tradeGroupId": -1,
         "updateTime": 0,
     }

@@ -20,6 +20,7 @@ from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.errors import CANCEL_REJECTED, ORDER_REJECTED, not_served
 from exchange.services.web.binance.futures.order_entry import cancel_live, live_orders
 from exchange.services.web.binance.futures.order_views import algo_view, is_algo, stored_algo_view
+from exchange.services.web.binance.futures.position_mode import require_rules, side_named
 from exchange.services.web.binance.futures.tickets import AlgoTicket
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
@@ -58,13 +59,14 @@ class OpenAlgos(AnySymbol, frozen=True):
     algo_id: Id | None = None
 
 
-async def _whole_position(call: Caller, pair: Pair) -> Decimal:
+async def _whole_position(call: Caller, pair: Pair, side: int) -> Decimal:
     """More than the position, which the engine lowers at the release (R18.6).
 
     It exceeds QTY_MAX only for a large position, since such orders share a limit (R1.7).
     """
     row, state = pair.instrument, await call.client.perpetual_account(account_of(call))
-    size = next((abs(Decimal(x.qty)) for x in state.positions if x.symbol == pair.symbol), None)
+    own = (x for x in state.positions if (x.symbol, x.position_side) == (pair.symbol, side))
+    size = next((abs(Decimal(x.qty)) for x in own), None)
     if (held := pair.quantity_units(size or None, "quantity")) > row.max_order_qty:
         most = pair.quantity(row.max_order_qty)
         detail = f"closePosition: {size} is above the largest order, {most}; place several stops"
@@ -112,7 +114,8 @@ async def _check_trigger(call: Caller, pair: Pair, command: pb.NewOrder) -> None
 async def place(call: Caller, params: AlgoTicket) -> Json:
     """Place an order whose trigger the market has not passed."""
     pair, name = await call.pairs.get(params.symbol), params.client_algo_id
-    quantity = await _whole_position(call, pair) if params.close_position else params.quantity
+    await require_rules(call, pair.symbol, side := side_named(params.position_side))
+    quantity = await _whole_position(call, pair, side) if params.close_position else params.quantity
     command = params.command(pair, call.account(), quantity)
     await _add_conditions(call, params, command)
     try:

@@ -10,8 +10,10 @@ from typing import Any
 from exchange.api.v1 import perpetual_service_pb2 as perps
 from exchange.client import AsyncClient
 from exchange.model.units import CASH_SCALE
+from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.money import cash_text
 from exchange.services.web.binance.endpoints import Json
+from exchange.services.web.binance.futures.position_mode import SIDE_NAMES
 from exchange.services.web.binance.pairs import Pair, Pairs, Style
 
 ADL_QUANTILES = 5
@@ -45,13 +47,14 @@ def notional_cap(contract: perps.Perpetual, leverage: int) -> str:
     return next((tier.notional_cap for tier in tiers if tier.max_leverage >= leverage), "")
 
 
-def unused_position(contract: perps.Perpetual) -> perps.PerpetualPosition:
+def unused_position(contract: perps.Perpetual, side: int = 0) -> perps.PerpetualPosition:
     """The settings of an account that has never used a perpetual."""
     return perps.PerpetualPosition(
         symbol=contract.symbol,
         currency=contract.currency,
         leverage=contract.terms.default_leverage,
         mode=perps.MARGIN_MODE_CROSS,
+        position_side=api_enum(side),
         mark_price=contract.mark_price,
         max_notional=notional_cap(contract, contract.terms.default_leverage),
     )
@@ -63,7 +66,7 @@ def position_view(pair: Pair, row: perps.PerpetualPosition) -> Json:
     is_isolated = row.mode == perps.MARGIN_MODE_ISOLATED
     return {
         "symbol": pair.name,
-        "positionSide": "BOTH",
+        "positionSide": SIDE_NAMES[row.position_side],
         "positionAmt": amount(row.qty),
         **dict.fromkeys(("entryPrice", "breakEvenPrice"), amount(row.entry_price)),
         "markPrice": amount(row.mark_price),

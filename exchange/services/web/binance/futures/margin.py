@@ -21,8 +21,8 @@ from exchange.services.web.binance.endpoints import Caller, Json, Moment, endpoi
 from exchange.services.web.binance.errors import Refusal, not_served
 from exchange.services.web.binance.futures.account import symbol_settings
 from exchange.services.web.binance.futures.contracts import notional_cap, number
+from exchange.services.web.binance.futures.position_mode import require_rules, side_named
 from exchange.services.web.binance.futures.records import income_rows, transaction_id
-from exchange.services.web.binance.futures.tickets import require_one_way
 from exchange.services.web.binance.idempotency import keyed
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol, Window
 from exchange.services.web.decoding import Amount, ClientId, Id, Name, Params
@@ -79,12 +79,6 @@ class Transfers(Params, frozen=True):
     size: Annotated[int, msgspec.Meta(ge=1, le=100)] = 10
 
 
-class PositionMode(Params, frozen=True):
-    """True is hedge mode."""
-
-    dual_side_position: bool
-
-
 class AssetMode(Params, frozen=True):
     """True lets other assets count as margin."""
 
@@ -131,11 +125,17 @@ def _signed(amount: Decimal, kind: str) -> str:
 @endpoint("POST /fapi/v1/positionMargin", "", Permission.TRADE, REFUSED)
 async def move_position_margin(call: Caller, params: PositionMargin) -> Json:
     """Move money between the wallet and an isolated position."""
-    require_one_way(params.position_side)
+    side = side_named(params.position_side)
     pair, amount = await call.pairs.get(params.symbol), _signed(params.amount, params.type)
+    await require_rules(call, pair.symbol, side)
     with keyed(call, "clientTranId", params.client_tran_id) as key:
         await call.client.move_margin(
-            pair.symbol, amount, isolated=True, account=account_of(call), request_id=key
+            pair.symbol,
+            amount,
+            isolated=True,
+            position_side=side,
+            account=account_of(call),
+            request_id=key,
         )
     return DONE | {"amount": abs(number(amount)), "type": int(params.type)}
 
@@ -229,20 +229,6 @@ async def transfers(call: Caller, params: Transfers) -> Json:
         for row in own[(params.current - 1) * params.size :][: params.size]
     ]
     return {"total": len(own), "rows": rows}
-
-
-@endpoint("GET /fapi/v1/positionSide/dual", "", Permission.ACCOUNT_READ)
-async def position_mode(_: Caller) -> Json:
-    """An account has one net position in a perpetual."""
-    return {"dualSidePosition": False}
-
-
-@endpoint("POST /fapi/v1/positionSide/dual", "", Permission.TRADE)
-async def set_position_mode(_: Caller, params: PositionMode) -> Json:
-    """Clients set one-way mode at their start, and expect this error if it is on."""
-    if params.dual_side_position:
-        raise not_served("hedge mode")
-    raise Refusal(-4059, "NO_CHANGE", "No need to change position side.")
 
 
 @endpoint("GET /fapi/v1/multiAssetsMargin", "", Permission.ACCOUNT_READ)

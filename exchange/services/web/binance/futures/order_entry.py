@@ -26,6 +26,7 @@ from exchange.services.web.binance.errors import (
     futures_problem,
 )
 from exchange.services.web.binance.futures.order_views import is_released, order_view
+from exchange.services.web.binance.futures.position_mode import require_mode, require_rules
 from exchange.services.web.binance.futures.tickets import Ticket
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
@@ -88,6 +89,7 @@ async def place(call: Caller, params: Json) -> Json:
     ticket = Ticket.of(params)
     pair = await call.pairs.get(ticket.symbol)
     command = ticket.command(pair, call.account())
+    await require_rules(call, pair.symbol, command.terms.position_side)
     reports = await orders.submit(call, pair, command, is_named=bool(ticket.new_client_order_id))
     return order_view(pair, reports[-1]) | orders.entry_times(pair, reports, "time")
 
@@ -97,7 +99,8 @@ async def try_out(call: Caller, params: Json) -> Json:
     """Check an order's parameters and filters, but not the account's margin."""
     ticket = Ticket.of(params)
     pair = await call.pairs.get(ticket.symbol)
-    check_filters(pair, ticket.command(pair, call.account()))
+    check_filters(pair, command := ticket.command(pair, call.account()))
+    await require_mode(call, command.terms.position_side)
     return {}
 
 

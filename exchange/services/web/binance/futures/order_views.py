@@ -13,6 +13,7 @@ from exchange.model.notation.decimals import decimal_text
 from exchange.model.orders.forced import LIQUIDATION, forced_cause
 from exchange.services.web.binance import order_shapes
 from exchange.services.web.binance.endpoints import Json
+from exchange.services.web.binance.futures.position_mode import SIDE_NAMES, side_of
 from exchange.services.web.binance.order_shapes import STP_NAMES
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.trading.tags import CLOSE_POSITION, FUTURES_KINDS, Row, read_tags
@@ -72,7 +73,7 @@ def order_view(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
         "origType": ALGO_NAMES.get(row.ord_type, kind),
         "reduceOnly": bool(row.flags & OrderFlag.REDUCE_ONLY),
         "closePosition": read_tags(row.tags).kind == CLOSE_POSITION,
-        "positionSide": "BOTH",
+        "positionSide": SIDE_NAMES[side_of(row)],
         "workingType": "MARK_PRICE" if row.flags & OrderFlag.TRIGGER_ON_MARK else "CONTRACT_PRICE",
         "priceProtect": bool(row.terms.trigger_protect_bp),
         "priceMatch": "NONE",

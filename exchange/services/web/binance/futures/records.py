@@ -27,6 +27,7 @@ from exchange.services.web.binance.futures.order_views import (
     order_view,
     stored_algo_view,
 )
+from exchange.services.web.binance.futures.position_mode import SIDE_NAMES, sides_of_fills
 from exchange.services.web.binance.order_shapes import fill_fields, forced_field
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import Window
@@ -183,14 +184,18 @@ async def user_trades(call: Caller, params: history.MyTrades) -> list[Json]:
     pair = await call.pairs.get(params.symbol)
     fills = [report for _, report in await history.fills(call, params)]
     profits = await realised(call, call.client, fills, pair.symbol)
-    return [_fill(pair, x) | {"realizedPnl": profits.get((x.trade_id, x.side))} for x in fills]
+    sides = await sides_of_fills(call, fills)
+    return [
+        _fill(pair, x, sides[x.order_id]) | {"realizedPnl": profits.get((x.trade_id, x.side))}
+        for x in fills
+    ]
 
 
-def _fill(pair: Pair, report: ExecutionReport) -> Json:
+def _fill(pair: Pair, report: ExecutionReport, position_side: int) -> Json:
     spot = fill_fields(pair, report)
     return {name: spot[name] for name in AS_IN_SPOT} | {
         "side": "BUY" if spot["isBuyer"] else "SELL",
-        "positionSide": "BOTH",
+        "positionSide": SIDE_NAMES[position_side],
         "buyer": spot["isBuyer"],
         "maker": spot["isMaker"],
         "marginAsset": pair.instrument.currency,

@@ -10,13 +10,20 @@ from exchange.errors import invalid
 from exchange.model.enums import Side
 from exchange.model.notation.decimals import field_units
 from exchange.model.notation.spelling import one_of
+from exchange.model.orders.position_side import closes
 from exchange.services.web.binance.endpoints import Json, Moment, start_ns
-from exchange.services.web.binance.errors import Refusal, not_served
+from exchange.services.web.binance.errors import (
+    NOT_REQUIRED,
+    UNSUPPORTED_COMBINATION,
+    Refusal,
+    not_served,
+)
 from exchange.services.web.binance.futures.order_views import (
     ALGO_TYPES,
     LIFETIMES,
     PERCENT_DECIMALS,
 )
+from exchange.services.web.binance.futures.position_mode import SIDE_NAMES, side_named
 from exchange.services.web.binance.order_shapes import STP_MODES
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.placement import check_given
@@ -28,13 +35,6 @@ from exchange.services.web.trading.tags import CLOSE_POSITION, FUTURES, Tags
 CALLBACK_BP_MAX = 1000
 
 
-def require_one_way(position_side: str) -> None:
-    """Refuse a request that is meant for hedge mode."""
-    if position_side.upper() != "BOTH":
-        detail = f"positionSide: {position_side!r} needs hedge mode, which is not served; send BOTH"
-        raise Refusal(-4061, "INVALID_FIELD", detail)
-
-
 class _Terms(OneSymbol, frozen=True):
     """What both kinds of order take. The response is always RESULT, which includes ACK."""
 
@@ -44,7 +44,7 @@ class _Terms(OneSymbol, frozen=True):
     time_in_force: Name = ""
     quantity: Amount | None = None
     price: Amount | None = None
-    reduce_only: bool = False
+    reduce_only: bool | None = None
     close_position: bool = False
     working_type: Literal["MARK_PRICE", "CONTRACT_PRICE"] = "CONTRACT_PRICE"
     price_protect: bool = False
@@ -53,12 +53,24 @@ class _Terms(OneSymbol, frozen=True):
     self_trade_prevention_mode: Name = ""
     good_till_date: Moment = 0
 
+    def _reduces(self, side: Side, held: int) -> bool:
+        """In hedge mode the two sides say whether an order closes."""
+        if not held:
+            return self.reduce_only or self.close_position
+        if self.reduce_only is not None:
+            detail = "reduceOnly: is not taken in hedge mode, where side and positionSide say it"
+            raise Refusal(NOT_REQUIRED, "INVALID_FIELD", detail)
+        if self.close_position and not closes(side, held):
+            detail = f"closePosition: a {side.name} opens the {SIDE_NAMES[held]} position"
+            raise Refusal(UNSUPPORTED_COMBINATION, "INVALID_COMBINATION", detail)
+        return closes(side, held)
+
     def _command(self, pair: Pair, account: str, **own: Any) -> pb.NewOrder:
-        require_one_way(self.position_side)
+        side, held = one_of(self.side, Side.__members__, "side"), side_named(self.position_side)
         if self.price_match != "NONE":
             raise not_served(f"priceMatch {self.price_match!r}")
         # GTE_GTC ends with the position, as every reduce-only order does here.
-        reduces = self.reduce_only or self.close_position
+        reduces = self._reduces(Side[side], held)
         given = self.time_in_force.removeprefix("GTE_" * reduces)
         lifetime = one_of(given or "GTC", LIFETIMES, "timeInForce")
         check_given(lifetime, ("goodTillDate", self.good_till_date or None, lifetime == "GTD"))
@@ -68,7 +80,8 @@ class _Terms(OneSymbol, frozen=True):
             mode = STP_MODES[one_of(mode, STP_MODES, "selfTradePreventionMode")]
         command = NewOrder(
             symbol=pair.symbol,
-            side=one_of(self.side, Side.__members__, "side"),
+            side=side,
+            position_side=SIDE_NAMES[held] if held else None,
             time_in_force=lifetime.replace("GTX", "GTC"),
             price=self.price,
             post_only=lifetime == "GTX",
@@ -81,7 +94,7 @@ class _Terms(OneSymbol, frozen=True):
         kind = CLOSE_POSITION if self.close_position else FUTURES
         start = command.terms.activation_price
         command.tags = Tags(
-            kind=kind, stp=command.stp_mode, act=start, name=command.cl_ord_id
+            kind=kind, stp=command.stp_mode, act=start, ps=held, name=command.cl_ord_id
         ).text()
         return command
 

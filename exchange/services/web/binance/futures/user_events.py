@@ -162,7 +162,8 @@ async def _margin_calls(call: Caller, warning: MarginWarning, symbol: str) -> li
     mode, rows = "ISOLATED" if warning.is_isolated else "CROSSED", []
     for row in state.positions:
         is_in_wallet = row.mode == MARGIN_MODE_CROSS and row.currency == warning.currency
-        is_in_pool = row.symbol == symbol if warning.is_isolated else is_in_wallet
+        is_named = (row.symbol, row.position_side) == (symbol, warning.position_side)
+        is_in_pool = is_named if warning.is_isolated else is_in_wallet
         if is_in_pool and row.qty != "0" and (pair := await call.pairs.served(row.symbol)):
             rows.append(abbreviated(position_view(pair, row), AT_RISK) | {"mt": mode})
     event: Json = {"e": "MARGIN_CALL", "E": call.style.now()}

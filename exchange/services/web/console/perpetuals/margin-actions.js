@@ -1,11 +1,15 @@
 // Change leverage and margin mode, and move money into and out of wallets and isolated positions.
 import { api, ask, fieldError, format, html, Stats, Table } from "../kit.js";
 import { balanceOf } from "../trading/sizing.js";
-import { leverageText } from "./state.js";
+import { isHedged, leverageText, sideOf } from "./state.js";
 
 const MODES = {
   MARGIN_MODE_CROSS: "Cross: the whole wallet is at risk",
   MARGIN_MODE_ISOLATED: "Isolated: only its own margin is at risk",
+};
+const POSITION_MODES = {
+  POSITION_MODE_ONE_WAY: "One-way: a sale reduces the long",
+  POSITION_MODE_HEDGE: "Hedge: a sale opens a short, unless it is reduce-only",
 };
 const TIER_COLUMNS = [
   { title: "Value up to", value: (row) => format.number(row.notionalCap) },
@@ -42,6 +46,17 @@ function changeLeverage(desk) {
   });
 }
 
+function changePositionMode(desk) {
+  ask({
+    title: `Position mode of ${desk.portfolio.account}`,
+    text: "It applies to all perpetuals, and can change only without positions and open orders in them.",
+    fields: [{ name: "mode", label: "Position mode", options: POSITION_MODES }],
+    initial: { mode: desk.perpetuals.positionMode },
+    submit: "Change position mode",
+    onSubmit: ({ mode }, requestId) => post("/perpetuals/position-mode", { mode, requestId }, desk),
+  });
+}
+
 function move({ title, figures, directions, currency, ...target }, desk) {
   const shown = Object.entries(figures).map(([label, value]) => [
     label,
@@ -73,14 +88,16 @@ export function transfer({ currency, transferable, symbols }, desk) {
   move({ ...form, currency, symbol: symbols[0] }, desk);
 }
 
-export function adjustMargin({ symbol, currency, isolatedMargin }, desk) {
+export function adjustMargin(position, desk) {
+  const { symbol, currency, isolatedMargin } = position;
   const wallet = desk.perpetuals.wallets.find((row) => row.symbols.includes(symbol));
   const form = {
     title: `Isolated margin in ${symbol}`,
     figures: { Margin: isolatedMargin, "Can leave the wallet": wallet?.transferable },
     directions: { in: "Add from the wallet", out: "Return to the wallet" },
   };
-  move({ ...form, currency, symbol, isolated: true }, desk);
+  const side = sideOf(position) && { positionSide: position.positionSide };
+  move({ ...form, currency, symbol, isolated: true, ...side }, desk);
 }
 
 /** The buttons above the ticket of a perpetual. */
@@ -89,6 +106,7 @@ export function MarginButtons({ desk }) {
   const isEmpty = !Number(wallet.available) && !Number(position.qty);
   return html`<div class="margin-buttons" role="group" aria-label="Leverage and wallet">
     <button onClick=${() => changeLeverage(desk)}>${leverageText(position)}</button>
+    <button onClick=${() => changePositionMode(desk)}>${isHedged(desk.perpetuals) ? "Hedge" : "One-way"}</button>
     <button class=${isEmpty ? "primary" : ""} onClick=${() => transfer(wallet, desk)}>Transfer</button>
   </div>`;
 }

@@ -8,6 +8,16 @@ export const isIsolated = (position) => position.mode === "MARGIN_MODE_ISOLATED"
 export const leverageText = (position) =>
   `${isIsolated(position) ? "Isolated" : "Cross"} ${position.leverage}×`;
 
+export const isHedged = ({ positionMode }) => positionMode === "POSITION_MODE_HEDGE";
+/** "LONG" or "SHORT" for a position in hedge mode, else undefined. */
+export const sideOf = ({ positionSide }) => /LONG|SHORT/.exec(positionSide)?.[0];
+
+/** In hedge mode, the position side of a ticket: reduce-only closes, and anything else opens. */
+export const ticketSide = ({ side, reduceOnly }, perpetuals) => {
+  if (!(perpetuals.contract && isHedged(perpetuals))) return undefined;
+  return (side === "BUY") === Boolean(reduceOnly) ? "SHORT" : "LONG";
+};
+
 /** An account's `position` and `wallet` in a perpetual, also one that it has never used. */
 function stakeIn({ symbol, currency, terms }, { positions, wallets }) {
   const unused = { symbol, leverage: terms.defaultLeverage, mode: "MARGIN_MODE_CROSS", qty: "0" };

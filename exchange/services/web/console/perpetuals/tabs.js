@@ -3,7 +3,7 @@ import { format, html, Table, useApi, useEffect, useState } from "../kit.js";
 import { money, profit, SYMBOL, scaledColumns, time } from "../trading/columns.js";
 import { close } from "../trading/order-actions.js";
 import { adjustMargin, transfer } from "./margin-actions.js";
-import { isIsolated, leverageText } from "./state.js";
+import { isIsolated, leverageText, sideOf } from "./state.js";
 
 const SLOWLY = { every: 5000 };
 const INCOME_ROWS = 200;
@@ -11,25 +11,27 @@ const INCOME_ROWS = 200;
 const actions = ({ canTrade }, value) =>
   canTrade ? [{ title: "Actions", numeric: true, value }] : [];
 
+const nameOf = (row) => (sideOf(row) ? `${row.symbol} ${format.words(sideOf(row))}` : row.symbol);
+
 /** Ranks cost the venue more, so they are loaded only while this shows. */
 function Positions({ rows, desk }) {
   const { bySymbol, portfolio } = desk;
   const path = `/perpetuals/account?account=${portfolio.account}&withRank=true`;
   const ranked = useApi(rows?.length ? path : null, SLOWLY).data?.positions;
-  function rank({ symbol }) {
-    const found = ranked?.find((row) => row.symbol === symbol);
+  function rank(position) {
+    const found = ranked?.find((row) => nameOf(row) === nameOf(position));
     return found?.adlRank ? `${found.adlRank} of ${found.adlCount}` : undefined;
   }
   function buttons(row) {
     const instrument = bySymbol.get(row.symbol);
     return html`${isIsolated(row) && html`<button onClick=${() => adjustMargin(row, desk)}>Margin</button>`}<button
-      disabled=${!instrument} onClick=${() => close(desk, instrument, row.qty)}>Close</button>`;
+      disabled=${!instrument} onClick=${() => close(desk, instrument, row.qty, sideOf(row))}>Close</button>`;
   }
   const { price, quantity, toTick } = scaledColumns(bySymbol);
   const columns = [
     {
       ...SYMBOL,
-      value: (row) => html`${row.symbol}<br /><small class="muted">${leverageText(row)}</small>`,
+      value: (row) => html`${nameOf(row)}<br /><small class="muted">${leverageText(row)}</small>`,
     },
     { ...quantity("Position", "qty"), tone: (row) => format.tone(row.qty) },
     toTick("Entry", "entryPrice"),
@@ -45,7 +47,7 @@ function Positions({ rows, desk }) {
     margin: isIsolated(row) ? row.isolatedMargin : row.initialMargin,
   });
   return html`<${Table} cards label="Perpetuals" columns=${columns} rows=${rows?.map(withMargin)}
-    rowKey=${(row) => row.symbol} empty="No positions in perpetuals." />`;
+    rowKey=${nameOf} empty="No positions in perpetuals." />`;
 }
 
 function Wallets({ desk }) {

@@ -1,7 +1,7 @@
 // The balances, positions and open orders of a customer's account, for staff.
 import { balance, figure } from "../funding/payments.js";
 import { html, List, Panel, Table, useCurrent, usePages } from "../kit.js";
-import { profit, SYMBOL } from "../trading/columns.js";
+import { profit, SYMBOL, withSides } from "../trading/columns.js";
 import { ORDER_COLUMNS } from "../trading/history.js";
 
 const POLLED = { every: 5000 };
@@ -13,7 +13,7 @@ const BALANCES = [
 ];
 const POSITIONS = [
   SYMBOL,
-  figure("Position", "quantity"),
+  withSides(figure("Position", "quantity")),
   figure("Mark", "markPrice"),
   profit("Unrealised P&L", "unrealisedPnl"),
 ];
@@ -22,7 +22,7 @@ export function Holdings({ owner }) {
   const query = new URLSearchParams(owner);
   const { data, error } = useCurrent(`/portfolio/${owner.account}?member=${owner.member}`, POLLED);
   const orders = usePages(`/orders?open=true&limit=50&${query}`, { ...POLLED, field: "orders" });
-  const held = data?.positions.filter((row) => Number(row.quantity));
+  const held = data?.positions.filter((row) => Number(row.quantity) || row.longQuantity);
   return html`<${Panel} title="Balances" error=${error}>
       <${Table} label="Balances" columns=${BALANCES} rows=${data?.balances} empty="No funds." />
     <//>

@@ -3,7 +3,7 @@ import { saveButton } from "../compliance/records.js";
 import { format, html, Table, Tabs, usePause } from "../kit.js";
 import { text, units } from "../lib/decimal.js";
 import { perpetualTabs } from "../perpetuals/tabs.js";
-import { money, profit, SIDE, SYMBOL, scaledColumns, time } from "./columns.js";
+import { money, profit, SIDE, SYMBOL, scaledColumns, time, withSides } from "./columns.js";
 import { OrderHistory } from "./history.js";
 import { amend, cancel, cancelAll, close } from "./order-actions.js";
 import { forcedLabel, TERMS } from "./order-terms.js";
@@ -55,7 +55,7 @@ function columnsFor(bySymbol, valuation) {
     ],
     positions: [
       SYMBOL,
-      quantity("Position", "quantity"),
+      withSides(quantity("Position", "quantity")),
       average("Average cost", "averagePrice"),
       price("Mark", "markPrice"),
       money("Value", "marketValue"),
@@ -89,10 +89,15 @@ export function Blotter({ bySymbol, orders, fills, canTrade, error, shards, ...d
     return html`<button disabled=${!instrument} onClick=${() => amend(order, { ...desk, instrument })}>Amend</button
       ><button aria-disabled=${paused} onClick=${() => cancelOnce(order)}>Cancel</button>`;
   }
-  const closeButton = (instrument, holding) =>
+  const closeButton = (instrument, holding, side) =>
     Math.abs(holding) >= instrument?.lotSize
-      ? html`<button onClick=${() => close(desk, instrument, holding)}>Close</button>`
+      ? html`<button onClick=${() => close(desk, instrument, holding, side)}>Close${side && ` ${side.toLowerCase()}`}</button>`
       : null;
+  function closeButtons({ symbol, quantity, longQuantity, shortQuantity }) {
+    const instrument = bySymbol.get(symbol);
+    if (!longQuantity) return closeButton(instrument, quantity);
+    return html`${closeButton(instrument, longQuantity, "LONG")}${closeButton(instrument, `-${shortQuantity}`, "SHORT")}`;
+  }
   const unreserved = ({ cash, reserved }) =>
     cash > 0 && Number(cash) > reserved ? text(units(cash) - units(reserved)) : "0";
   function balanceButtons(row) {
@@ -141,9 +146,7 @@ export function Blotter({ bySymbol, orders, fills, canTrade, error, shards, ...d
     },
     Positions: tab({
       label: "Positions",
-      columns: withActions(columns.positions, (row) =>
-        closeButton(bySymbol.get(row.symbol), row.quantity),
-      ),
+      columns: withActions(columns.positions, closeButtons),
       rows: portfolio?.positions,
       empty: "No positions. Coins that you hold are under Balances.",
     }),

@@ -23,6 +23,15 @@ export const profit = (title, field) => ({
 });
 
 /** Makers of columns with the decimals of each row's instrument, named like their formats. */
+/** A portfolio's column of positions, which shows both sides of a hedge and not their sum. */
+export const withSides = (column) => ({
+  ...column,
+  value: (row) =>
+    row.longQuantity
+      ? `${format.number(row.longQuantity)} long, ${format.number(row.shortQuantity)} short`
+      : column.value(row),
+});
+
 export function scaledColumns(bySymbol) {
   const scaled = (show) => (title, field) => ({
     title,

@@ -81,13 +81,14 @@ export function cancelAll(account) {
   });
 }
 
-/** Trade a signed holding away at the market. */
-export async function close(desk, instrument, holding) {
+/** Trade a signed holding away at the market. `positionSide` is for hedge mode. */
+export async function close(desk, instrument, holding, positionSide) {
   const { account } = desk.portfolio;
   const { symbol, baseAsset } = instrument;
   const side = holding > 0 ? "SELL" : "BUY";
   const quantity = wholeLots(units(holding.replace("-", "")), instrument);
   const order = { account, symbol, side, quantity, orderType: "MARKET", reduceOnly: !baseAsset };
+  if (positionSide) order.positionSide = positionSide;
   if (await isInExtendedHours(symbol)) order.extendedHours = true;
   const hours = order.extendedHours
     ? " It trades in extended hours, when prices can be worse."
@@ -95,7 +96,7 @@ export async function close(desk, instrument, holding) {
   let sent; // a retry only asks for the outcome
   ask({
     title: `${format.words(side)} ${format.number(quantity)} ${symbol} at the market?`,
-    text: `This closes the holding of account ${account}, as far as the book allows.${hours}`,
+    text: `This closes the ${positionSide?.toLowerCase() ?? "holding"} of account ${account}, as far as the book allows.${hours}`,
     submit: "Close position",
     tone: side.toLowerCase(),
     async onSubmit(_, clientOrderId) {

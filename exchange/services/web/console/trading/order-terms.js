@@ -41,6 +41,7 @@ function termsOf(order) {
   const present = (labels) => Object.entries(labels).filter(([name]) => order[name]);
   const terms = [
     forcedLabel(order),
+    order.positionSide && `${format.words(order.positionSide)} side`,
     order.triggered && "Triggered, waits in the book",
     order.peg && `${format.words(order.peg)} peg`,
     ...present(NUMBERS).map(([name, label]) => `${label} ${format.number(order[name])}`),

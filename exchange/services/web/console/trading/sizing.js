@@ -3,7 +3,7 @@
 import { fieldError, format } from "../kit.js";
 import { floorTo, ONE, text, units } from "../lib/decimal.js";
 import { isDecimal } from "../lib/typed-numbers.js";
-import { notionalCap } from "../perpetuals/state.js";
+import { notionalCap, ticketSide } from "../perpetuals/state.js";
 import { byAmount, hasExits, hasLimit, hasStop, isOco } from "./ticket-fields.js";
 
 const SLIPPAGE = { rate: "0.002" }; // what sizing leaves for a market order in a perpetual
@@ -19,8 +19,12 @@ export function held({ instrument: { symbol, baseAsset }, portfolio }) {
   return (baseAsset ? balanceOf(portfolio, baseAsset).cash : position?.quantity) ?? "0";
 }
 
-/** How much of the holding an order on `side` would close. */
-function closable(side, desk) {
+/** How much of the holding a ticket would close. In hedge mode, only a reduce-only one closes. */
+function closable({ side, reduceOnly }, desk) {
+  if (ticketSide({ side }, desk.perpetuals)) {
+    const row = desk.portfolio.positions.find(({ symbol }) => symbol === desk.instrument.symbol);
+    return reduceOnly ? units(side === "SELL" ? row?.longQuantity : row?.shortQuantity) : 0n;
+  }
   const count = units(held(desk)) * (side === "SELL" ? 1n : -1n);
   return count > 0n ? count : 0n;
 }
@@ -66,12 +70,14 @@ const feePerUnit = (costs, each) =>
 /** How much of a perpetual the wallet and the leverage's tier allow to open. */
 function openable(values, each, desk) {
   const { costs, perpetuals } = desk;
-  const { contract, position, wallet } = perpetuals;
+  const { contract, position, positions, wallet } = perpetuals;
   const dearest = largest(each, markValue(desk));
   const slippage = hasLimit(values) ? 0n : perUnit(SLIPPAGE, each);
   const needed = perpetualMargin(values, each, desk) + slippage + feePerUnit(costs, dearest);
   const affordable = ((units(wallet.available) - units(costs.perOrder)) * ONE) / needed;
-  const taken = units(position.qty.replace("-", "")) + committed(values.side, desk);
+  const taken = positions
+    .filter((row) => row.symbol === position.symbol)
+    .reduce((sum, row) => sum + units(row.qty.replace("-", "")), committed(values, desk));
   const room = (units(notionalCap(contract.terms, position.leverage)) * ONE) / dearest - taken;
   return smallest(affordable, room);
 }
@@ -90,7 +96,7 @@ export function estimate(values, desk) {
   const times = (amount, count = units(quantity)) => (amount * count) / ONE;
   const known = { quantity, value: text(times(each)) };
   if (!costs) return known;
-  const opened = largest(0n, units(quantity) - closable(values.side, desk));
+  const opened = largest(0n, units(quantity) - closable(values, desk));
   const roles =
     values.postOnly && values.orderType === "LIMIT" ? [costs.maker] : [costs.maker, costs.taker];
   const fee = times(largest(...roles.map((role) => perUnit(role, each))));
@@ -102,11 +108,14 @@ export function estimate(values, desk) {
   };
 }
 
-/** What open orders on `side` already take of the holding. Two of an OCO count once. */
-function committed(side, { instrument, portfolio, orders }) {
+/** What open orders on a ticket's side already take of the holding. Two of an OCO count once. */
+function committed(values, { instrument, portfolio, orders, perpetuals }) {
+  const [{ side }, positionSide] = [values, ticketSide(values, perpetuals)];
   if (instrument.baseAsset)
     return side === "SELL" ? units(balanceOf(portfolio, instrument.baseAsset).reserved) : 0n;
-  const own = orders.filter((order) => order.side === side && order.status !== "SUSPENDED");
+  const own = orders
+    .filter((order) => order.side === side && order.status !== "SUSPENDED")
+    .filter((order) => !positionSide || order.positionSide === positionSide);
   return own
     .filter((order) => !own.some((other) => other.clientOrderId === order.ocoClientOrderId))
     .reduce((sum, order) => sum + units(order.remainingQuantity), 0n);
@@ -117,12 +126,12 @@ export function sizeAt(percent, values, desk) {
   const { instrument, portfolio, costs } = desk;
   const share = (count) => largest(0n, (count * BigInt(percent)) / 100n);
   const sized = (count) => ({ sizeBy: "quantity", quantity: wholeLots(count, instrument) });
-  const [holding, isMargin] = [closable(values.side, desk), portfolio.accountType === "MARGIN"];
+  const [holding, isMargin] = [closable(values, desk), portfolio.accountType === "MARGIN"];
   const each = unitValue(values, desk);
   if (desk.perpetuals.contract && !holding)
     return each ? sized(share(openable(values, each, desk))) : undefined;
   if (holding || (values.side === "SELL" && !isMargin))
-    return sized(share(holding - committed(values.side, desk)));
+    return sized(share(holding - committed(values, desk)));
   const balance = balanceOf(portfolio, instrument.currency);
   const spendable = units(portfolio.accountType ? balance.buyingPower : balance.cash);
   if (values.orderType === "MARKET" && !isMargin && !hasExits(values))
@@ -139,6 +148,7 @@ export function requestOf(entered, desk) {
   const { sizeBy, exits, more, ocoLifetime, ...order } = entered;
   const { symbol, baseAsset, lotSize } = desk.instrument;
   Object.assign(order, { symbol, account: desk.portfolio.account });
+  order.positionSide = ticketSide(order, desk.perpetuals);
   order.expiresAt &&= new Date(`${order.expiresAt}Z`).toISOString();
   if (
     byAmount(entered) &&
@@ -159,6 +169,6 @@ export function requestOf(entered, desk) {
   // Reduce-only exits end with the position, so they cannot open another after it is closed by hand.
   return [
     "/order-lists/bracket",
-    { ...order, reduceOnlyExits: !baseAsset && !closable(order.side, desk) },
+    { ...order, reduceOnlyExits: !baseAsset && !closable(order, desk) },
   ];
 }

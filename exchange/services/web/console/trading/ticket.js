@@ -15,7 +15,7 @@ import {
   useState,
 } from "../kit.js";
 import { MarginButtons } from "../perpetuals/margin-actions.js";
-import { mayBePerpetual } from "../perpetuals/state.js";
+import { mayBePerpetual, ticketSide } from "../perpetuals/state.js";
 import { announce } from "./notices.js";
 import { offerMove } from "./shard-transfer.js";
 import { balanceOf, estimate, held, requestOf, sizeAt, touch } from "./sizing.js";
@@ -136,6 +136,8 @@ export function Ticket({ picked, latestBook, ...given }) {
   const percentages = html`<div class="percentages" role="group" aria-label="Share of what is available">
     ${PERCENTAGES.map(percentage)}
   </div>`;
+  const positionSide = ticketSide(values, given.perpetuals)?.toLowerCase();
+  const effect = positionSide ? `, ${values.reduceOnly ? "close" : "open"} ${positionSide}` : "";
   const sideLabel = (side) =>
     html`${format.words(side)} <small>${format.price(touch(quote, side), instrument)}</small>`;
   return html`<div ref=${element} class="scroll">
@@ -150,7 +152,7 @@ export function Ticket({ picked, latestBook, ...given }) {
     <${Form}
       fields=${ticketFields(instrument, percentages, Boolean(contract))}
       state=${[values, setValues]}
-      submit="${format.words(values.side)} ${symbol}"
+      submit="${format.words(values.side)} ${symbol}${effect}"
       tone=${values.side.toLowerCase()}
       onSubmit=${submit}
     >
