@@ -48,6 +48,7 @@ struct WireOrderTerms {
   uint32_t more_flags{};
   int64_t activation_price{};
   uint32_t trigger_protect_bp{};
+  int32_t position_side{};
 };
 [[gnu::noinline]] inline bool read(std::string_view raw, WireOrderTerms& to) {
   wire::Reader in(raw);
@@ -72,6 +73,7 @@ struct WireOrderTerms {
       case wire::tag(13, wire::kVarint): fine = in.number(to.more_flags); break;
       case wire::tag(14, wire::kVarint): fine = in.number(to.activation_price); break;
       case wire::tag(15, wire::kVarint): fine = in.number(to.trigger_protect_bp); break;
+      case wire::tag(16, wire::kVarint): fine = in.number(to.position_side); break;
       default: fine = in.skip(key);
     }
     if (!fine) return false;
@@ -291,6 +293,8 @@ inline bool take(const WireOrderTerms& w, OrderTerms& to) {
   to.activation_price = static_cast<decltype(to.activation_price)>(w.activation_price);
   if (w.trigger_protect_bp > 10000) return false;
   to.trigger_protect_bp = static_cast<decltype(to.trigger_protect_bp)>(w.trigger_protect_bp);
+  if (w.position_side && !is_PositionSide(w.position_side)) return false;
+  to.position_side = static_cast<decltype(to.position_side)>(w.position_side);
   return true;
 }
 
@@ -331,6 +335,7 @@ void each_term(const OrderTerms& t, Visit&& visit) {
   visit.template operator()<13>(t.more_flags);
   visit.template operator()<14>(t.activation_price);
   visit.template operator()<15>(t.trigger_protect_bp);
+  visit.template operator()<16>(t.position_side);
 }
 
 }  // namespace lockstep::codec
