@@ -228,6 +228,7 @@ MOVED = {
     "exchange.engine.reference.former_snapshot": "exchange.engine.reference.snapshot.migration",
     "exchange.engine.reference.ladder": "exchange.engine.reference.orders.validation",
     "exchange.engine.reference.orders.contingent:CONTINGENT_MAX": "exchange.model.order_limits",
+    "exchange.engine.reference.perpetuals.booking:judge_revision revising": ".revisions",
     "exchange.engine.reference.reach": "exchange.engine.reference.risk.price_protection",
     "exchange.engine.reference.repeat": "exchange.engine.reference.orders.retries",
     "exchange.engine.reference.retirement.retired_ids:id_key": "exchange.model.identity",
@@ -394,6 +395,10 @@ MOVED = {
     ),
     "exchange.services.web.binance.endpoints:Millis": ".endpoints:Moment",
     "exchange.services.web.binance.exit_limits": "exchange.older_rules.exit_limits",
+    "exchange.services.web.binance.futures.margin:PositionMode position_mode set_position_mode": (
+        ".position_mode"
+    ),
+    "exchange.services.web.binance.futures.tickets:require_one_way": ".position_mode",
     "exchange.services.web.binance.list_placement": "exchange.services.web.trading.lists",
     "exchange.services.web.binance.market_data:Depth depth": "exchange.services.web.binance.depth",
     "exchange.services.web.binance.market_data:Klines klines": ".klines",

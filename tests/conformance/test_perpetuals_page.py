@@ -120,3 +120,33 @@ async def test_a_stop_loss_watches_the_mark_and_shows_that_it_has_triggered(tmp_
             await complete(page, {"Limit price": "95.5"}, "Amend order")
             (stop,) = await rig.client("alice").list_orders(live_only=True)
             assert stop.price == 95_500_000_000
+
+
+async def test_a_trader_holds_a_long_and_a_short_and_closes_one_of_them(tmp_path):
+    async with web_venue(tmp_path) as rig:
+        await prepare(rig.admin)
+        await set_index(rig.admin, "100")
+        await rig.client("alice").move_margin(PERP, "1000")
+        await rig.client("bob").submit_order(PERP, "sell", 10, "101")
+        await rig.client("bob").submit_order(PERP, "buy", 14, "99")
+        async with console(rig.url, (await rig.http("alice")).token) as page:
+            await page.get_by_role("link", name=PERP).click()
+            await click(page, "One-way")
+            mode = "Hedge: a sale opens a short, unless it is reduce-only"
+            await complete(page, {"Position mode": mode}, "Change position mode")
+            await fill(page, {"Quantity": "10", "Limit price": "101"})
+            await click(page, f"Buy {PERP}, open long")
+            await tab(page, "Perpetuals")
+            await expect(rows(page, "Perpetuals")).to_have_count(1)
+            await page.get_by_role("radio", name="Sell").check()
+            await fill(page, {"Quantity": "4", "Limit price": "99"})
+            await click(page, f"Sell {PERP}, open short")
+            held = rows(page, "Perpetuals")
+            await expect(held).to_contain_text([f"{PERP} Long", f"{PERP} Short"])
+            await expect(held.locator("td:nth-child(2)")).to_have_text(["10", "-4"])
+            await check_accessible(page)
+
+            await click(held.first, "Close")
+            await click(page, "Close position")
+            await expect(held).to_contain_text([f"{PERP} Short"])
+            await expect(held.locator("td:nth-child(2)")).to_have_text(["-4"])

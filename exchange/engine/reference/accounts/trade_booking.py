@@ -84,7 +84,7 @@ def settle(state: State, out: Emitter, listing: Listing, execution: Execution) -
         currency=instrument.currency,
     )
     if listing.perpetual:
-        prepare_sides(state, out, buy, sell)
+        prepare_sides(state, out, record)
     if risk.fees:
         _charge(state, listing, record, buy, sell)
     if risk.guards:

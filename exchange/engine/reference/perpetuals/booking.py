@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from exchange.engine.reference.accounts.average_cost import close_out
-from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.perpetuals.books import PerpetualPosition
 from exchange.engine.reference.perpetuals.funding import book_funding
@@ -24,6 +24,7 @@ from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.money.perpetual import PositionSideChanged
 from exchange.model.orders.position_side import side_holding
+from exchange.model.orders.trade_record import TradeRecord
 
 
 class Fill(NamedTuple):
@@ -35,12 +36,16 @@ class Fill(NamedTuple):
     fee: int
 
 
-def prepare_sides(state: State, out: Emitter, buy: Order, sell: Order) -> list[PerpetualPosition]:
+def parties(state: State, record: TradeRecord) -> Iterator[PerpetualPosition]:
+    """The buyer's position, then the seller's."""
+    for order_id in (record.buy_order_id, record.sell_order_id):
+        yield position_of(state, state.orders[order_id])
+
+
+def prepare_sides(state: State, out: Emitter, record: TradeRecord) -> list[PerpetualPosition]:
     """Book the funding of a trade's positions before they change; returns them in order."""
     books = state.perpetuals
-    found = {
-        (x.account_id, x.side): x for x in (books.keep(position_of(state, o)) for o in (buy, sell))
-    }
+    found = {(x.account_id, x.side): books.keep(x) for x in parties(state, record)}
     positions = [position for _, position in sorted(found.items())]
     for position in positions:
         book_funding(state, out, position)
@@ -74,13 +79,18 @@ def is_flipped(position: PerpetualPosition) -> bool:
     return bool(position.side_qty) and side_holding(position.side_qty) != position.side
 
 
-def note_quantity(state: State, out: Emitter, position: PerpetualPosition, before: int) -> None:
-    """A position's quantity or cost has changed."""
+def report_quantity(state: State, out: Emitter, position: PerpetualPosition, before: int) -> None:
+    """Note a change of quantity or cost, and publish it for a side of a hedge."""
     key = (position.account_id, position.instrument_id)
     if is_flipped(position):
         raise InvariantViolation("a_side_keeps_its_sign", account_id=position.account_id)
     if position.side:
         out.emit(PositionSideChanged(*key, position.side, position.side_qty, position.side_cost))
+    note_quantity(state, position, before)
+
+
+def note_quantity(state: State, position: PerpetualPosition, before: int) -> None:
+    """A position's quantity or cost has changed."""
     contract = state.listings[position.instrument_id].contract
     contract.open_interest += max(qty_of(state, position), 0) - max(before, 0)
     state.perpetuals.touched.add(position.pool)
@@ -95,7 +105,7 @@ def book_fill(state: State, out: Emitter, position: PerpetualPosition, fill: Fil
     """Move the money for an execution that the position already shows."""
     books, pool, listing = state.perpetuals, position.pool, state.listings[position.instrument_id]
     before, margin = qty_of(state, position) - fill.qty, books.balance(pool)
-    note_quantity(state, out, position, before)
+    report_quantity(state, out, position, before)
     if not position.is_isolated or pool == books.liquidated:
         books.add(pool, fill.realised - fill.fee)
         return

@@ -71,7 +71,30 @@ class PoolId(NamedTuple):
     account_id: int
     wallet_id: int
     instrument_id: int = 0
-    side: int = 0
+
+    @property
+    def side(self) -> int:
+        """It backs no side of a hedge on its own."""
+        return 0
+
+
+class SidePoolId(NamedTuple):
+    """The margin pool of an isolated long or short in hedge mode. It sorts among `PoolId`s."""
+
+    account_id: int
+    wallet_id: int
+    instrument_id: int
+    side: int
+
+
+Pool = PoolId | SidePoolId
+
+
+def pool_id(account_id: int, wallet_id: int, instrument_id: int, side: int) -> Pool:
+    """The id of a pool; `side` may be 0."""
+    if side:
+        return SidePoolId(account_id, wallet_id, instrument_id, side)
+    return PoolId(account_id, wallet_id, instrument_id)
 
 
 class PerpetualPosition(msgspec.Struct, gc=False):
@@ -103,14 +126,14 @@ class PerpetualPosition(msgspec.Struct, gc=False):
         return PoolId(self.account_id, self.wallet_id)
 
     @property
-    def pool(self) -> PoolId:
+    def pool(self) -> Pool:
         """The pool that backs it."""
         return self.isolated_pool if self.is_isolated else self.wallet
 
     @property
-    def isolated_pool(self) -> PoolId:
+    def isolated_pool(self) -> Pool:
         """The pool that backs it while it is isolated."""
-        return PoolId(self.account_id, self.wallet_id, self.instrument_id, self.side)
+        return pool_id(self.account_id, self.wallet_id, self.instrument_id, self.side)
 
 
 class LiquidationRound(msgspec.Struct, gc=False):
@@ -140,14 +163,14 @@ class PerpetualBooks:
     def __init__(self) -> None:
         self.contracts: dict[int, Contract] = {}
         self.positions: dict[int, dict[tuple[int, int], PerpetualPosition]] = {}
-        self.balances: dict[int, dict[PoolId, int]] = {}
+        self.balances: dict[int, dict[Pool, int]] = {}
         self.round = LiquidationRound()
         self.endangered: SortedSet = SortedSet()
         self.backstops: dict[int, Backstop] = {}
-        self.warned: dict[PoolId, int] = {}
+        self.warned: dict[Pool, int] = {}
         self.unwarned: SortedSet = SortedSet()
-        self.touched: set[PoolId] = set()
-        self.liquidated: PoolId | None = None
+        self.touched: set[Pool] = set()
+        self.liquidated: Pool | None = None
         self.refusal = ""
 
     def position(self, account_id: int, instrument_id: int, side: int = 0) -> PerpetualPosition:
@@ -174,16 +197,16 @@ class PerpetualBooks:
         """An account's settings, by instrument and side."""
         return [one for _, one in sorted(self.positions.get(account_id, {}).items())]
 
-    def pools(self) -> list[PoolId]:
+    def pools(self) -> list[Pool]:
         """All pools that have money or settings, in order."""
         used = {one.pool for some in self.positions.values() for one in some.values()}
         return sorted(used.union(*self.balances.values()))
 
-    def balance(self, pool: PoolId) -> int:
+    def balance(self, pool: Pool) -> int:
         """A pool's money."""
         return self.balances.get(pool.account_id, {}).get(pool, 0)
 
-    def add(self, pool: PoolId, amount: int) -> None:
+    def add(self, pool: Pool, amount: int) -> None:
         """Add a signed amount to a pool."""
         if amount:
             self.touched.add(pool)
@@ -191,7 +214,7 @@ class PerpetualBooks:
             if now := balances.pop(pool, 0) + amount:
                 balances[pool] = now
 
-    def move(self, source: PoolId, target: PoolId, amount: int) -> None:
+    def move(self, source: Pool, target: Pool, amount: int) -> None:
         """Move a signed amount between two pools of an account."""
         self.add(source, -amount)
         self.add(target, amount)

@@ -11,7 +11,7 @@ from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.perpetuals.booking import Fill, book_fill, trade_position
-from exchange.engine.reference.perpetuals.books import Contract, PoolId
+from exchange.engine.reference.perpetuals.books import Contract, Pool
 from exchange.engine.reference.perpetuals.funding import book_funding, schedule_funding
 from exchange.engine.reference.perpetuals.insurance import fund_means
 from exchange.engine.reference.perpetuals.pools import holders, qty_of, worth_of
@@ -95,7 +95,7 @@ def judge_update(listing: Listing, instrument: Instrument, changed_unit: str) ->
 
 def judge_settlement(state: State, listing: Listing, price: int) -> Verdict:
     """Refuse a final price whose deficits the fund cannot pay: no position is left to bear them."""
-    move, held = (price - listing.contract.mark) * listing.scale, Counter[PoolId]()
+    move, held = (price - listing.contract.mark) * listing.scale, Counter[Pool]()
     for position in holders(state, listing.instrument.instrument_id):
         held[position.pool] += qty_of(state, position)
     deficits = sum(max(-worth_of(state, x).equity - move * qty, 0) for x, qty in held.items())

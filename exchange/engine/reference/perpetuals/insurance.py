@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.perpetuals.books import PoolId
+from exchange.engine.reference.perpetuals.books import Pool, PoolId
 from exchange.engine.reference.perpetuals.margin_warnings import renew_side_warning
 from exchange.engine.reference.perpetuals.pools import available, worth_of
 from exchange.engine.reference.perpetuals.review import request_slice
@@ -33,7 +33,7 @@ def payment(listing: Listing, account_id: int, amount: int, cause: int) -> Varia
 
 
 def pay_fund(
-    state: State, out: Emitter, listing: Listing, pool: PoolId, paid: tuple[int, PaymentCause]
+    state: State, out: Emitter, listing: Listing, pool: Pool, paid: tuple[int, PaymentCause]
 ) -> None:
     """Move a signed amount from a pool to the fund."""
     (amount, cause), fund_id = paid, listing.contract.terms.insurance_account_id
@@ -45,7 +45,7 @@ def pay_fund(
         out.emit(payment(listing, fund_id, amount, cause.value))
 
 
-def close_pool(state: State, out: Emitter, listing: Listing, pool: PoolId) -> None:
+def close_pool(state: State, out: Emitter, listing: Listing, pool: Pool) -> None:
     """A pool's positions are gone: the fund pays a deficit, and isolated margin returns."""
     books = state.perpetuals
     balance = books.balance(pool)
@@ -58,7 +58,7 @@ def close_pool(state: State, out: Emitter, listing: Listing, pool: PoolId) -> No
         books.move(pool, PoolId(pool.account_id, pool.wallet_id), balance)
 
 
-def removable(state: State, pool: PoolId) -> int:
+def removable(state: State, pool: Pool) -> int:
     """What can leave a pool. A wallet keeps the most that loss sharing could ask of it."""
     worth = worth_of(state, pool)
     cushion = min(available(state, pool), worth.surplus - worth.funding_owed)

@@ -22,7 +22,7 @@ from exchange.engine.reference.perpetuals.backstop import (
     keep_wait,
     realised_deficit,
 )
-from exchange.engine.reference.perpetuals.books import PerpetualPosition, PoolId
+from exchange.engine.reference.perpetuals.books import PerpetualPosition, Pool, pool_id
 from exchange.engine.reference.perpetuals.funding import book_funding, book_some_funding
 from exchange.engine.reference.perpetuals.insurance import (
     close_pool,
@@ -49,9 +49,10 @@ from exchange.engine.reference.risk.forced_orders import Forced, accept_forced, 
 from exchange.engine.reference.risk.reduce_only_accounts import fit_account
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, Phase, Side
-from exchange.model.event import Restated
+from exchange.model.event import Restated, TermsChanged
 from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.money.perpetual import RATE_SCALE, SLICE_GAP_NS, SLICE_STEPS, PaymentCause
+from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import PRICE_MAX
 from exchange.model.versions.rules_version import RULES_11
 
@@ -95,9 +96,9 @@ def ranking(state: State, instrument_id: int, sign: int) -> list[PerpetualPositi
 def _visit_next(state: State, out: Emitter) -> None:
     """The turn stays with a pool for as long as its steps trade."""
     turn, endangered = state.perpetuals.round, state.perpetuals.endangered
-    place = endangered.bisect_left((turn.account_id, turn.wallet_id, turn.instrument_id, turn.side))
-    pool: PoolId = endangered[place % len(endangered)]
-    turn.account_id, turn.wallet_id, turn.instrument_id, turn.side = pool
+    start = pool_id(turn.account_id, turn.wallet_id, turn.instrument_id, turn.side)
+    pool: Pool = endangered[endangered.bisect_left(start) % len(endangered)]
+    turn.account_id, turn.wallet_id, turn.instrument_id, turn.side = *pool[:3], pool.side
     if not _step(state, out, pool):
         if pool.side:
             turn.side += 1
@@ -111,7 +112,7 @@ def _visit_next(state: State, out: Emitter) -> None:
         turn.visits -= 1  # or a round would count a carried deficit twice
 
 
-def _step(state: State, out: Emitter, pool: PoolId) -> bool:
+def _step(state: State, out: Emitter, pool: Pool) -> bool:
     if is_paused(state, pool.account_id):
         return False
     positions = open_positions(state, pool)
@@ -204,16 +205,18 @@ def _order(
 
 
 def _accept(state: State, out: Emitter, position: PerpetualPosition, forced: Forced) -> Order:
-    listing, named = (
-        state.listings[position.instrument_id],
-        forced._replace(position_side=position.side),
-    )
-    return accept_forced(state, out, position.account_id, listing, named)
+    listing = state.listings[position.instrument_id]
+    if position.side:
+        forced = forced._replace(flags=forced.flags | OrderFlag.REDUCE_ONLY.value)
+    order = accept_forced(state, out, position.account_id, listing, forced)
+    if position.side:
+        order.terms = OrderTerms(position_side=position.side)
+        state.watch(order)
+        out.emit(TermsChanged(order.state(), order.terms))
+    return order
 
 
-def _cross(
-    state: State, out: Emitter, pool: PoolId, orders: tuple[Order, Order], price: int
-) -> None:
+def _cross(state: State, out: Emitter, pool: Pool, orders: tuple[Order, Order], price: int) -> None:
     """Let a pool's forced order trade with another of the same size."""
     buy, sell = sorted(orders, key=lambda x: x.side != Side.BUY)
     state.perpetuals.liquidated = pool

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.perpetuals.books import PoolId
+from exchange.engine.reference.perpetuals.books import Pool
 from exchange.engine.reference.perpetuals.pools import open_positions, value_of, worth_of
 from exchange.engine.reference.state import State
 from exchange.model.money.perpetual import SLICE_WARNINGS, WARNING_REPEAT_NS, MarginWarning
@@ -21,7 +21,7 @@ def warn_some(state: State, out: Emitter) -> bool:
     return bool(pools)
 
 
-def warn(state: State, out: Emitter, pool: PoolId) -> None:
+def warn(state: State, out: Emitter, pool: Pool) -> None:
     """Warn a pool that has positions."""
     books, again_ns = state.perpetuals, later(state.now_ns, WARNING_REPEAT_NS)
     books.warned[pool] = again_ns
@@ -34,13 +34,13 @@ def warn(state: State, out: Emitter, pool: PoolId) -> None:
     out.emit(MarginWarning(*whose, worth.equity, worth.maintenance, currency, pool.side))
 
 
-def renew_warning(state: State, pool: PoolId) -> None:
+def renew_warning(state: State, pool: Pool) -> None:
     """A pool's equity no longer follows from its last warning and the events since."""
     if state.rules_version >= RULES_12 and state.perpetuals.warned.pop(pool, None) is not None:
         state.perpetuals.touched.add(pool)
 
 
-def renew_side_warning(state: State, pool: PoolId) -> None:
+def renew_side_warning(state: State, pool: Pool) -> None:
     """Money of a pool has changed. Events do not say to which isolated side of a hedge it went."""
     if pool.side:
         renew_warning(state, pool)

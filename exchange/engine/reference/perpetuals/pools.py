@@ -8,7 +8,12 @@ import msgspec
 
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.perpetuals.books import HEDGED, ONE_WAY, PerpetualPosition, PoolId
+from exchange.engine.reference.perpetuals.books import (
+    HEDGED,
+    ONE_WAY,
+    PerpetualPosition,
+    Pool,
+)
 from exchange.engine.reference.state import State
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrderFlag, Side
@@ -139,7 +144,7 @@ def funding_due(state: State, position: PerpetualPosition) -> int:
     return (position.funding_index - contract.funding_index) * qty_of(state, position)
 
 
-def open_positions(state: State, pool: PoolId) -> list[PerpetualPosition]:
+def open_positions(state: State, pool: Pool) -> list[PerpetualPosition]:
     """The positions that a pool backs, by instrument."""
     positions = state.perpetuals.of_account(pool.account_id)
     return [one for one in positions if one.pool == pool and qty_of(state, one)]
@@ -152,7 +157,7 @@ def holders(state: State, instrument_id: int) -> list[PerpetualPosition]:
     return [x for x in positions if qty_of(state, x)]
 
 
-def worth_of(state: State, pool: PoolId) -> PoolWorth:
+def worth_of(state: State, pool: Pool) -> PoolWorth:
     """Value a pool."""
     balance = state.perpetuals.balance(pool)
     worth = PoolWorth(balance, balance)
@@ -204,7 +209,7 @@ def worst_of(sides: dict[int, SideOrders]) -> int:
     return max(sides[1].worst, sides[-1].worst)
 
 
-def commitments_of(state: State, pool: PoolId, worth: PoolWorth, without: int = 0) -> Commitments:
+def commitments_of(state: State, pool: Pool, worth: PoolWorth, without: int = 0) -> Commitments:
     """An isolated position pays for the orders that close it; the wallet for all that can open."""
     cost, initial, maintenance = worth.funding_owed, 0, 0
     for position in state.perpetuals.of_account(pool.account_id):
@@ -222,7 +227,7 @@ def commitments_of(state: State, pool: PoolId, worth: PoolWorth, without: int = 
     return Commitments(cost, initial, maintenance)
 
 
-def available(state: State, pool: PoolId, without: int = 0) -> int:
+def available(state: State, pool: Pool, without: int = 0) -> int:
     """Equity beyond initial margin and commitments; it can be negative."""
     worth = worth_of(state, pool)
     committed = commitments_of(state, pool, worth, without)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.perpetuals.books import PoolId
+from exchange.engine.reference.perpetuals.books import Pool, PoolId
 from exchange.engine.reference.perpetuals.pools import (
     commitments_of,
     holders,
@@ -27,7 +27,7 @@ def request_slice(state: State) -> None:
         state.timers.add(state.now_ns, TimerKind.PERPETUAL_SLICE, 0)
 
 
-def classify(state: State, pool: PoolId) -> bool:
+def classify(state: State, pool: Pool) -> bool:
     """Note and return whether a pool is below its maintenance margin."""
     books, worth = state.perpetuals, worth_of(state, pool)
     books.endangered.discard(pool)
@@ -90,7 +90,7 @@ def start_round(state: State) -> None:
         request_slice(state)
 
 
-def _cancel_uncovered(state: State, out: Emitter, wallet: PoolId) -> None:
+def _cancel_uncovered(state: State, out: Emitter, wallet: Pool) -> None:
     """Cancel opening orders if executing them would mean liquidation."""
     worth = worth_of(state, wallet)
     committed = commitments_of(state, wallet, worth)

@@ -11,8 +11,9 @@ from exchange.engine.reference.perpetuals.booking import (
     change_position,
     draw,
     is_flipped,
-    note_quantity,
+    parties,
     prepare_sides,
+    report_quantity,
     trade_position,
 )
 from exchange.engine.reference.perpetuals.books import PerpetualPosition
@@ -22,7 +23,6 @@ from exchange.engine.reference.perpetuals.margin_warnings import renew_warning
 from exchange.engine.reference.perpetuals.pools import (
     cost_of,
     other_side,
-    position_of,
     positions_in,
     qty_of,
     worth_of,
@@ -36,16 +36,9 @@ from exchange.model.orders.trade_record import TradeRecord
 from exchange.model.reject import RejectReason as R
 
 
-def _parties(state: State, record: TradeRecord) -> list[PerpetualPosition]:
-    """The buyer's position and the seller's."""
-    return [
-        position_of(state, state.orders[x]) for x in (record.buy_order_id, record.sell_order_id)
-    ]
-
-
 def judge_revision(state: State, record: TradeRecord, now: TradeRecord) -> Verdict:
     """Whether both sides can pay for a trade becoming `now`, which has no quantity in a bust."""
-    listing, (buyer, seller) = state.listings[record.instrument_id], _parties(state, record)
+    listing, (buyer, seller) = state.listings[record.instrument_id], parties(state, record)
     mark = listing.contract.mark
     moved = ((mark - record.price) * record.qty - (mark - now.price) * now.qty) * listing.scale
     moved *= buyer.pool != seller.pool
@@ -73,8 +66,7 @@ def judge_revision(state: State, record: TradeRecord, now: TradeRecord) -> Verdi
 def revising(state: State, out: Emitter, record: TradeRecord) -> Iterator[None]:
     """Around the booking of a bust or correction. Within it, a side of a hedge may be flipped."""
     listing = state.listings[record.instrument_id]
-    orders = state.orders[record.buy_order_id], state.orders[record.sell_order_id]
-    positions = prepare_sides(state, out, *orders) if listing.perpetual else []
+    positions = prepare_sides(state, out, record) if listing.perpetual else []
     before = {(x.account_id, x.side): (x, qty_of(state, x)) for x in positions}
     yield
     for position in filter(is_flipped, positions):
@@ -84,7 +76,7 @@ def revising(state: State, out: Emitter, record: TradeRecord) -> Iterator[None]:
         _merge_sides(state, out, record, position)
     changed = [change for _, change in sorted(before.items())]
     for position, qty in changed:
-        note_quantity(state, out, position, qty)
+        report_quantity(state, out, position, qty)
     for position, _ in changed:
         if position.is_isolated:
             renew_warning(state, position.pool)
@@ -114,7 +106,7 @@ def _merge_sides(
 
 def unbook_perpetual(state: State, out: Emitter, record: TradeRecord) -> None:
     """Take back a trade. A position that is then flat keeps no cost: that becomes P&L."""
-    buyer, seller = _parties(state, record)
+    buyer, seller = parties(state, record)
     for position, qty, realised, fee in (
         (buyer, -record.qty, record.buy_realised, record.buy_fee),
         (seller, record.qty, record.sell_realised, record.sell_fee),
@@ -128,7 +120,7 @@ def unbook_perpetual(state: State, out: Emitter, record: TradeRecord) -> None:
 
 def rebook_perpetual(state: State, out: Emitter, record: TradeRecord) -> None:
     """Book a corrected trade, and note its results in it."""
-    buyer, seller = _parties(state, record)
+    buyer, seller = parties(state, record)
     record.buy_realised = trade_position(state, buyer, record.qty, record.price)
     record.sell_realised = trade_position(state, seller, -record.qty, record.price)
     _pay(state, out, record, buyer, (record.buy_realised, record.buy_fee))

@@ -5,8 +5,12 @@ from __future__ import annotations
 from collections import Counter
 
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.perpetuals.booking import note_quantity, trade_position
-from exchange.engine.reference.perpetuals.books import HEDGED, PerpetualPosition, PoolId
+from exchange.engine.reference.perpetuals.booking import report_quantity, trade_position
+from exchange.engine.reference.perpetuals.books import (
+    HEDGED,
+    PerpetualPosition,
+    Pool,
+)
 from exchange.engine.reference.perpetuals.funding import book_funding
 from exchange.engine.reference.perpetuals.pools import qty_of, worth_of
 from exchange.engine.reference.state import Listing, State
@@ -50,7 +54,7 @@ def book_perpetual_leg(state: State, out: Emitter, leg: TransferLeg, why: tuple[
         _fund(state, out, listing, position.pool if is_named else position.wallet, leg.amount)
         return
     realised = trade_position(state, position, leg.amount, leg.price)
-    note_quantity(state, out, position, before)
+    report_quantity(state, out, position, before)
     out.emit(PositionAdjusted(*key, leg.amount, leg.price, state.position(*key), *why))
     if realised:
         state.perpetuals.add(position.pool, realised)
@@ -66,7 +70,7 @@ def settle_flat_pools(state: State, out: Emitter, leg: TransferLeg) -> None:
             _fund(state, out, state.listings[leg.instrument_id], pool, -worth.balance)
 
 
-def _fund(state: State, out: Emitter, listing: Listing, pool: PoolId, amount: int) -> None:
+def _fund(state: State, out: Emitter, listing: Listing, pool: Pool, amount: int) -> None:
     """Isolated margin is reported as passing through the wallet."""
     key, currency = (pool.account_id, listing.instrument.instrument_id), listing.instrument.currency
     state.risk.add_cash(pool.account_id, currency, -amount)

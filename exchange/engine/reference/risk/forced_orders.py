@@ -28,10 +28,9 @@ from exchange.engine.reference.risk.price_protection import reach_of_forced
 from exchange.engine.reference.risk.risk_books import Call
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import CommandKind, NewOrder
-from exchange.model.enums import CancelReason, OrderFlag, OrdType, Side, StpMode, TimeInForce
-from exchange.model.event import Accepted, EventKind, TermsChanged
+from exchange.model.enums import CancelReason, OrdType, Side, StpMode, TimeInForce
+from exchange.model.event import Accepted, EventKind
 from exchange.model.orders.forced import LIQUIDATION
-from exchange.model.orders.terms import OrderTerms
 from exchange.model.versions.rules_version import RULES_11
 
 
@@ -42,7 +41,6 @@ class Forced(NamedTuple):
     prefix: str = "LIQ"
     source: str = ""
     flags: int = 0
-    position_side: int = 0
 
 
 def is_called(state: State, call: Call, listing: Listing) -> bool:
@@ -107,7 +105,7 @@ def accept_forced(
         ord_type=OrdType.MARKET.value,
         time_in_force=TimeInForce.IOC.value,
         stp=StpMode.ALLOW.value,
-        flags=forced.flags | (OrderFlag.REDUCE_ONLY.value if forced.position_side else 0),
+        flags=forced.flags,
         order_qty=abs(forced.qty),
         price=0,
         expire_ts_ns=0,
@@ -119,8 +117,4 @@ def accept_forced(
     origin = Origin(CommandKind.NEW_ORDER, 0, 0)
     remember(state, order.id_key, origin, (EventKind.ACCEPTED, 0), order_id=order.order_id)
     out.emit(Accepted(order.state()))
-    if forced.position_side:
-        order.terms = OrderTerms(position_side=forced.position_side)
-        state.watch(order)
-        out.emit(TermsChanged(order.state(), order.terms))
     return order

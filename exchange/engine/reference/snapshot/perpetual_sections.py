@@ -12,7 +12,8 @@ from exchange.engine.reference.perpetuals.books import (
     Contract,
     LiquidationRound,
     PerpetualPosition,
-    PoolId,
+    Pool,
+    pool_id,
 )
 from exchange.engine.reference.perpetuals.review import classify
 from exchange.engine.reference.snapshot.section import Section
@@ -92,8 +93,8 @@ def _pools(state: State) -> list[PoolRow]:
     return [PoolRow(*x[:3], books.balance(x), x.side) for x in books.pools() if books.balance(x)]
 
 
-def _pool_id(row: PoolRow | WarnedRow) -> PoolId:
-    return PoolId(row.account_id, row.wallet_id, row.instrument_id, row.side)
+def _pool_id(row: PoolRow | WarnedRow) -> Pool:
+    return pool_id(row.account_id, row.wallet_id, row.instrument_id, row.side)
 
 
 def _load_pool(state: State, row: PoolRow) -> None:

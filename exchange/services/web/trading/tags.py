@@ -42,8 +42,8 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
     digest: str = ""
     stp: int = 0
     act: int = 0
-    ps: int = 0
     name: str = ""
+    ps: int = 0
 
     def text(self) -> str:
         """As it is stored."""

@@ -67,14 +67,14 @@ async def test_statements_show_both_sides_of_a_net_position_of_zero(tmp_path):
 
 @slow
 @pytest.mark.parametrize(
-    ("mode", "short", "price", "left", "taken"),
-    [("cross", 10, "96", "260", "0 0"), ("isolated", 4, "100", "180", "6 80")],
+    ("mode", "short", "left", "taken"),
+    [("cross", (10, "96"), "260", "0 0"), ("isolated", (4, "100"), "180", "6 80")],
 )
-async def test_a_default_closes_both_sides(tmp_path, mode, short, price, left, taken):
+async def test_a_default_closes_both_sides(tmp_path, mode, short, left, taken):
     async with open_desk(tmp_path) as desk:
         terms = {**BOB, "prices": [f"{PERP}=80"]}
         await list_perpetual(desk.admin)
-        await hedge(desk, short, price, mode=mode)
+        await hedge(desk, *short, mode=mode)
         await desk.cash("mm1", "1000")
         await desk.admin.set_position_mode("hedge", member="mm1")
         await desk.refused("is in hedge mode", "DeclareDefault", **terms)
@@ -189,3 +189,7 @@ async def test_the_mode_changes_on_all_shards_or_on_none(tmp_path):
         for symbol in (PERP, "HOME-PERP"):
             await alice.submit_order(symbol, "buy", 1, "99", terms=long)
         assert len(await alice.list_orders(live_only=True)) == 2
+        await v.admin.add_shard("s3", (await v.start_cluster("s3")).endpoint)
+        await perpetual_rig.list_perpetual(v.admin, "NEW-PERP", shard="s3")
+        await fund(v.admin, "alice", "100", "NEW-PERP")
+        assert not (await alice.submit_order("NEW-PERP", "buy", 1, "99", terms=long)).reject_reason

@@ -69,10 +69,16 @@ async def sides_of_fills(call: Caller, fills: list[ExecutionReport]) -> dict[int
     return sides
 
 
+def require_one_way(position_side: str) -> None:
+    """Refuse a request that is meant for hedge mode."""
+    if side := side_named(position_side):
+        raise _mismatch(side)
+
+
 async def require_rules(call: Caller, symbol: str, side: int) -> None:
     """Under older rules every account is in one-way mode, which the engine cannot say itself."""
     if side and not await call.gateway.rules.reaches(call.ctx.shard_of(symbol), RULES_12):
-        raise _mismatch(side)
+        require_one_way(SIDE_NAMES[side])
 
 
 async def require_mode(call: Caller, side: int) -> None:
