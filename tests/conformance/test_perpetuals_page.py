@@ -138,7 +138,7 @@ async def test_a_trader_holds_a_long_and_a_short_and_closes_one_of_them(tmp_path
             await click(page, f"Buy {PERP}, open long")
             await tab(page, "Perpetuals")
             await expect(rows(page, "Perpetuals")).to_have_count(1)
-            await page.get_by_role("radio", name="Sell").check()
+            await page.get_by_role("group", name="Side").get_by_role("button", name="Sell").click()
             await fill(page, {"Quantity": "4", "Limit price": "99"})
             await click(page, f"Sell {PERP}, open short")
             held = rows(page, "Perpetuals")
