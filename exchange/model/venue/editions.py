@@ -214,6 +214,18 @@ DEFAULTS: Final = {
     "paper_single_listing": Default(
         _FROM_04, "a paper venue does not also list a recorded perpetual as a spot market"
     ),
+    "paper_quotes": Default(
+        _since("0.5"), "on a paper venue, bars and trades without a book get a bid and an ask"
+    ),
+    "test_one_clock": Default(
+        _since("0.5"), "a test venue has one clock for its gateways, its market and its recordings"
+    ),
+    "test_cancels_time_out": Default(
+        _since("0.5"), "a test venue's `time_out_next()` also applies to cancels and amendments"
+    ),
+    "paper_binance_profile": Default(
+        _since("0.5"), "a paper or test venue with a crypto market has Binance's rules and fees"
+    ),
     "sim_rules": Default(
         ("9", "10", "newest", "newest"), "a simulation or backtest runs the newest rules version"
     ),
@@ -230,10 +242,13 @@ DEFAULTS: Final = {
         _FROM_04, "in data with only trades, market orders fill, and trades without a side count"
     ),
     "backtest_first_trades": Default(_FROM_04, "a strategy gets the trades of its first instant"),
+    "backtest_capital": Default(
+        _since("0.5"), "a backtest rejects orders for shares and coins beyond the equity"
+    ),
 }
 """A key with a dot is TABLE.KEY of services.toml or, for `ouch`, of node.toml."""
 VENUE_KEYS: Final = tuple(
-    key for key in DEFAULTS if not key.startswith(("init_", "paper_", "sim_", "backtest_"))
+    key for key in DEFAULTS if not key.startswith(("init_", "paper_", "test_", "sim_", "backtest_"))
 )
 """The settings that a running venue follows."""
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
+
 from exchange.api.v1 import common_pb2 as api
 from exchange.client.messages import Order
 from exchange.link.reports import AnyReport
@@ -15,6 +17,8 @@ from exchange.model.enums import (
     TimeInForce,
 )
 from exchange.model.orders.forced import forced_cause
+from exchange.model.units import CASH_SCALE
+from exchange.rpc.translate.money import cash_text
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.market.account_views import client_order_id
@@ -88,6 +92,8 @@ def order_fields(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
         since, cancel_reason, more = updated, row.cancel_reason, {"transactTime": updated}
     if terms.trail_unit == api.TRAIL_UNIT_BASIS_POINTS:
         more["trailingDelta"] = terms.trail
+    if tags.take:
+        kind = kind.replace("STOP_LOSS", "TAKE_PROFIT")
     for name, value in (("strategyId", tags.sid), ("strategyType", tags.stype)):
         if value is not None:
             more[name] = value
@@ -105,7 +111,7 @@ def order_fields(pair: Pair, row: Row, cancel_reason: int = 0) -> Json:
         "timeInForce": "GTC" if is_market else LIFETIMES.get(row.time_in_force, "GTC"),
         "type": kind,
         "side": Side(row.side).name,
-        "stopPrice": pair.price_or_zero(terms.stop_price),
+        "stopPrice": pair.price_or_zero(tags.act if tags.take else terms.stop_price),
         "icebergQty": pair.quantity(terms.display_qty),
         "origQuoteOrderQty": style.amount(terms.cash_qty),
         "workingTime": -1 if is_waiting and style.is_strict else since,
@@ -133,6 +139,10 @@ def canceled_fields(pair: Pair, report: AnyReport, request_id: str, order: Order
 
 def fill_fields(pair: Pair, report: AnyReport) -> Json:
     """A fill, for `myTrades` and the `fills` of a new order."""
+    fee, asset = report.commission, report.commission_currency or pair.instrument.currency
+    if pair.has_coin_fees and report.side == api.SIDE_BUY and report.last_px and fee[:1] != "-":
+        coins = Fraction(fee or 0) * CASH_SCALE // Fraction(pair.price(report.last_px))
+        fee, asset = cash_text(coins), pair.base_asset
     return {
         "symbol": pair.name,
         "id": report.trade_id,
@@ -142,8 +152,8 @@ def fill_fields(pair: Pair, report: AnyReport) -> Json:
         "price": pair.price_or_zero(report.last_px),
         "qty": pair.quantity(report.last_qty),
         "quoteQty": pair.notional(report.last_px * report.last_qty, report.last_qty),
-        "commission": pair.style.amount(report.commission),
-        "commissionAsset": report.commission_currency or pair.instrument.currency,
+        "commission": pair.style.amount(fee),
+        "commissionAsset": asset,
         "time": pair.style.time(transact_ns(report)),
         "isBuyer": report.side == api.SIDE_BUY,
         "isMaker": report.liquidity == api.LIQUIDITY_MAKER,
