@@ -22,7 +22,7 @@ from exchange.model.money.risk_command import AdjustCash, BustTrade, SetAccountL
 from exchange.model.money.risk_event import VariationSettled
 from exchange.model.money.transfer import Transfer, TransferLeg
 from exchange.model.reject import RejectReason
-from exchange.model.store.namespaces import CLEARING_DUE
+from exchange.model.store.namespaces import CLEARING_DUE, EX_DATES
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
 from tests.recorder import ABC, Recorder, order, with_terms
 
@@ -210,6 +210,21 @@ def test_a_gap_cancels_the_orders_that_would_open_with_a_deficit(venue):
     venue.must(venue.order(TRADER, Side.BUY, 1, 9_900), venue.order(MAKER, Side.BUY, 1, 9_800))
     venue.index(5_000)
     assert venue.book() == ([(9_800 * 10**9, 1_000, 1)], [])
+
+
+def test_a_price_that_a_fence_holds_back_cancels_no_order(venue):
+    venue.open(FLAT, FLAT, wallet="3000")
+    for number in (1, 2):
+        venue.index(10_000, number)
+    venue.trade(TRADER, MAKER, 1, 10_000, 2)
+    venue.must(venue.order(TRADER, Side.BUY, 1, 10_300))
+    venue.index(7_300, 2)  # leaves 300, which the bid would lose at once
+    venue.must(PutRecord(ANY_VERSION, EX_DATES, "1", b"1", *venue.by()))
+    venue.index(10_000)
+    assert venue.book() == ([(10_300 * 10**9, 1_000, 1)], [])
+    venue.must(DeleteRecord(ANY_VERSION, EX_DATES, "1", *venue.by()))
+    venue.index(10_000)
+    assert venue.book() == ([], [])
 
 
 def test_a_retail_stop_on_the_mark_executes_after_a_gap_without_trades(venue):

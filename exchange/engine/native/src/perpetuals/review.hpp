@@ -95,7 +95,6 @@ inline void review_marks(State& s, const SetMarks& command) {
   for (const SuppliedMark& row : command.marks) {
     Listing& l = s.at(row.instrument_id);
     if (!l.perpetual) continue;
-    note_outdated_orders(s, l);
     for (int sign : {1, -1})
       for (const ReviewKey& key : l.perpetual->side(sign > 0).by_safe_mark) {
         if (key.safe_mark >= -sign * l.perpetual->mark) break;

@@ -111,7 +111,9 @@ inline void effect(State& s, Emitter& out, const SetMarks& c) {
     take_supplied(s, out, l);
     show_supplied(l);
     if (!l.perpetual || !s.runaway.guards.empty()) schedule_sweep(s);
-    if (l.perpetual) perp::fix_funding(s, out, l);
+    if (!l.perpetual) continue;
+    perp::note_outdated_orders(s, l);
+    perp::fix_funding(s, out, l);
   }
   perp::review_marks(s, c);
 }
