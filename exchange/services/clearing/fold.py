@@ -35,6 +35,7 @@ from exchange.model.money.perpetual import (
     MarginMoved,
     MarginWarning,
     PerpetualChanged,
+    PositionSideChanged,
 )
 from exchange.model.money.risk import FEE_OPERATOR
 from exchange.model.money.transfer import ObligationChanged, WithdrawalHoldChanged
@@ -114,6 +115,7 @@ _OTHERS = (
     MarkChanged,
     OptionExercised,
     PerpetualChanged,
+    PositionSideChanged,
     RecordChanged,
     RulesActivated,
     RunawayAlert,

@@ -1,4 +1,8 @@
-"""The state of perpetual futures. Quantities and costs are kept with all other positions."""
+"""The state of perpetual futures.
+
+Quantities and costs are kept with all other positions. In hedge mode those are the sums of the long
+and the short, which are kept here.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,12 @@ from typing import NamedTuple
 import msgspec
 from sortedcontainers import SortedSet
 
+from exchange.model.enums import PositionSide
 from exchange.model.money.perpetual import MarginMode, PerpetualTerms
+
+ONE_WAY = (0,)
+HEDGED = (PositionSide.LONG.value, PositionSide.SHORT.value)
+"""The sides of an account's positions in a perpetual."""
 
 
 class Contract(msgspec.Struct, gc=False):
@@ -63,11 +72,36 @@ class PoolId(NamedTuple):
     wallet_id: int
     instrument_id: int = 0
 
+    @property
+    def side(self) -> int:
+        """It backs no side of a hedge on its own."""
+        return 0
+
+
+class SidePoolId(NamedTuple):
+    """The margin pool of an isolated long or short in hedge mode. It sorts among `PoolId`s."""
+
+    account_id: int
+    wallet_id: int
+    instrument_id: int
+    side: int
+
+
+Pool = PoolId | SidePoolId
+
+
+def pool_id(account_id: int, wallet_id: int, instrument_id: int, side: int) -> Pool:
+    """The id of a pool; `side` may be 0."""
+    if side:
+        return SidePoolId(account_id, wallet_id, instrument_id, side)
+    return PoolId(account_id, wallet_id, instrument_id)
+
 
 class PerpetualPosition(msgspec.Struct, gc=False):
     """An account's settings in a perpetual, and the `funding_index` up to which it has paid.
 
-    `forced_trade_id` is its last liquidation or deleveraging.
+    `forced_trade_id` is its last liquidation or deleveraging. In hedge mode there is one for each
+    `side`, with the same settings and its own signed `side_qty` and `side_cost`.
     """
 
     account_id: int
@@ -77,6 +111,9 @@ class PerpetualPosition(msgspec.Struct, gc=False):
     mode: int = MarginMode.CROSS.value
     funding_index: int = 0
     forced_trade_id: int = 0
+    side: int = 0
+    side_qty: int = 0
+    side_cost: int = 0
 
     @property
     def is_isolated(self) -> bool:
@@ -89,9 +126,14 @@ class PerpetualPosition(msgspec.Struct, gc=False):
         return PoolId(self.account_id, self.wallet_id)
 
     @property
-    def pool(self) -> PoolId:
+    def pool(self) -> Pool:
         """The pool that backs it."""
-        return PoolId(self.account_id, self.wallet_id, self.instrument_id * self.is_isolated)
+        return self.isolated_pool if self.is_isolated else self.wallet
+
+    @property
+    def isolated_pool(self) -> Pool:
+        """The pool that backs it while it is isolated."""
+        return pool_id(self.account_id, self.wallet_id, self.instrument_id, self.side)
 
 
 class LiquidationRound(msgspec.Struct, gc=False):
@@ -102,6 +144,7 @@ class LiquidationRound(msgspec.Struct, gc=False):
     account_id: int = 0
     wallet_id: int = 0
     instrument_id: int = 0
+    side: int = 0
 
 
 class PerpetualBooks:
@@ -113,49 +156,57 @@ class PerpetualBooks:
         warned: when each pool that was warned can be warned again.
         unwarned: the pools that are due a warning; it follows from the rest.
         touched: pools that the running command has changed.
-        forced: the accounts whose forced orders are trading, the liquidated one first.
+        liquidated: the pool whose forced order is trading.
         refusal: the detail of the rejection that is about to be reported.
     """
 
     def __init__(self) -> None:
         self.contracts: dict[int, Contract] = {}
-        self.positions: dict[int, dict[int, PerpetualPosition]] = {}
-        self.balances: dict[int, dict[PoolId, int]] = {}
+        self.positions: dict[int, dict[tuple[int, int], PerpetualPosition]] = {}
+        self.balances: dict[int, dict[Pool, int]] = {}
         self.round = LiquidationRound()
         self.endangered: SortedSet = SortedSet()
         self.backstops: dict[int, Backstop] = {}
-        self.warned: dict[PoolId, int] = {}
+        self.warned: dict[Pool, int] = {}
         self.unwarned: SortedSet = SortedSet()
-        self.touched: set[PoolId] = set()
-        self.forced: tuple[int, ...] = ()
+        self.touched: set[Pool] = set()
+        self.liquidated: Pool | None = None
         self.refusal = ""
 
-    def position(self, account_id: int, instrument_id: int) -> PerpetualPosition:
+    def position(self, account_id: int, instrument_id: int, side: int = 0) -> PerpetualPosition:
         """An account's settings, or defaults that are not kept yet."""
         contract = self.contracts[instrument_id]
-        return self.positions.get(account_id, {}).get(instrument_id) or PerpetualPosition(
-            account_id, instrument_id, contract.wallet_id, contract.terms.default_leverage
+        return self.positions.get(account_id, {}).get((instrument_id, side)) or PerpetualPosition(
+            account_id,
+            instrument_id,
+            contract.wallet_id,
+            contract.terms.default_leverage,
+            side=side,
         )
 
     def keep(self, position: PerpetualPosition) -> PerpetualPosition:
-        """Store an account's settings."""
-        self.positions.setdefault(position.account_id, {})[position.instrument_id] = position
+        """Store an account's settings. The two sides of a hedge are always kept together."""
+        account_id, number = position.account_id, position.instrument_id
+        kept = self.positions.setdefault(account_id, {})
+        for side in HEDGED if position.side else ():
+            kept[number, side] = self.position(account_id, number, side)
+        kept[number, position.side] = position
         return position
 
     def of_account(self, account_id: int) -> list[PerpetualPosition]:
-        """An account's settings, by instrument."""
+        """An account's settings, by instrument and side."""
         return [one for _, one in sorted(self.positions.get(account_id, {}).items())]
 
-    def pools(self) -> list[PoolId]:
+    def pools(self) -> list[Pool]:
         """All pools that have money or settings, in order."""
         used = {one.pool for some in self.positions.values() for one in some.values()}
         return sorted(used.union(*self.balances.values()))
 
-    def balance(self, pool: PoolId) -> int:
+    def balance(self, pool: Pool) -> int:
         """A pool's money."""
         return self.balances.get(pool.account_id, {}).get(pool, 0)
 
-    def add(self, pool: PoolId, amount: int) -> None:
+    def add(self, pool: Pool, amount: int) -> None:
         """Add a signed amount to a pool."""
         if amount:
             self.touched.add(pool)
@@ -163,7 +214,7 @@ class PerpetualBooks:
             if now := balances.pop(pool, 0) + amount:
                 balances[pool] = now
 
-    def move(self, source: PoolId, target: PoolId, amount: int) -> None:
+    def move(self, source: Pool, target: Pool, amount: int) -> None:
         """Move a signed amount between two pools of an account."""
         self.add(source, -amount)
         self.add(target, amount)

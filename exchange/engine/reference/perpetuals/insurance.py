@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.perpetuals.books import PoolId
+from exchange.engine.reference.perpetuals.books import Pool, PoolId
+from exchange.engine.reference.perpetuals.margin_warnings import renew_side_warning
 from exchange.engine.reference.perpetuals.pools import available, worth_of
 from exchange.engine.reference.perpetuals.review import request_slice
 from exchange.engine.reference.state import Listing, State
@@ -32,18 +33,19 @@ def payment(listing: Listing, account_id: int, amount: int, cause: int) -> Varia
 
 
 def pay_fund(
-    state: State, out: Emitter, listing: Listing, pool: PoolId, paid: tuple[int, PaymentCause]
+    state: State, out: Emitter, listing: Listing, pool: Pool, paid: tuple[int, PaymentCause]
 ) -> None:
     """Move a signed amount from a pool to the fund."""
     (amount, cause), fund_id = paid, listing.contract.terms.insurance_account_id
     if amount:
         state.perpetuals.add(pool, -amount)
+        renew_side_warning(state, pool)
         state.risk.add_cash(fund_id, listing.instrument.currency, amount)
         out.emit(payment(listing, pool.account_id, -amount, cause.value))
         out.emit(payment(listing, fund_id, amount, cause.value))
 
 
-def close_pool(state: State, out: Emitter, listing: Listing, pool: PoolId) -> None:
+def close_pool(state: State, out: Emitter, listing: Listing, pool: Pool) -> None:
     """A pool's positions are gone: the fund pays a deficit, and isolated margin returns."""
     books = state.perpetuals
     balance = books.balance(pool)
@@ -53,10 +55,10 @@ def close_pool(state: State, out: Emitter, listing: Listing, pool: PoolId) -> No
             request_slice(state)
         pay_fund(state, out, listing, pool, (balance, PaymentCause.INSURANCE))
     elif pool.instrument_id:
-        books.move(pool, pool._replace(instrument_id=0), balance)
+        books.move(pool, PoolId(pool.account_id, pool.wallet_id), balance)
 
 
-def removable(state: State, pool: PoolId) -> int:
+def removable(state: State, pool: Pool) -> int:
     """What can leave a pool. A wallet keeps the most that loss sharing could ask of it."""
     worth = worth_of(state, pool)
     cushion = min(available(state, pool), worth.surplus - worth.funding_owed)

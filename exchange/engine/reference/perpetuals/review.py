@@ -5,10 +5,11 @@ from __future__ import annotations
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.perpetuals.books import PoolId
+from exchange.engine.reference.perpetuals.books import Pool, PoolId
 from exchange.engine.reference.perpetuals.pools import (
     commitments_of,
     holders,
+    orders_for,
     orders_of,
     sign_of,
     worth_of,
@@ -26,7 +27,7 @@ def request_slice(state: State) -> None:
         state.timers.add(state.now_ns, TimerKind.PERPETUAL_SLICE, 0)
 
 
-def classify(state: State, pool: PoolId) -> bool:
+def classify(state: State, pool: Pool) -> bool:
     """Note and return whether a pool is below its maintenance margin."""
     books, worth = state.perpetuals, worth_of(state, pool)
     books.endangered.discard(pool)
@@ -89,7 +90,7 @@ def start_round(state: State) -> None:
         request_slice(state)
 
 
-def _cancel_uncovered(state: State, out: Emitter, wallet: PoolId) -> None:
+def _cancel_uncovered(state: State, out: Emitter, wallet: Pool) -> None:
     """Cancel opening orders if executing them would mean liquidation."""
     worth = worth_of(state, wallet)
     committed = commitments_of(state, wallet, worth)
@@ -99,9 +100,7 @@ def _cancel_uncovered(state: State, out: Emitter, wallet: PoolId) -> None:
         if position.wallet != wallet:
             continue
         sides = orders_of(state, position)
-        for order in state.open_orders.select(
-            account_id=wallet.account_id, instrument_id=position.instrument_id
-        ):
+        for order in orders_for(state, position):
             opens = sides[sign_of(order.side)].qty > 0 and not order.flags & OrderFlag.REDUCE_ONLY
             if opens and order.is_resting:
                 cancel(state, out, order, CancelReason.UNFUNDED)

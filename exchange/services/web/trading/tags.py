@@ -32,6 +32,7 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
         act: where a trailing stop starts, in price units; that term ends at activation.
         take: 1 for a trailing stop that was sent as a take-profit order.
         once: a random text, by which no other request counts as a retry of this one.
+        ps: the `PositionSide` of a futures order, which its fills do not carry.
     """
 
     sid: int | None = None
@@ -46,6 +47,7 @@ class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
     name: str = ""
     take: int = 0
     once: str = ""
+    ps: int = 0
 
     def text(self) -> str:
         """As it is stored."""
