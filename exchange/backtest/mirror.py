@@ -22,8 +22,6 @@ ORDERS_PER_ACCOUNT = 150
 """An account can have 200 orders in a perpetual, so a recorded book takes several."""
 UNLIMITED = Decimal(10**15)
 """The margin of each of them."""
-BAR_LOTS = 10**9
-"""What each price of a bar without a volume offers."""
 _NO_ASK = 1 << 200
 
 
@@ -165,9 +163,9 @@ class Mirror:
         elif kind == m.SNAPSHOT_END and self._snapshot is not None:
             rows, self._snapshot = self._snapshot, None
             self._apply_snapshot(rows)
-        elif kind in m.BARS and side:
+        elif kind in m.BARS and side:  # only on a running venue; a backtest walks its bars
             self.last_price = price
-            lots = -(qty // self._lot // -len(m.BARS)) or (BAR_LOTS if self._guests else 0)
+            lots = -(qty // self._lot // -len(m.BARS))
             self._trade_undisplayed(side, price, lots * self._lot)
         elif kind in {REDUCE, EXECUTE, m.FILL}:
             self._apply_to_older(kind, side, price, qty)

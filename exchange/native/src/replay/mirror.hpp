@@ -18,7 +18,7 @@ namespace lockstep::replay {
 
 enum Kind : int64_t {
   kAdd, kReduce, kExecute, kLevel, kTrade, kHidden, kClear, kHalt, kResume, kFill,
-  kSnapshot, kSnapshotEnd, kOpen, kHigh, kLow, kClose
+  kSnapshot, kSnapshotEnd, kOpen  // this and later kinds are followed in Python
 };
 
 struct Message {
@@ -34,7 +34,7 @@ struct Shown {
 
 class Mirror {
  public:
-  static constexpr int64_t kNoAsk = INT64_MAX, kBarLots = 1'000'000'000;
+  static constexpr int64_t kNoAsk = INT64_MAX;
   int64_t unknown = 0, last_price = 0;
 
   Mirror(Venue& venue, int64_t tick) : venue_(venue), tick_(tick) {}
@@ -69,8 +69,6 @@ class Mirror {
       case kSnapshotEnd:
         if (std::exchange(in_snapshot_, false)) apply_snapshot();
         break;
-      case kOpen: case kHigh: case kLow: case kClose:
-        if (m.side) trade_undisplayed(m.side, last_price = m.price, m.qty ? (m.qty + 3) / 4 : kBarLots);
     }
     if (!is_open_ && !is_halted_ && best(kBid) < best(kAsk)) reopen();
   }
