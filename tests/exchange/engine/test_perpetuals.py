@@ -220,7 +220,8 @@ def test_a_price_that_a_fence_holds_back_cancels_no_order(venue):
     venue.must(venue.order(TRADER, Side.BUY, 1, 10_300))
     venue.index(7_300, 2)  # leaves 300, which the bid would lose at once
     venue.must(PutRecord(ANY_VERSION, EX_DATES, "1", b"1", *venue.by()))
-    venue.index(10_000)
+    marks = SuppliedMark(1, 0, 10_000 * 10**9), SuppliedMark(2, 0, 7_300 * 10**9)
+    venue.must(SetMarks(24 * HOUR, marks, *venue.by()))
     assert venue.book() == ([(10_300 * 10**9, 1_000, 1)], [])
     venue.must(DeleteRecord(ANY_VERSION, EX_DATES, "1", *venue.by()))
     venue.index(10_000)
