@@ -13,7 +13,7 @@ import click
 
 from cli.framework.params import EDITION, NUMBER, Whole
 from cli.framework.strategies import refusing_bad_input, settings_option
-from cli.framework.times import DATE, LENGTH, PAST
+from cli.framework.times import DATE, LENGTH, PAST, ZONE
 from exchange.files.safe_text import printable
 from exchange.model.units import TIMESTAMP_MAX_NS
 
@@ -23,6 +23,10 @@ if TYPE_CHECKING:
 OUTPUT = click.Path(dir_okay=False, writable=True, path_type=Path)
 SIMULATED_PRICE = Decimal(100)
 STEPS = 1000
+
+
+def _word(*choices: str) -> click.ParamType[str]:
+    return click.Choice(choices, case_sensitive=False)
 
 
 @click.command("backtest")
@@ -44,6 +48,26 @@ STEPS = 1000
 @click.option("--end", type=PAST, help="Ignore later messages.")
 @click.option("--duration", type=LENGTH, help="Run this long; needed without DATA.")
 @click.option("--date", type=DATE, help="Of a LOBSTER or ITCH file without one in its name.")
+@click.option(
+    "--dividends",
+    type=_word("reinvest", "cash", "ignore"),
+    help="Those that the data lists; reinvest since edition 0.5, and cash before.",
+)
+@click.option(
+    "--adjusted",
+    type=_word("none", "splits", "all"),
+    help="The actions that the bars' prices already contain; inferred by default.",
+)
+@click.option("--stamp", type=_word("start", "end"), help="Which end of its bar a time is.")
+@click.option("--zone", type=ZONE, help="Of bars' times that state none; UTC by default.")
+@click.option("--date-order", type=_word("dmy", "mdy", "ymd"), help="Of dates such as 03/04/24.")
+@click.option("--decimal", type=_word("point", "comma"), help="The decimal mark in a file of bars.")
+@click.option("--bar-length", type=LENGTH, help="By default the usual distance between rows.")
+@click.option(
+    "--bad-bars",
+    type=_word("refuse", "repair", "skip"),
+    help="For bars that contradict themselves or their order; refuse by default.",
+)
 @click.option("--tick", type=NUMBER, help="Price step; inferred by default.")
 @click.option("--lot", type=NUMBER, help="Quantity step; inferred by default.")
 @click.option("--multiplier", type=NUMBER, help="Size of a contract, such as 50 for ES.")
@@ -66,8 +90,9 @@ def backtest_command(
 ) -> None:
     """Run the strategy in a Python file on the real matching engine.
 
-    STRATEGY is FILE or FILE:CLASS. DATA are LOBSTER, ITCH 5.0, DBN, CSV or Parquet files, the
-    folder of a history store, and TOML files with the instruments' terms.
+    STRATEGY is FILE or FILE:CLASS. DATA are LOBSTER, ITCH 5.0, DBN, CSV, Parquet, Feather or
+    JSON files, the folder of a history store, files of splits and dividends, and TOML files with
+    the instruments' terms.
     Without DATA, the agents trade ABC from 100.
 
     \b
@@ -150,7 +175,8 @@ def _open(data: tuple[Path, ...], options: dict[str, Any]) -> list[Recording]:
         start_ns=options["start"] or 0,
         end_ns=options["end"] or TIMESTAMP_MAX_NS,
         columns=_pairs("--column", options["column"]),
-        **_chosen(options, "tick", "lot", "multiplier", "inverse"),
+        **_chosen(options, "tick", "lot", "multiplier", "inverse", "dividends", "adjusted"),
+        **_chosen(options, "stamp", "zone", "date_order", "decimal", "bar_length", "bad_bars"),
     )
     if options["save_events"]:
         save_events(recordings, options["save_events"])

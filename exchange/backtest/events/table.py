@@ -34,10 +34,13 @@ SCHEMA = pa.schema(
 
 
 def event_table(recordings: Sequence[Recording]) -> pa.RecordBatchReader:
-    """The events as a stream, one instrument after another. `read_all()` makes it a table."""
+    """The events as a stream, one instrument after another. `read_all()` makes it a table.
+
+    Bars are adjusted for splits, and dividends are events, whatever the option `dividends` says.
+    """
     saved = {one.contract.symbol: one.description for one in recordings}
     schema = SCHEMA.with_metadata({METADATA_KEY: msgspec.json.encode(saved)})
-    batches = (batch for one in recordings for batch in _batches(one))
+    batches = (batch for one in recordings for batch in _batches(one.with_dividends("cash")))
     return pa.RecordBatchReader.from_batches(schema, batches)
 
 

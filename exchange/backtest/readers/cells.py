@@ -16,7 +16,8 @@ from exchange.model.units import PRICE_MAX
 
 DIGITS = 15
 """A number counts with so many significant digits, which a float holds exactly."""
-_ROUNDING_MAX, _AMOUNT_MAX = 1e-9, 1e18
+AMOUNT_MAX = 1e18
+_ROUNDING_MAX = 1e-9
 _EARLIEST_S = 10**8
 _UNITS = {10**9: "seconds", 10**6: "milliseconds", 10**3: "microseconds", 1: "nanoseconds"}
 _DATE = "a time such as 2024-03-05T14:30:00Z"
@@ -40,6 +41,11 @@ class Cells:
         kept = {name: column.filter(mask) for name, column in self.columns.items()}
         return Cells(kept, self.lines[mask], self._error)
 
+    def take(self, rows: Column) -> Cells:
+        """The rows at some positions."""
+        kept = {name: column.take(rows) for name, column in self.columns.items()}
+        return Cells(kept, self.lines[rows], self._error)
+
     def refuse(self, wrong: Column, name: str, cause: str) -> None:
         """Raise for the first row of a mask, if it has one."""
         if wrong.any():
@@ -54,7 +60,7 @@ class Cells:
         if column is None or column.null_count == len(column):
             return np.zeros(len(self.lines), np.int32), [""]
         if not pa.types.is_dictionary(column.type):
-            column = self._cast(name, column, pa.string(), "text").dictionary_encode()
+            column = self.cast(name, column, pa.string(), "text").dictionary_encode()
         words = [str(word).strip() for word in column.dictionary.to_pylist()]
         if not column.null_count:
             return column.indices.to_numpy(), words
@@ -81,7 +87,7 @@ class Cells:
         if column is None:
             return np.full(len(self.lines), np.nan)
         if column.type != pa.float64():  # through text, so that a float32 keeps its short form
-            column = self._cast(name, self._text(name), pa.float64(), "a number")
+            column = self.cast(name, self.text(name), pa.float64(), "a number")
         return np.asarray(column)
 
     def amounts(self, name: str, *, optional: Any = np.False_) -> tuple[Column, Any]:
@@ -93,7 +99,7 @@ class Cells:
         sizes = np.abs(values)
         decimals: Any = m.DECIMALS
         if sizes.max() >= POWERS[DIGITS - m.DECIMALS]:
-            self.refuse(sizes >= _AMOUNT_MAX, name, f"is not below {_AMOUNT_MAX:g}")
+            self.refuse(sizes >= AMOUNT_MAX, name, f"is not below {AMOUNT_MAX:g}")
             decimals = np.clip(DIGITS - np.searchsorted(POWERS, sizes, "right"), 0, m.DECIMALS)
         scaled = values * POWERS[decimals]
         units = np.rint(scaled)
@@ -115,7 +121,7 @@ class Cells:
             return np.zeros(len(self.lines), np.int64)
         kind = column.type
         if not (pa.types.is_integer(kind) or pa.types.is_timestamp(kind)):
-            column = self._text(name)
+            column = self.text(name)
         if column.null_count and not optional:
             self.refuse(np.asarray(column.is_null()), name, f"is not {_DATE}")
         if column.null_count == len(column):
@@ -124,7 +130,7 @@ class Cells:
             return self._moments(name, column, kind.tz)
         first = str(column.drop_null()[0])
         if name == "time" and "date" in self.columns and ":" in first[:3]:
-            column = pc.binary_join_element_wise(self._text("date"), column, " ")
+            column = pc.binary_join_element_wise(self.text("date"), column, " ")
         elif unit_ns or not (set(first) & set("-/:") or len(first) == len("YYYYMMDD")):
             return self._counted(name, column, unit_ns)
         day = r"^(\d{4})[/.]?(\d\d)[/.]?(\d\d)"
@@ -133,7 +139,7 @@ class Cells:
         return self._moments(name, column, "UTC" if has_zone else None)
 
     def _moments(self, name: str, column: pa.Array, zone: str | None) -> Column:
-        column = self._cast(name, column, pa.timestamp("ns", zone), _DATE)
+        column = self.cast(name, column, pa.timestamp("ns", zone), _DATE)
         found = np.asarray(column.cast(pa.int64()).fill_null(0))
         self.refuse((found <= 0) & np.asarray(column.is_valid()), name, "is not after 1970")
         return found
@@ -141,11 +147,11 @@ class Cells:
     def _counted(self, name: str, column: pa.Array, unit_ns: int) -> Column:
         billionths: Any = 0
         if not pa.types.is_integer(column.type):
-            exact = self._cast(name, column, pa.decimal128(28, 9), f"a number or {_DATE}")
+            exact = self.cast(name, column, pa.decimal128(28, 9), f"a number or {_DATE}")
             column = pc.floor(exact)
             rest = pc.subtract(exact, column).cast(pa.float64()).fill_null(0)
             billionths = np.rint(np.asarray(rest) * m.ONE).astype(np.int64)
-        column, given = self._cast(name, column, pa.int64(), _DATE), np.ones(len(column), bool)
+        column, given = self.cast(name, column, pa.int64(), _DATE), np.ones(len(column), bool)
         if column.null_count:
             column, given = column.fill_null(0), np.asarray(column.is_valid())
         counts = np.asarray(column)
@@ -155,11 +161,13 @@ class Cells:
         self.refuse(wrong & given, name, f"is not in {_UNITS[unit_ns]} since 1970")
         return np.asarray(counts * unit_ns + billionths * unit_ns // m.ONE)
 
-    def _text(self, name: str) -> pa.Array:
-        text = pc.utf8_trim_whitespace(self._cast(name, self.columns[name], pa.string(), "text"))
+    def text(self, name: str) -> pa.Array:
+        """Trimmed, and null where a cell is empty."""
+        text = pc.utf8_trim_whitespace(self.cast(name, self.columns[name], pa.string(), "text"))
         return pc.if_else(pc.equal(text, ""), None, text)
 
-    def _cast(self, name: str, column: pa.Array, kind: pa.DataType, expected: str) -> pa.Array:
+    def cast(self, name: str, column: pa.Array, kind: pa.DataType, expected: str) -> pa.Array:
+        """The values of a column in another type. `expected` is that type in words."""
         try:
             return column.cast(kind)
         except (pa.ArrowInvalid, pa.ArrowNotImplementedError):

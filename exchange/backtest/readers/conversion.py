@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -12,12 +13,14 @@ from exchange.backtest.events import blocks as b
 from exchange.backtest.events.track import Spool, Track
 from exchange.backtest.instruments import Key, Terms, plain
 from exchange.backtest.messages import DataError
+from exchange.backtest.readers.conventions import Findings
 from exchange.backtest.readers.source import Reader
 from exchange.model.notation.spelling import suggestion
 
 SAMPLE = 5_000
 """A fault among so many events of a source is raised at once, and a later one by the replay."""
 _NAMED_MAX = 8
+_NO_SYMBOL = re.compile(r"DATA|(STOCK|CORPORATE)?(DIV(IDEND)?|SPLIT|ACTION|EVENT)S?")
 
 
 @dataclass
@@ -30,6 +33,7 @@ class Found:
     stated: Terms = field(default_factory=dict)
     guessed: Terms = field(default_factory=dict)
     since_ns: int = 0
+    findings: list[Findings] = field(default_factory=list)
 
 
 class Conversion:
@@ -42,6 +46,7 @@ class Conversion:
         self._stated: dict[tuple[str, str], Terms] = {}
         self._guessed: dict[tuple[str, str], Terms] = {}
         self._unused: list[Reader] = []
+        self._actions: list[Reader] = []
 
     def read(self, reader: Reader) -> None:
         """Convert a source. Raises DataError."""
@@ -77,6 +82,9 @@ class Conversion:
                 raise
             for track in tracks.values():
                 track.fault = error
+        if any(one.origin == "actions" for one in reader.findings.values()):
+            self._actions.append(reader)
+            return
         self._keep(reader, tracks)
         if not (symbols or reader.stated):
             raise DataError(f"{reader.file.path} has no rows of any instrument")
@@ -91,6 +99,11 @@ class Conversion:
             one = self._found.setdefault(key._replace(symbol=plain(key.symbol)), Found(key, reader))
             one.tracks.append(track)
             one.guessed = reader.guessed.get(key, {}) | one.guessed
+        for key, findings in reader.findings.items():
+            if known := self._found.get(key._replace(symbol=plain(key.symbol))):
+                known.findings.append(findings)
+            elif findings.origin == "events":
+                self._actions.append(reader)
         if not tracks:
             self._unused.append(reader)
 
@@ -116,9 +129,38 @@ class Conversion:
                 named = [v for k, v in self._found.items() if k.venue and k.symbol == key.symbol]
                 if len(named) == 1:
                     named[0].tracks += self._found.pop(key).tracks
+                    named[0].findings += one.findings
         for family in families.values():
             self._roll(family)
+        for reader in dict.fromkeys(self._actions):
+            self._add_actions(reader)
         return list(self._found.values())
+
+    def _add_actions(self, reader: Reader) -> None:
+        """A file whose name is no symbol, such as dividends.csv, is about the only instrument."""
+        found, path = list(self._found.values()), reader.file.path
+        if not found:
+            raise DataError(f"{path} has splits or dividends, so add a file of bars")
+        is_used = False
+        for key, findings in reader.findings.items():
+            owners = [one for one in found if plain(one.key.symbol) == plain(key.symbol)]
+            if (
+                len(found) == 1
+                and not findings.is_shared
+                and _NO_SYMBOL.fullmatch(plain(key.symbol))
+            ):
+                owners = found
+            for one in owners:
+                one.findings += [findings] * all(findings is not x for x in one.findings)
+            is_left_out = any(plain(one.symbol) == plain(key.symbol) for one in self._seen)
+            is_used |= bool(owners) or is_left_out
+        if not is_used:
+            named = _some([key.symbol for key in reader.findings])
+            raise DataError(
+                f"{path} has splits or dividends of {named}, but the data has "
+                f"{_some([one.key.symbol for one in found])}; start its name with the symbol, or "
+                "give it a symbol column"
+            )
 
     def _roll(self, family: Sequence[Found]) -> None:
         """Halt each contract of a continuous symbol while the data follows another."""

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from exchange.backtest.messages import DataError
-from exchange.backtest.readers import itch, lobster
+from exchange.backtest.readers import itch, json_tables, lobster
 from exchange.backtest.readers.source import DataFile, Reader, Selection
 from exchange.backtest.readers.table import Table
 from exchange.backtest.readers.table_sources import ArrowSource
@@ -34,7 +34,12 @@ def reader_of(source: Any, selection: Selection) -> Reader:
         return itch.Itch(source, selection)
     if head.startswith(b"PAR1"):
         return Table(source, selection, ArrowSource(source))
+    if head.startswith(b"ARROW1"):
+        return Table(source, selection, ArrowSource(source, is_feather=True))
+    if json_tables.START.match(head):
+        table, is_named = json_tables.json_table(DataFile(source))
+        return Table(source, selection, ArrowSource(table, is_named=is_named))
     if re.search(rb"[\x01-\x08]|\0\0", head):
-        kinds = "LOBSTER, ITCH 5.0, DBN with its metadata, Parquet or CSV"
+        kinds = "LOBSTER, ITCH 5.0, DBN with its metadata, Parquet, Feather, JSON or CSV"
         raise DataError(f"{source} is not {kinds}: it starts with the bytes {head[:12].hex(' ')}")
     return (lobster.Lobster if lobster.has_messages(source) else Table)(source, selection)

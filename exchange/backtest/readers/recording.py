@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import dataclasses
 import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from copy import copy
-from datetime import date
+from datetime import date, tzinfo
+from functools import partial
 from math import gcd, isclose
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 from msgspec.structs import replace
 
 from exchange.backtest import messages as m
@@ -28,7 +31,9 @@ from exchange.backtest.instruments import (
 )
 from exchange.backtest.messages import Contract, DataError, Message, displayed
 from exchange.backtest.readers import lobster
+from exchange.backtest.readers.actions.adjustment import Adjustment
 from exchange.backtest.readers.bundles import unbundled
+from exchange.backtest.readers.conventions import OF_BAR_TABLES, by_source, checked_conventions
 from exchange.backtest.readers.conversion import Conversion, Found
 from exchange.backtest.readers.formats import reader_of
 from exchange.backtest.readers.source import Reader, Selection
@@ -37,8 +42,10 @@ from exchange.model.notation.spelling import suggestion
 from exchange.model.units import LARGE_QTY_MAX, SYMBOL_MAX, TIMESTAMP_MAX_NS
 from exchange.model.venue.editions import default_of
 from exchange.schedule.moments import show_moment
+from exchange.sim import arguments as a
 
 _SAME_PRICE = 0.01
+_CENT = m.ONE // 100
 _SHOWN_TERMS = ("kind", "tick", "lot", "multiplier", "currency")
 
 
@@ -55,6 +62,9 @@ class Recording:
         has_book, has_trades, has_bars, has_only_bars: what the data holds.
         has_arrivals: the data says when its events arrived.
         funding_step_ns: each recorded funding is at a multiple of this; 0 if there is none.
+        dividends: "reinvest", "cash" or "ignore"; `for_edition` sets it unless the user did.
+        assumptions: sentences on how the sources were read, and on splits and dividends.
+        warnings: sentences on what may make the results wrong.
         progress: how much has been replayed, from 0 to 1.
     """
 
@@ -68,7 +78,6 @@ class Recording:
         self.has_book = any(map(overlap.has_book, tracks))
         self.has_trades = any(track.count(*m.TRADES) for track in tracks)
         self.has_bars = any(track.count(*m.BARS) for track in tracks)
-        self.has_only_bars = all(x.count(*m.BARS) == x.counts.sum() for x in tracks)
         self.has_arrivals = any(track.has_arrivals for track in tracks)
         self.funding_step_ns = gcd(*(track.funding_step_ns for track in tracks))
         self.progress = 0.0
@@ -87,6 +96,49 @@ class Recording:
         self.overlapping = list(dict.fromkeys(one.name for pair in rivals for one in pair))
         for pair in rivals:
             self._check_same_bars(*pair)
+        self._findings, self._conventions = found.findings, found.reader.selection.conventions
+        self._adjustment = Adjustment(self.contract.symbol, found.findings)
+        if self.has_bars and not (self.has_book or self.has_trades):
+            adjusted = self._conventions.adjusted
+            self._adjustment.judge_bars(overlap.combined(tracks), adjusted, self.contract)
+        else:
+            self._adjustment.judge_finer_data(self.first_ns, self.last_ns)
+        self._use_dividends("cash")
+        guessed["tick"] = self.contract.tick
+        if self._conventions.dividends not in {"", "cash"}:
+            self._use_dividends(self._conventions.dividends)
+
+    def with_dividends(self, way: str) -> Recording:
+        """This recording with its dividends as "reinvest", "cash" or "ignore", in any edition."""
+        recording = copy(self)
+        way = checked_conventions(dividends=way).dividends
+        recording._conventions = dataclasses.replace(self._conventions, dividends=way)  # noqa: SLF001
+        if way != self.dividends:
+            recording._use_dividends(way)  # noqa: SLF001
+        return recording
+
+    def _use_dividends(self, way: str) -> None:
+        """A guessed tick only gets finer, so that it fits the adjusted prices and whole cents."""
+        self.dividends, adjustment, tracks = way, self._adjustment, self._tracks
+        is_bare = all(x.count(*m.BARS) == x.counts.sum() for x in tracks)
+        self.has_only_bars = is_bare and not adjustment.pays(way)
+        notes = [*self._findings, adjustment.notes]
+        applied = adjustment.notes.source, adjustment.describe(way)
+        self.assumptions = list(by_source([*((x.source, x.assumptions) for x in notes), applied]))
+        self.warnings = list(by_source((x.source, x.warnings) for x in notes))
+        self.first_price = self._first_price
+        if adjustment.changes_prices(way):
+            tick, first = gcd(int(self.contract.tick * m.ONE), _CENT), 0
+            for block in self._adjusted():
+                if (prices := block[b.PRICE, b.is_kind(block, m.BARS)]).size:
+                    tick, first = gcd(tick, int(np.gcd.reduce(prices))), first or int(prices[0])
+            self.first_price = displayed(first)
+            if "tick" in self.guessed:
+                self.contract = replace(self.contract, tick=displayed(tick))
+
+    def _adjusted(self) -> Iterator[b.Block]:
+        blocks, decimals = overlap.combined(self._tracks), decimal_places(self.contract.lot)
+        return self._adjustment.apply(blocks, self.dividends, decimals)
 
     def _use_tracks(self, unordered: Sequence[Track], path: str, symbol: str) -> None:
         tracks = self._tracks = overlap.in_replay_order(unordered)
@@ -94,14 +146,14 @@ class Recording:
         if not priced:
             raise DataError(f"{path} has no orders or trades of {symbol} to replay")
         self.sources = [track.name for track in tracks]
-        self.first_price = displayed(priced[0][1])
+        self.first_price = self._first_price = displayed(priced[0][1])
         trading = [x for x in tracks if x.first_price or not x.count(m.FUNDING, m.INDEX, m.MARK)]
         self.first_ns = min(track.spans[0][0] for track in trading)
         self.last_ns = max(track.spans[-1][1] for track in trading)
         self._is_trimmed = len(trading) < len(tracks)  # a month of funding with a day of quotes
 
     def for_edition(self, edition: str) -> Recording:
-        """This recording with the times and guessed terms of an edition. Stated terms stay."""
+        """This recording with the times, guessed terms and dividends of an edition, unless stated."""
         recording = self
         source = self.description
         is_dbn = any(map(_is_dbn, self._tracks))
@@ -115,6 +167,10 @@ class Recording:
             unstated = {name: guesses[name] for name in guesses.keys() - source.stated.keys()}
             recording = copy(recording)
             recording.contract = replace(self.contract, **unstated)
+        way = self._conventions.dividends or str(default_of(edition, "backtest_dividends"))
+        if way != self.dividends and self._adjustment.pays("cash"):
+            recording = copy(recording)
+            recording._use_dividends(way)  # noqa: SLF001
         return recording
 
     def _tracks_by_arrival(self) -> list[Track]:
@@ -179,7 +235,7 @@ class Recording:
 
     def blocks(self) -> Iterator[b.Block]:
         """The events in columns. Bars have a side only if orders are to fill against them."""
-        for whole in overlap.combined(self._tracks):
+        for whole in self._adjusted():
             block, times = whole, whole[b.TS]
             if self._is_trimmed:
                 block = b.where(whole, (times >= self.first_ns) & (times <= self.last_ns))
@@ -226,21 +282,48 @@ def open_recordings(
     end_ns: int = TIMESTAMP_MAX_NS,
     instruments: Mapping[str, Mapping[str, Any]] | None = None,
     columns: Mapping[str, str] | None = None,
+    dividends: str | None = None,
+    adjusted: str | None = None,
+    stamp: str | None = None,
+    zone: str | tzinfo | None = None,
+    date_order: str | None = None,
+    decimal: str | None = None,
+    bar_length: a.Duration | None = None,
+    bad_bars: str | None = None,
     **terms: Any,
 ) -> list[Recording]:
     """Convert market data, and return one recording for each instrument. Raises DataError.
 
     Args:
         *paths: data files, definition files, the folder of a history store, or tables in memory.
-            Also a list of them, or a dict by symbol of tables that name none.
+            Also a list of them, or a dict by symbol of tables that name none, or of lists of such.
         symbols: which instruments, as SYMBOL or VENUE:SYMBOL; needed if a vendor's file has many.
         day: the date of LOBSTER and ITCH files that have none in their name.
         start_ns: a history store skips to here. Other formats need their start to build the book.
         end_ns: later events are left out.
         instruments: fields of `Contract`, by SYMBOL or VENUE:SYMBOL.
         columns: a table's name for each of our columns that is not recognised.
+        dividends: "reinvest" lowers earlier prices, "cash" pays them, and "ignore" does neither.
+            The default is the edition's.
+        adjusted: the actions that the bars' prices already contain: "none", "splits" or "all".
+        stamp: whether a bar's time is its "start" or its "end".
+        zone: of bars' times that state none, such as "America/New_York".
+        date_order: of dates such as 03/04/24: "dmy", "mdy" or "ymd".
+        decimal: the decimal mark of bars, "point" or "comma".
+        bar_length: such as "5m". This and the five before it are inferred by default.
+        bad_bars: "refuse", "repair" or "skip" bars that contradict themselves or their order.
         **terms: fields of `Contract` for all instruments. `instruments` wins over them.
     """
+    conventions = checked_conventions(
+        dividends=dividends,
+        adjusted=adjusted,
+        stamp=stamp,
+        zone=zone,
+        date_order=date_order,
+        decimal=decimal,
+        bar_length=bar_length,
+        bad_bars=bad_bars,
+    )
     terms, symbols = checked_terms(terms), [symbols] if isinstance(symbols, str) else list(symbols)
     stated, mapped, sources = list[tuple[str, Terms]](), dict[str, str](), dict[object, Any]()
     for symbol, one in unbundled(paths):
@@ -260,10 +343,13 @@ def open_recordings(
     mapped |= columns or {}
     conversion = Conversion(symbols, end_ns)
     for symbol, source in sources.values():
-        selection = Selection(symbol or unnamed, day, start_ns, end_ns, mapped)
+        selection = Selection(symbol or unnamed, day, start_ns, end_ns, mapped, conventions)
         conversion.read(reader_of(source, selection))
     found = conversion.instruments()
     _check_names([name for name, _ in stated], instruments or (), found)
+    if not any(x.origin == "bars" for one in found for x in one.findings):
+        for name in filter(partial(getattr, conventions), OF_BAR_TABLES):
+            raise DataError(f"{name} is for tables of bars, and the data has none; leave it out")
     recordings = []
     for one in found:
         own = (given for x in one.key.names() for name, given in stated if plain(name) == x)

@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import partial
-from itertools import chain
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -23,6 +23,7 @@ import pyarrow as pa
 from exchange.backtest.events import blocks as b
 from exchange.backtest.instruments import Key, Terms
 from exchange.backtest.messages import ONE, DataError, Message
+from exchange.backtest.readers.conventions import Conventions, Findings
 from exchange.model.units import TIMESTAMP_MAX_NS
 
 LINE_MAX = 65_536
@@ -32,14 +33,15 @@ _DATES = (
     r"(?<!\d)(?P<y>(?:19|20)\d\d)-?(?P<m>\d\d)-?(?P<d>\d\d)(?!\d)",
     r"(?<!\d)(?P<m>\d\d)(?P<d>\d\d)(?P<y>20\d\d)(?!\d)",  # Nasdaq's file names
 )
+_SAMPLE_LINES = 30
 _UNKNOWN_DAY = date(2026, 1, 5)
 
 
 class DataFile:
-    """A file that may be compressed."""
+    """A file that may be compressed. `delimiter` is known once `rows` has begun."""
 
     def __init__(self, path: Path) -> None:
-        self.path = path
+        self.path, self.delimiter = path, ","
 
     @contextmanager
     def open(self) -> Iterator[io.BufferedReader[Any]]:
@@ -69,24 +71,45 @@ class DataFile:
         except RuntimeError as error:  # encrypted, or an unknown compression
             raise DataError(f"{self.path}: {error}; unpack it") from error
 
-    def rows(self) -> Iterator[tuple[int, list[str]]]:
-        """The line number and cells of each CSV row that is not blank."""
+    def rows(self, *, as_written: bool = False) -> Iterator[tuple[int, list[str]]]:
+        """The line number and cells of each CSV row that is not blank.
+
+        Unless they are wanted `as_written`, commas within the cells become decimal points.
+        """
         with self.open() as stream:
-            is_wide = stream.peek(2)[:2] in {codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE}
-            text = io.TextIOWrapper(stream, "utf-16" if is_wide else "utf-8-sig", "replace")
+            text = io.TextIOWrapper(stream, _encoding(stream.peek(4)[:4]), "replace")
             lines = iter(partial(text.readline, LINE_MAX), "")
             filled = ((n, x) for n, x in enumerate(lines) if x.strip() and x[:4] != "sep=")
             skipped, first = next(filled, (0, ""))
-            delimiter = next((mark for mark in ";\t" if mark in first), ",")
-            reader = csv.reader(chain([first], lines), delimiter=delimiter, skipinitialspace=True)
+            head = [first, *islice(lines, _SAMPLE_LINES)]
+            delimiter = self.delimiter = _delimiter([line for line in head if line.strip()])
+            reader = csv.reader(chain(head, lines), delimiter=delimiter, skipinitialspace=True)
             try:
                 for row in reader:
-                    if delimiter != ",":  # such spreadsheets write decimal commas
+                    if delimiter != "," and not as_written:
                         row[:] = [cell.replace(",", ".") for cell in row]
                     if any(row):
                         yield skipped + reader.line_num, row
             except csv.Error as error:
                 raise DataError(f"{self.path}, line {reader.line_num}: {error}") from error
+
+
+def _encoding(head: bytes) -> str:
+    if head[:2] in {codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE}:
+        return "utf-16"
+    if re.fullmatch(rb"([^\0]\0){2}|(\0[^\0]){2}", head):
+        return "utf-16-le" if head[0] else "utf-16-be"
+    return "utf-8-sig"
+
+
+def _delimiter(lines: list[str]) -> str:
+    """The first mark that most lines have, or the last two, as titles may stand above."""
+    lines = [re.sub(r'"[^"]*"', "", line.strip("\r\n")) for line in lines]
+    for mark in ";\t|, ":
+        has = [mark in line for line in lines]
+        if 2 * sum(has) > len(has) or all(has[-2:]):
+            return mark
+    return next((mark for mark in ";\t" if mark in lines[0]), ",")
 
 
 @dataclass(frozen=True)
@@ -98,6 +121,7 @@ class Selection:
     start_ns: int = 0
     end_ns: int = TIMESTAMP_MAX_NS
     columns: Mapping[str, str] = field(default_factory=dict)
+    conventions: Conventions = field(default_factory=Conventions)
 
 
 class Part(NamedTuple):
@@ -118,6 +142,7 @@ class Reader(ABC):
         terms: fields of `Contract` that the file states; complete after the first message.
         coarsest_tick: an upper bound for a tick that is inferred from prices.
         stated, guessed: terms by instrument; complete after `parts`.
+        findings: the assumptions and corporate actions by instrument; complete after `parts`.
         needs_choice: the file may hold a whole market, so the user must name symbols.
         fresh_day: the file's day, if the book is empty when that begins.
     """
@@ -132,6 +157,7 @@ class Reader(ABC):
         self.terms: dict[str, Any] = {}
         self.stated: dict[Key, Terms] = {}
         self.guessed: dict[Key, Terms] = {}
+        self.findings: dict[Key, Findings] = {}
 
     @abstractmethod
     def symbols(self) -> list[str]:

@@ -1,18 +1,25 @@
-"""Tables of quotes, trades, levels, bars, funding or events: Tardis, Binance and a user's own."""
+"""Tables of quotes, trades, levels, bars, funding, corporate actions or events."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from copy import deepcopy
 from pathlib import Path
 
 import msgspec
 import numpy as np
 
+from exchange.backtest.events import blocks as b
 from exchange.backtest.instruments import METADATA_KEY, Description, Key, checked_terms, guess_terms
-from exchange.backtest.messages import DataError
+from exchange.backtest.messages import DIVIDEND, ONE, DataError, displayed
 from exchange.backtest.readers import headings
+from exchange.backtest.readers.actions import listed
+from exchange.backtest.readers.bars.columns import action_columns, bar_columns
+from exchange.backtest.readers.bars.numbers import matches
+from exchange.backtest.readers.bars.table import BarTable, Habits
 from exchange.backtest.readers.cells import Cells
+from exchange.backtest.readers.conventions import Action, Findings
 from exchange.backtest.readers.source import ColumnReader, Part, Selection, Wanted
 from exchange.backtest.readers.table_rows import TableRows
 from exchange.backtest.readers.table_sources import ArrowSource, CsvSource
@@ -22,6 +29,11 @@ HEADINGS = frozenset({"exchange", "symbol", "timestamp", "local_timestamp"})
 _BINANCE = re.compile(
     r"([A-Z0-9_]+)-(?:\d+(?:[smhdw]|mo)|trades|aggTrades|bookTicker|fundingRate)-\d{4}-\d\d"
 )
+_FREQTRADE = re.compile(
+    r"([A-Z0-9]+)_([A-Z]+)(?:_([A-Z]+))?-(?:\d+[smhdwM]o?|trades)(?:-futures)?\.(?:feather|json)"
+)
+_HISTDATA, _HISTDATA_ZONE = re.compile(r"DAT_[A-Z]+_([A-Z]{6})_M1_"), "Etc/GMT+5"
+_TICK_VOLUME = re.compile(r"\W*tick[ _]?vol", re.IGNORECASE)
 _NOT_TRADES = {"action", "order_id", "update_type"}
 _US = 1_000
 
@@ -36,6 +48,9 @@ class Table(ColumnReader):
         self._source = source = source or CsvSource(path, selection.columns)
         self._places = headings.places_of(source.names, selection.columns)
         self._shape, self.unit = headings.shape_of(self._places), source.unit
+        self._bars = bar_columns(source.names, selection.columns, source.tickers)
+        self._actions = action_columns(source.names, selection.columns)
+        self._shape = "bars" if self._bars else self._shape or "actions" * bool(self._actions)
         names = {name.strip().lower() for name in source.names}
         if not self._shape:
             raise DataError(f"{path} {headings.how_to_map(source.first_row)}")
@@ -55,6 +70,11 @@ class Table(ColumnReader):
 
     def parts(self, wanted: Wanted) -> Iterator[Part]:
         """Split the rows by venue and symbol."""
+        if self._bars:
+            return self._bar_parts(wanted)
+        return self._action_parts() if self._actions else self._row_parts(wanted)
+
+    def _row_parts(self, wanted: Wanted) -> Iterator[Part]:
         found: dict[Key, TableRows] = {}
         layouts = {one.key: one.layout for one in self._saved.values()}
         for columns, lines in self._source.pieces(self._places):
@@ -66,10 +86,110 @@ class Table(ColumnReader):
                 if wanted(key):
                     rows = found.setdefault(key, TableRows(self._shape, self._unit_ns))
                     block = rows.convert(cells.where(mask))
-                    layouts.setdefault(key, f"{self._shape} {rows.bar_ns} {self._layout}")
+                    if self._shape == "events":
+                        block = self._without_dividends(key, block)
+                    elif self._is_unnamed():
+                        self.findings.setdefault(key, self._findings("rows"))
+                    layouts.setdefault(key, f"{self._shape} 0 {self._layout}")
                     yield Part(key, layouts[key], block)
         for key, rows in found.items():
             yield Part(key, layouts[key], rows.snapshots.rest())
+
+    def _without_dividends(self, key: Key, block: b.Block) -> b.Block:
+        """Those of an event table join the ones that other sources list."""
+        is_dividend = block[b.KIND] == DIVIDEND
+        for ts_ns, price, line in block[:, is_dividend][[b.TS, b.PRICE, b.LINE]].T.tolist():
+            if price <= 0:
+                raise self.error(line, "a dividend needs a positive price")
+            findings = self.findings.setdefault(key, Findings(self.file.path.name, "events"))
+            findings.dividends.append(Action(ts_ns, price / ONE, line))
+        return b.where(block, ~is_dividend)
+
+    def _bar_parts(self, wanted: Wanted) -> Iterator[Part]:
+        source, given = self._source, self.selection.conventions
+        places = {f"{x}\n{k}": at for x, own in self._bars.items() for k, at in own.items()}
+        columns, lines = source.whole(places)
+        for ticker, own in self._bars.items() if lines.size else ():
+            cells = Cells({name: columns[f"{ticker}\n{name}"] for name in own}, lines, self.error)
+            names = {name: source.names[at] for name, at in own.items()}
+            shared, table = self._findings("bars", names), None
+            symbol = ticker if len(self._bars) > 1 or not self.selection.symbol else ""
+            for key, rows in self._rows_by_key(cells, symbol, "close"):
+                if not wanted(key):
+                    continue
+                table = table or BarTable(cells, given, self._habits(names), shared)
+                findings = self.findings[key] = deepcopy(shared)
+                bars = table.convert(rows, findings)
+                if bars.had_noise:  # orders may be as fine as the prices that the file has
+                    self.guessed[key] = self.guessed[key] | {"tick": displayed(1)}
+                for block in bars.blocks:
+                    yield Part(key, f"bars {bars.length_ns} {self._layout}", block)
+
+    def _action_parts(self) -> Iterator[Part]:
+        """A table of actions has findings, and no events."""
+        source, places = self._source, self._actions
+        columns, lines = source.whole(places)
+        shared = self._findings("actions", {k: source.names[at] for k, at in places.items()})
+        shared.is_shared = "symbol" in places
+        self.findings[self._unnamed] = shared
+        if lines.size:
+            cells, given = Cells(columns, lines, self.error), self.selection.conventions
+            actions, local = listed.alone(cells, given, source.delimiter, shared)
+            self.findings.clear()
+            for key, rows in self._rows_by_key(cells, "", "time"):
+                self.findings[key] = deepcopy(shared)
+                actions.note_own_rows(rows, local, self.findings[key])
+        return iter(())
+
+    def _rows_by_key(self, cells: Cells, ticker: str, needed: str) -> list[tuple[Key, b.Column]]:
+        """A repeated heading or a note names no instrument."""
+        (venue_codes, venues), (codes, symbols) = cells.words("venue"), cells.words("symbol")
+        codes = venue_codes.astype(np.int64) * len(symbols) + codes
+        order = np.argsort(codes, kind="stable")
+        groups = np.split(order, np.flatnonzero(np.diff(codes[order])) + 1)
+        if len(groups) > 1:
+            is_filled = matches(cells.text(needed), r"\d") | matches(cells.text("time"), r"^\d")
+            groups = [rows for rows in groups if is_filled[rows].any()]
+        found: dict[Key, list[b.Column]] = {}
+        for rows in groups:
+            venue, symbol = divmod(int(codes[rows[0]]), len(symbols))
+            key = self._key(venues[venue].lower(), symbols[symbol] or ticker)
+            found.setdefault(key, []).append(rows)
+        return [(key, np.sort(np.concatenate(some))) for key, some in found.items()]
+
+    def _is_unnamed(self) -> bool:
+        """Whether its columns were guessed, which those of Binance's dumps are not."""
+        source = self._source
+        is_told = self.selection.columns or _BINANCE.match(self.file.path.name)
+        return source.names is not source.first_row and not is_told
+
+    def _findings(self, origin: str, names: Mapping[str, str] | None = None) -> Findings:
+        found, source = Findings(self.file.path.name, origin), self._source
+        own = {ours: headings.bare(theirs) for ours, theirs in (names or {}).items()}
+        found.is_yahoo = own.get("split") == "stocksplits" or (
+            origin == "actions" and own.get("dividend") == "dividends"
+        )
+        found.has_adjusted_prices = "adj" in own.get("close", "")
+        if self._is_unnamed():
+            shown = ", ".join("unused" if name.isdigit() else name for name in source.names)
+            found.assumptions.append(f"it has no heading, so its columns are taken as {shown}")
+        if "volume" not in own and any(_TICK_VOLUME.match(x) for x in source.names):
+            found.assumptions.append("its tick volume counts quotes, so it is no volume")
+        if "volume" in own and own["time"] in {"gmttime", "localtime"}:
+            found.warnings.append(
+                "Dukascopy's volumes are often in millions, and would then limit fills too much; "
+                "--column volume=none leaves them out"
+            )
+        if side := re.search("bid|ask", own.get("open", "")):
+            found.assumptions.append(f"its {side[0]} prices are used")
+        return found
+
+    def _habits(self, names: Mapping[str, str]) -> Habits:
+        source, name = self._source, self.file.path.name
+        if _HISTDATA.match(name) and self._is_unnamed():
+            return Habits(names, source.delimiter, _HISTDATA_ZONE)
+        is_ninjatrader = source.delimiter == ";" and re.match(r"\d{8} \d{6}$", source.first_row[0])
+        return Habits(names, source.delimiter, is_ninjatrader=bool(is_ninjatrader))
 
     def _instruments(self, cells: Cells) -> Iterator[tuple[Key, np.ndarray]]:
         (venue_codes, venues), (codes, symbols) = cells.words("venue"), cells.words("symbol")
@@ -93,6 +213,9 @@ class Table(ColumnReader):
 
     def _key_of_file(self) -> Key:
         name, source = self.file.path.name, self._source
+        named = _FREQTRADE.match(name) or (self._is_unnamed() and _HISTDATA.match(name))
+        if named and not self.selection.symbol:
+            return Key("", "-".join(filter(None, named.groups())))
         if not (found := _BINANCE.match(name)):
             return Key(
                 "", self.selection.symbol or re.split(r"[_. ]|-(?![A-Z]+(?![a-z]))", name)[0]

@@ -19,7 +19,6 @@ _OF_LEVEL = _NAMED | dict.fromkeys(_BUYS, m.BID) | dict.fromkeys(_SELLS, m.ASK)
 _RESTING = _NAMED | _UNKNOWN | dict.fromkeys(_BUYS, m.ASK) | dict.fromkeys(_SELLS, m.BID)
 _SIDES = "bid, ask, buy or sell"
 _KINDS = {name: kind for kind, name in enumerate(m.KIND_NAMES)}
-_LONE_BAR_NS = 60 * NS_PER_S
 
 
 class TableRows:
@@ -27,7 +26,7 @@ class TableRows:
 
     def __init__(self, shape: str, unit_ns: int) -> None:
         self._shape, self._unit_ns = shape, unit_ns
-        self._ts_ns = self._arrived_ns = self.bar_ns = self._due_ns = self._rate = 0
+        self._ts_ns = self._arrived_ns = self._due_ns = self._rate = 0
         self.snapshots = shapes.Snapshots()
 
     def convert(self, cells: Cells) -> Block:
@@ -42,7 +41,7 @@ class TableRows:
                 rows[TS] = np.maximum.accumulate(np.maximum(rows[TS], self._ts_ns))
             self._ts_ns, self._arrived_ns = rows[TS, -1], rows[ARRIVAL, -1]
         ways = {"events": _events, "quotes": _quotes, "trades": _trades}
-        ways |= {"levels": self._levels, "bars": self._bars}
+        ways |= {"levels": self._levels}
         return ways.get(self._shape, self._derivative)(cells, rows)
 
     def _levels(self, cells: Cells, rows: Block) -> Block:
@@ -50,28 +49,6 @@ class TableRows:
         rows[b.PRICE], (rows[b.QTY], rows[b.SCALE]) = cells.prices("price"), cells.amounts("qty")
         flags = cells.choices("is_snapshot", TRUTH | {"": False}, "true or false")
         return self.snapshots.bounded(rows, flags.astype(bool))
-
-    def _bars(self, cells: Cells, rows: Block) -> Block:
-        steps = np.diff(rows[TS])
-        cause = "is not after the bar before; sort by time and remove duplicates"
-        cells.refuse(np.append([False], steps <= 0), "time", cause)
-        if "close_time" in cells.columns:
-            ends = cells.times("close_time")
-            self.bar_ns = self.bar_ns or int(ends[0] - rows[TS, 0])
-        else:
-            if steps.size:
-                usual = int(np.quantile(steps, 0.25, method="lower"))
-                self.bar_ns = min(self.bar_ns or usual, usual)
-            ends = rows[TS] + (self.bar_ns or _LONE_BAR_NS)
-        ends = np.minimum(ends, np.append(rows[TS, 1:], b.INT_MAX))
-        is_gap = np.isnan(cells.floats("open")) & np.isnan(cells.floats("close"))
-        first, high, low, last = prices = [
-            cells.prices(name, optional=is_gap) for name in ("open", "high", "low", "close")
-        ]
-        cells.refuse(high < np.maximum(first, last), "high", "is below the open or the close")
-        cells.refuse(low > np.minimum(first, last), "low", "is above the open or the close")
-        made = shapes.bars(rows, ends, prices, cells.amounts("volume", optional=np.True_))
-        return b.where(made, np.repeat(~is_gap, len(m.BARS)))
 
     def _derivative(self, cells: Cells, rows: Block) -> Block:
         """A rate is paid at its row's time, or the last one announced at its `funding_time`."""

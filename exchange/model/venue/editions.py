@@ -230,6 +230,10 @@ DEFAULTS: Final = {
         _FROM_04, "in data with only trades, market orders fill, and trades without a side count"
     ),
     "backtest_first_trades": Default(_FROM_04, "a strategy gets the trades of its first instant"),
+    "backtest_dividends": Default(
+        _since("0.5", before="cash", after="reinvest"),
+        "a backtest reinvests the dividends of its bars by lowering the earlier prices",
+    ),
     "backtest_capital": Default(
         _since("0.5"), "a backtest rejects orders for shares and coins beyond the equity"
     ),

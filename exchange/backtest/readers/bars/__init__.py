@@ -1,0 +1,1 @@
+"""Tables of bars, read as their sources save them."""

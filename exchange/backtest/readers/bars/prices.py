@@ -1,0 +1,82 @@
+"""Remove float noise from the prices of bars, and deal with bars that contradict themselves."""
+
+from __future__ import annotations
+
+import numpy as np
+import pyarrow as pa
+
+from exchange.backtest import messages as m
+from exchange.backtest.events.blocks import POWERS, Column
+from exchange.backtest.readers.bars.columns import PRICES
+from exchange.backtest.readers.cells import DIGITS, Cells
+from exchange.backtest.readers.conventions import Findings, counted, option
+from exchange.model.units import PRICE_MAX
+
+_NOISE = 1e-6
+"""A high or low that misses the open or close by this share of it was only rounded otherwise."""
+_ROUNDING_MAX = 1e-3
+_EXACT, _WRITTEN_DIGITS = 1e-14, 11
+BAD_BARS = option("bad_bars", "repair", "skip")
+
+
+def without_noise(prices: Column) -> Column | None:
+    """The decimals that 32-bit floats such as 16.799999237060547 stand for; None for others."""
+    given = prices[(prices > 0) & (prices <= PRICE_MAX / m.ONE)]
+    scaled = given * 10 ** (_WRITTEN_DIGITS - np.ceil(np.log10(given)))
+    if not (np.abs(scaled - np.rint(scaled)) > _EXACT * scaled).any():
+        return None
+    if not np.allclose(given.astype(np.float32), given, rtol=_EXACT, atol=0):
+        return None
+    with np.errstate(over="ignore"):  # such a price is refused later
+        short = pa.array(prices.ravel().astype(np.float32)).cast(pa.string())
+    return np.asarray(short.cast(pa.float64())).reshape(prices.shape)
+
+
+def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tuple[Column, Column]:
+    """The four prices of each bar, and which bars to keep. `way` is the option `bad_bars`."""
+    first, high, low, last = prices
+    is_missing = ~(prices > 0)
+    is_too_low = high < np.maximum(first, last) * (1 - _NOISE)
+    is_too_high = low > np.minimum(first, last) * (1 + _NOISE)
+    is_bad = is_missing.any(axis=0) | is_too_low | is_too_high
+    if is_bad.any() and way in {"", "refuse"}:
+        is_first = np.arange(len(is_bad)) == is_bad.argmax()
+        fix = f"; correct the bar, or pass {BAD_BARS}"
+        for name, rows in zip(PRICES, is_missing, strict=True):
+            cells.refuse(rows & is_first, name, f"is not a positive number{fix}")
+        cells.refuse(is_too_low & is_first, "high", f"is below the open or the close{fix}")
+        cells.refuse(is_first, "low", f"is above the open or the close{fix}")
+    if is_bad.any():
+        done = "repaired" if way == "repair" else "left out"
+        findings.assumptions.append(
+            f"{done} {counted(int(is_bad.sum()), 'bar')} with missing or contradicting prices, "
+            f"first that of line {cells.lines[is_bad.argmax()]}"
+        )
+        prices = np.where(is_missing, np.nan, prices)
+        last = prices[3]
+        for other in prices[:3]:
+            last = np.where(np.isnan(last), other, last)
+        prices = np.where(is_missing, last, prices)
+    widened = np.stack([prices[0], prices.max(axis=0), prices.min(axis=0), prices[3]])
+    return widened, ~is_missing.all(axis=0) if way == "repair" else ~is_bad
+
+
+def in_units(cells: Cells, prices: Column, findings: Findings) -> Column:
+    """In units of 1e-9."""
+    found, is_rounded = [], False
+    for name, values in zip(PRICES, prices, strict=True):
+        cells.refuse(values > PRICE_MAX / m.ONE, name, f"is above {PRICE_MAX // m.ONE:,}")
+        units, decimals = rounded(values)
+        lost = np.abs(units / POWERS[decimals] / values - 1)
+        cause = f"has more than {m.DECIMALS} decimals; state the prices of 1,000 or more coins"
+        cells.refuse(lost > _ROUNDING_MAX, name, cause)
+        is_rounded |= bool((lost > _NOISE).any())
+        found.append(units * POWERS[m.DECIMALS - decimals])
+    findings.assumptions += [f"prices are rounded to {m.DECIMALS} decimals"] * is_rounded
+    return np.stack(found)
+
+
+def rounded(values: Column) -> tuple[Column, Column]:
+    """Whole units and their decimals, with the significant digits that a float holds."""
+    decimals = np.clip(DIGITS - np.searchsorted(POWERS, values, "right"), 0, m.DECIMALS)
+    return np.rint(values * POWERS[decimals]).astype(np.int64), decimals

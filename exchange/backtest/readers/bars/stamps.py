@@ -1,0 +1,62 @@
+"""When each bar starts and ends, from the one time that its row has."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from exchange.backtest.events.blocks import INT_MAX, ROWS, Column
+from exchange.backtest.readers.bars.times import HOUR_NS, ISO, NONE, Times
+from exchange.model.units import DAY_NS, NS_PER_S
+
+MINUTE_NS = 60 * NS_PER_S
+DAILY_NS = 20 * HOUR_NS
+"""A bar of this length or more covers whole trading days."""
+_WEEK_NS, _MONTH_NS = 6 * DAY_NS, 27 * DAY_NS
+_FRIDAY = 1  # in days after a Thursday, which 1970 began with
+_MOST, _SESSIONS_MIN = 0.75, 2
+
+
+def usual_lengths(stamps: Column) -> Column:
+    """For each bar, the lower quartile of the distances between rows; it can only shrink."""
+    steps = np.diff(stamps)
+    if not steps.size:
+        return np.full(len(stamps), MINUTE_NS)
+    pieces = range(0, len(steps), ROWS)
+    usual = [np.quantile(steps[at : at + ROWS], 0.25, method="lower") for at in pieces]
+    return np.minimum.accumulate([*usual, usual[-1]]).repeat(ROWS)[: len(stamps)]
+
+
+def sign_of_end(times: Times, length_ns: int) -> str:
+    """What shows that the stamps are the ends of their bars, or ""."""
+    local, of_day = times.local, times.local % DAY_NS
+    if len(local) < _SESSIONS_MIN:
+        return ""
+    if length_ns >= _MONTH_NS:
+        is_last = (local + 4 * DAY_NS).astype("M8[ns]").astype("M8[M]") != local.astype(
+            "M8[ns]"
+        ).astype("M8[M]")
+        return "they are the last days of months" * _mostly(is_last & (of_day == 0))
+    if length_ns >= _WEEK_NS:
+        return "they are Fridays" * _mostly((local // DAY_NS % 7 == _FRIDAY) & (of_day == 0))
+    if length_ns >= DAILY_NS:
+        is_late = of_day >= DAY_NS - 2 * MINUTE_NS
+        if times.form not in {ISO, "timestamps"} and (times.offsets == NONE).all():
+            is_late |= (of_day >= 15 * HOUR_NS) & (of_day <= 18 * HOUR_NS)
+        return "they are closing times" * _mostly(is_late)
+    breaks = np.flatnonzero(np.diff(local) > 4 * HOUR_NS)
+    firsts, lasts = local[np.append(0, breaks + 1)], local[np.append(breaks, -1)]
+    if length_ns > 10 * MINUTE_NS or len(firsts) < _SESSIONS_MIN:
+        return ""
+    is_shifted = (firsts % (HOUR_NS // 2) == length_ns) & (lasts % (HOUR_NS // 2) == 0)
+    return "each session's first comes one bar after the open" * _mostly(is_shifted)
+
+
+def spans(stamps: Column, lengths: Column, *, is_end: bool) -> tuple[Column, Column]:
+    """The starts and ends. No bar reaches into another."""
+    if is_end:
+        return np.maximum(stamps - lengths, np.append(NONE, stamps[:-1])), stamps
+    return stamps, np.minimum(stamps + lengths, np.append(stamps[1:], INT_MAX))
+
+
+def _mostly(mask: Column) -> bool:
+    return bool(mask.mean() >= _MOST)

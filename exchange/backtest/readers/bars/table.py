@@ -1,0 +1,227 @@
+"""Convert a whole table of bars, which may be newest first and have other rows in between."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+import numpy as np
+
+from exchange.backtest.events import blocks as b
+from exchange.backtest.events.blocks import Block, Column
+from exchange.backtest.readers import shapes
+from exchange.backtest.readers.actions import listed
+from exchange.backtest.readers.bars import prices as bar_prices
+from exchange.backtest.readers.bars import stamps
+from exchange.backtest.readers.bars.columns import PRICES
+from exchange.backtest.readers.bars.numbers import read_numbers
+from exchange.backtest.readers.bars.prices import BAD_BARS
+from exchange.backtest.readers.bars.times import HOUR_NS, NONE, Times, read_times
+from exchange.backtest.readers.cells import AMOUNT_MAX, Cells
+from exchange.backtest.readers.conventions import Conventions, Findings, counted
+from exchange.backtest.readers.headings import bare
+from exchange.model.units import DAY_NS
+from exchange.schedule.moments import show_length
+
+_NUMBERS = (*PRICES, "volume", "other_volume", "adj_close", "dividend")
+_ZONES_OF_HEADINGS = {"eet": "Europe/Athens", "cet": "Europe/Berlin", "est": "America/New_York"}
+_ZONES_OF_HEADINGS |= {"et": "America/New_York", "utc": "UTC", "gmt": "UTC"}
+_SAME_VALUE = 0.5
+
+
+class Habits(NamedTuple):
+    """What the form or the name of a file says about its source.
+
+    Attributes:
+        headings: the source's name for each of our columns.
+        zone: of times that state none.
+        is_ninjatrader: it has that program's form, in which a stamp is the bar's end.
+    """
+
+    headings: Mapping[str, str]
+    delimiter: str = ""
+    zone: str = ""
+    is_ninjatrader: bool = False
+
+
+class Bars(NamedTuple):
+    """One instrument's bars in time order. `had_noise` is set if they were 32-bit floats."""
+
+    blocks: Iterator[Block]
+    length_ns: int
+    had_noise: bool
+
+
+class BarTable:
+    """The parsed columns. `findings` gets what applies to all instruments."""
+
+    def __init__(
+        self, cells: Cells, given: Conventions, habits: Habits, findings: Findings
+    ) -> None:
+        self._cells, self._given, self._habits = cells, given, habits
+        self._times = read_times(cells, "time", given)
+        numbers = read_numbers(cells, _NUMBERS, given, habits.delimiter, findings)
+        self._values = {name: one.values for name, one in numbers.items()}
+        self._prices = np.stack([self._values[name] for name in PRICES])
+        self._is_timed = self._times.local != NONE
+        is_priced = ~np.isnan(self._prices).all(axis=0)
+        cells.refuse(is_priced & ~self._is_timed, "time", "is not a date such as 2024-03-05 14:30")
+        self._actions = listed.beside_bars(cells, numbers, self._is_timed)
+        self._is_row = self._is_timed & ~self._actions.is_own_row
+        for name, one in numbers.items():
+            if name != "dividend":
+                cells.refuse(one.is_bad & self._is_row, name, "is not a number")
+        self._ends = None
+        if "close_time" in cells.columns and not self._is_stamped_by_close():
+            self._ends = read_times(cells, "close_time", given)
+            cells.refuse(is_priced & (self._ends.local == NONE), "close_time", "is not a time")
+        named = re.search(r"\b(eet|cet|est|et|utc|gmt)\b", habits.headings["time"].lower())
+        zone = _ZONES_OF_HEADINGS[named[1]] if named else habits.zone
+        self._zone = given.zone or self._times.zone or zone
+
+    def convert(self, rows: Column, findings: Findings) -> Bars:
+        """The bars among the rows of one instrument. Raises DataError."""
+        self._actions.note_own_rows(rows, self._times.local, findings)
+        rows, times = self._in_order(rows[self._is_row[rows]], findings)
+        if not rows.size:
+            return Bars(iter(()), 0, had_noise=False)
+        starts, ends, length_ns = self._spans(rows, times, findings)
+        self._actions.note_columns(rows, starts, findings)
+        first, *_, last = prices = self._prices[:, rows]
+        is_bar = ~(np.isnan(first) & np.isnan(last) | (prices == 0).all(axis=0))
+        if empty := int((~is_bar).sum()):
+            findings.assumptions.append(f"left out {counted(empty, 'row')} without prices")
+        if early := int((is_bar & (starts <= 0)).sum()):
+            findings.warnings.append(f"left out {counted(early, 'bar')} from before 1970")
+        kept = np.flatnonzero(is_bar & (starts > 0))
+        clean = bar_prices.without_noise(prices[:, kept])
+        findings.assumptions += ["removed the noise of 32-bit floats"] * (clean is not None)
+        prices, is_kept = bar_prices.consistent(
+            self._cells.take(rows[kept]),
+            prices[:, kept] if clean is None else clean,
+            self._given.bad_bars,
+            findings,
+        )
+        prices, kept = prices[:, is_kept], kept[is_kept]
+        rows, starts, ends = rows[kept], starts[kept], ends[kept]
+        cells = self._cells.take(rows)
+        units = bar_prices.in_units(cells, prices, findings)
+        volumes = self._volumes(cells, rows, prices[3], findings)
+        if "adj_close" in self._values and (has := self._values["adj_close"][rows] > 0).any():
+            adjusted = self._values["adj_close"][rows]
+            findings.adjusted_closes = starts[has], prices[3, has], adjusted[has]
+        blocks = _blocks(cells, (starts, ends), units, volumes)
+        return Bars(blocks, length_ns, clean is not None)
+
+    def _is_stamped_by_close(self) -> bool:
+        return bare(self._habits.headings["time"]) in {"closetime", "endtime", "timeclose"}
+
+    def _in_order(self, rows: Column, findings: Findings) -> tuple[Column, Column]:
+        """The rows from the oldest on, each time once, and their times in UTC."""
+        times = self._times.take(rows).in_utc(self._zone)
+        steps = np.diff(times)
+        is_reversed = (steps < 0).sum() > (steps > 0).sum()
+        findings.assumptions.append(f"the {'newest' if is_reversed else 'oldest'} bar is first")
+        if is_reversed:
+            rows, times = rows[::-1], times[::-1]
+        if (np.diff(times) > 0).all():
+            return rows, times
+        is_empty = np.isnan(self._prices[:, rows]).all(axis=0)
+        order = np.lexsort((is_empty, times))
+        is_again = np.append([False], np.diff(times[order]) == 0)
+        prices = np.nan_to_num(self._prices[:, rows[order]])
+        is_same = np.append([False], (prices[:, 1:] == prices[:, :-1]).all(axis=0))
+        is_back = np.append([False], np.diff(times[np.sort(order[~is_again])]) < 0)
+        if self._given.bad_bars in {"", "refuse"}:
+            cause = "is that of another bar with other prices; give each instrument a symbol "
+            cause += f"column, state the --zone, or keep the first with {BAD_BARS}"
+            is_rival = is_again & ~is_same & ~is_empty[order]
+            self._cells.take(rows[order]).refuse(is_rival, "time", cause)
+            cause = f"is out of order; check the dates, or sort them with {BAD_BARS}"
+            self._cells.take(rows[np.sort(order[~is_again])]).refuse(is_back, "time", cause)
+        if repeated := int(is_again.sum()):
+            findings.assumptions.append(f"left out {counted(repeated, 'row')} of a repeated time")
+        findings.assumptions += ["sorted the bars by time"] * bool(is_back.any())
+        return rows[order[~is_again]], times[order[~is_again]]
+
+    def _spans(self, rows: Column, utc: Column, findings: Findings) -> tuple[Column, Column, int]:
+        given, times = self._given, self._times.take(rows)
+        lengths = stamps.usual_lengths(utc)
+        if given.bar_length:
+            lengths = np.full(len(utc), given.bar_length)
+        elif self._ends is not None:
+            closes = self._ends.take(rows)
+            lengths = np.where(closes.local == NONE, lengths, closes.in_utc(self._zone) - utc)
+            self._cells.take(rows).refuse(lengths < 0, "close_time", "is before the bar's start")
+        length_ns = int(lengths[0])
+        reason = "" if given.stamp or self._ends is not None else self._sign_of_end(rows, length_ns)
+        is_end = given.stamp == "end" or bool(reason)
+        findings.day_shift_ns = int(times.local[0] - utc[0])
+        if length_ns >= stamps.DAILY_NS:  # the offset changes in summer
+            findings.day_shift_ns += 22 * HOUR_NS if is_end and times.has_clock else 2 * HOUR_NS
+        stamp = (
+            f"a stamp is the bar's {'end' if is_end else 'start'}{f', as {reason}' * bool(reason)}"
+        )
+        findings.assumptions += [
+            f"times are {times.form}, {self._zone_in_words(times)}",
+            f"a bar lasts {show_length(int(lengths[-1]))}",
+            stamp,
+        ]
+        if is_end and not times.has_clock:  # a date includes its whole day
+            utc = utc + DAY_NS
+        return *stamps.spans(utc, lengths, is_end=is_end), length_ns
+
+    def _sign_of_end(self, rows: Column, length_ns: int) -> str:
+        if self._is_stamped_by_close():
+            return "its heading says"
+        has_volume = "volume" in self._values and (self._values["volume"][rows] > 0).any()
+        if self._habits.is_ninjatrader and has_volume:  # HistData has the same form without one
+            return "in NinjaTrader's files"
+        return stamps.sign_of_end(self._times.take(rows), length_ns)
+
+    def _zone_in_words(self, times: Times) -> str:
+        if (times.offsets != NONE).all():
+            return "with their own offsets" if times.offsets.any() else "in UTC"
+        if self._zone:
+            return f"in {self._zone}"
+        return "taken as UTC (--zone states another)" if times.has_clock else "taken as UTC"
+
+    def _volumes(self, cells: Cells, rows: Column, closes: Column, findings: Findings) -> Column:
+        """Of two volumes, the coin's is the one that gives the other when multiplied by the price."""
+        name, headings = "volume", self._habits.headings
+        if "other_volume" in self._values:
+            one, other = self._values["volume"][rows], self._values["other_volume"][rows]
+            has = (one > 0) & (other > 0)
+            ratios, logs = np.log(other[has] / one[has]), np.log(closes[has])
+            errors = np.abs([ratios - logs, ratios + logs])
+            if not has.any() or np.median(errors.min(axis=0)) > _SAME_VALUE:
+                fix = f"choose with --column volume={headings['volume']!r}"
+                findings.warnings.append(f"neither of its two volumes is used; {fix}")
+                return np.zeros(len(rows))
+            is_other = np.full(len(rows), np.median(errors[1]) < np.median(errors[0]))
+            name = "other_volume" if is_other[0] else name
+            findings.assumptions.append(f"the volume is {headings[name]!r}")
+            is_clear = np.abs(logs) > _SAME_VALUE  # some files swap the two part of the way
+            is_other[np.flatnonzero(has)[is_clear]] = (errors[1] < errors[0])[is_clear]
+            volumes = np.where(is_other, other, one)
+        elif name in self._values:
+            volumes = self._values[name][rows]
+        else:
+            return np.zeros(len(rows))
+        fix = "; correct it, or pass --column volume=none"
+        cells.refuse(volumes < 0, name, f"is negative{fix}")
+        cells.refuse(volumes >= AMOUNT_MAX, name, f"is not below {AMOUNT_MAX:g}{fix}")
+        return np.asarray(np.nan_to_num(volumes))
+
+
+def _blocks(
+    cells: Cells, spans: tuple[Column, Column], prices: Column, volumes: Column
+) -> Iterator[Block]:
+    starts, ends = spans
+    arrivals = cells.times("arrival", optional=True)
+    for at in range(0, len(starts), b.ROWS):
+        some = slice(at, at + b.ROWS)
+        rows = b.blank(len(starts[some]))
+        rows[b.TS], rows[b.LINE], rows[b.ARRIVAL] = starts[some], cells.lines[some], arrivals[some]
+        yield shapes.bars(rows, ends[some], prices[:, some], bar_prices.rounded(volumes[some]))

@@ -1,0 +1,117 @@
+"""The options that settle what a file of bars leaves open, and what its reader found."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from exchange.backtest.events.blocks import Column
+from exchange.model.notation.spelling import choose
+from exchange.schedule.moments import zone_of
+from exchange.sim import arguments as a
+
+CHOICES = {
+    "dividends": ("reinvest", "cash", "ignore"),
+    "adjusted": ("none", "splits", "all"),
+    "stamp": ("start", "end"),
+    "date_order": ("dmy", "mdy", "ymd"),
+    "decimal": ("point", "comma"),
+    "bad_bars": ("refuse", "repair", "skip"),
+}
+OF_BAR_TABLES = ("stamp", "zone", "date_order", "decimal", "bar_length", "bad_bars")
+
+
+@dataclass(frozen=True)
+class Conventions:
+    """As the arguments of `open_recordings`. An empty one is inferred from the data."""
+
+    dividends: str = ""
+    adjusted: str = ""
+    stamp: str = ""
+    zone: str = ""
+    date_order: str = ""
+    decimal: str = ""
+    bar_length: int = 0
+    bad_bars: str = ""
+
+
+def checked_conventions(**given: Any) -> Conventions:
+    """From a user's values, of which None is not stated. Raises ValueError."""
+    found: dict[str, Any] = {}
+    for name, value in given.items():
+        if value is None:
+            continue
+        try:
+            if name == "bar_length":
+                found[name] = a.nanoseconds(value)
+                if found[name] <= 0:
+                    raise ValueError(f"{value!r} must be positive, such as 5m")
+            elif name == "zone":
+                found[name] = str(zone_of(str(value)))
+            else:
+                word = {".": "point", ",": "comma"}.get(value, value)
+                found[name] = choose(str(word), CHOICES[name])
+        except ValueError as error:
+            raise ValueError(f"{name}: {error}") from None
+    return Conventions(**found)
+
+
+def option(name: str, *values: str) -> str:
+    """How a message names an option, for the command and for Python."""
+    return f'--{name.replace("_", "-")} {"|".join(values)} (in Python, {name}="{values[0]}")'
+
+
+def counted(count: int, noun: str) -> str:
+    """Such as "1 bar" or "1,200 bars"."""
+    return f"{count:,} {noun}{'s' * (count != 1)}"
+
+
+class Action(NamedTuple):
+    """A split or a dividend that a source lists.
+
+    Attributes:
+        ts_ns: a time in the ex-date's bar, or the local date at midnight if `is_date`.
+        value: new shares for an old one, or the amount per share.
+    """
+
+    ts_ns: int
+    value: float
+    line: int
+    is_date: bool = False
+
+
+@dataclass
+class Findings:
+    """What one source says of one instrument besides its events.
+
+    Attributes:
+        origin: "bars", "actions", "events" or other "rows", for the kind of table.
+        is_shared: a table of actions that names its symbols, so may have others too.
+        is_yahoo: its actions have the names that Yahoo gives them.
+        has_adjusted_prices: the names of its price columns say that they are adjusted.
+        adjusted_closes: the bars' starts, and each one's close and adjusted close.
+        day_shift_ns: added to a bar's start, gives a time on its local trading date.
+    """
+
+    source: str
+    origin: str = "bars"
+    assumptions: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    splits: list[Action] = field(default_factory=list)
+    dividends: list[Action] = field(default_factory=list)
+    is_shared: bool = False
+    is_yahoo: bool = False
+    has_adjusted_prices: bool = False
+    adjusted_closes: tuple[Column, Column, Column] | None = None
+    day_shift_ns: int = 0
+
+
+def by_source(sentences: Iterable[tuple[str, Sequence[str]]]) -> Iterator[str]:
+    """Each sentence once, after the name of the sources to which it applies."""
+    sources: dict[str, list[str]] = {}
+    for source, some in sentences:
+        for sentence in some:
+            sources.setdefault(sentence, []).append(source)
+    for sentence, (first, *others) in sources.items():
+        yield f"{first}{f' and {len(others)} more' * bool(others)}: {sentence}"
