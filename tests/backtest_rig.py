@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import databento_dbn as dbn
 
 from exchange.backtest import Backtest, Strategy, open_recordings
+from exchange.backtest.replay.bar_data import bar_blocks
 from tests.tidy_source import ROOT
 
 MAKER_FILE = str(ROOT / "examples/strategies/maker.py")
@@ -117,6 +118,10 @@ def replayed(*paths, strategy=None, **options):
     options = {"feed_latency": 0, "order_latency": 0} | options
     backtest = Backtest(open_recordings(*paths), **options)
     return backtest.market, backtest.run(strategy or Strategy())
+
+
+def bars_of(recording):
+    return [bar for block in bar_blocks(recording) for bar in block.bars]
 
 
 def levels(book):

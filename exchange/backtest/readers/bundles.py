@@ -30,7 +30,7 @@ def unbundled(arguments: Iterable[Any]) -> Iterator[tuple[str, Any]]:
 
 
 def _as_table(source: Any) -> Any:
-    """yfinance gives dividends and splits as a pandas Series."""
+    """Yfinance gives dividends and splits as a pandas Series."""
     return source.to_frame() if _is_series(source) else source
 
 

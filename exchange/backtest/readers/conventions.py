@@ -77,7 +77,6 @@ class Action(NamedTuple):
 
     ts_ns: int
     value: float
-    line: int
     is_date: bool = False
 
 

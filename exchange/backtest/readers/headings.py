@@ -69,7 +69,7 @@ _UNNAMED = {
 """By the cells of a row: a Time or date, a Clock time, a Number, a Boolean or a Word."""
 _KINDS = {
     "T": r"\d{8,}(\.0+)?|\d{10}\.\d+|\d{8}[ t]\d.*|\d{4}[-/.]\d\d?[-/.]\d\d?.*"
-    r"|\d\d?([-/. ])(\d\d?|[a-z]{3,9})\3\d\d.*|[a-z]{3,9} \d\d?,? \d{4}.*",
+    r"|\d\d?(?P<mark>[-/. ])(\d\d?|[a-z]{3,9})(?P=mark)\d\d.*|[a-z]{3,9} \d\d?,? \d{4}.*",
     "C": r"\d\d?:\d\d.*",
     "N": r"-?\$?\d*[.,]?\d[\d.,]*(e[-+]?\d+)?",
     "B": "true|false",
@@ -97,13 +97,14 @@ def names_for(row: Sequence[str], sample: Sequence[Sequence[str]] = ()) -> list[
     ):
         kinds = kinds if _is_like(sample or [row], 1, 2) else f"TC{kinds[2:]}"
     known = next((v.split() for k, v in _UNNAMED.items() if re.fullmatch(k, kinds)), [])
-    if known[-1:] == ["qty"] and _is_like(sample or [row], 1, 2):  # a bid and an ask
-        known = []
+    is_counted = re.fullmatch(r"\d{10,}(\.\d+)?", row[0].strip())
+    if kinds == "TNN" and (not is_counted or _is_like(sample or [row], 1, 2)):
+        known = []  # daily closes, or a bid and an ask
     if known[-1:] == ["volume"] and len(row) >= len(known):
         at = len(known) - 1
-        if known[0] == "date" and re.fullmatch(r"\d{4}\.\d\d\.\d\d", row[0]):  # MetaTrader
+        if len(row) > len(_BAR.split()) and re.match(r"\d{4}\.\d\d\.\d\d", row[0]):  # MetaTrader
             known[at:] = ["tick_volume"]
-        elif len(row) > len(known) and _is_like(sample, at - 1, at):
+        elif len(row) > len(known) and (_is_like(sample, at - 1, at) or _is_within(sample, at)):
             known[at:] = ["adj_close" if len(row) == len(known) + 1 else "vwap", "volume"]
     return [*known, *map(str, range(len(known) + 1, len(row) + 1))][: len(row)]
 
@@ -124,6 +125,15 @@ def _is_like(sample: Sequence[Sequence[str]], one: int, other: int) -> bool:
     if len({second for _, second in pairs}) > 2 and max(ratios) <= 1:  # noqa: PLR2004
         return min(ratios) > max(ratios) * (1 - _LIKE_A_PRICE)
     return bool(ratios) and all(abs(ratio - 1) < _LIKE_A_PRICE for ratio in ratios)
+
+
+def _is_within(sample: Sequence[Sequence[str]], at: int) -> bool:
+    """Whether the column after a bar's prices is between its high and low in all of some rows."""
+    try:
+        rows = [[float(row[at - back]) for back in (2, 0, 3)] for row in sample]
+    except (ValueError, IndexError):
+        return False
+    return len(rows) > 1 and all(low <= value <= high for low, value, high in rows)
 
 
 def is_left_out(name: str, mapped: Mapping[str, str]) -> bool:

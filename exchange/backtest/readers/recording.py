@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 import os
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -45,7 +44,7 @@ from exchange.schedule.moments import show_moment
 from exchange.sim import arguments as a
 
 _SAME_PRICE = 0.01
-_CENT = m.ONE // 100
+_CENT, _TICKS_MIN = m.ONE // 100, 1_000
 _SHOWN_TERMS = ("kind", "tick", "lot", "multiplier", "currency")
 
 
@@ -83,7 +82,7 @@ class Recording:
         self.progress = 0.0
         steps = self._steps(found, given)
         stated = {k: v for k, v in found.stated.items() if steps.get(k, v) == v} | given
-        guessed = {"symbol": listable(found.key.symbol), "venue": found.key.venue}
+        guessed: Terms = {"symbol": listable(found.key.symbol), "venue": found.key.venue}
         guessed |= found.guessed | steps | ({"kind": "perpetual"} if self.funding_step_ns else {})
         terms = guessed | stated
         terms["kind"] = terms.get("kind") or ("spot" if terms.get("base_asset") else "equity")
@@ -96,29 +95,29 @@ class Recording:
         self.overlapping = list(dict.fromkeys(one.name for pair in rivals for one in pair))
         for pair in rivals:
             self._check_same_bars(*pair)
-        self._findings, self._conventions = found.findings, found.reader.selection.conventions
+        conventions = found.reader.selection.conventions
+        self._findings, self._stated_dividends = found.findings, conventions.dividends
         self._adjustment = Adjustment(self.contract.symbol, found.findings)
         if self.has_bars and not (self.has_book or self.has_trades):
-            adjusted = self._conventions.adjusted
-            self._adjustment.judge_bars(overlap.combined(tracks), adjusted, self.contract)
+            self._adjustment.judge_bars(
+                overlap.combined(tracks), conventions.adjusted, self.contract
+            )
         else:
             self._adjustment.judge_finer_data(self.first_ns, self.last_ns)
         self._use_dividends("cash")
         guessed["tick"] = self.contract.tick
-        if self._conventions.dividends not in {"", "cash"}:
-            self._use_dividends(self._conventions.dividends)
+        if self._stated_dividends not in {"", "cash"}:
+            self._use_dividends(self._stated_dividends)
 
     def with_dividends(self, way: str) -> Recording:
         """This recording with its dividends as "reinvest", "cash" or "ignore", in any edition."""
         recording = copy(self)
-        way = checked_conventions(dividends=way).dividends
-        recording._conventions = dataclasses.replace(self._conventions, dividends=way)  # noqa: SLF001
+        way = recording._stated_dividends = checked_conventions(dividends=way).dividends  # noqa: SLF001
         if way != self.dividends:
             recording._use_dividends(way)  # noqa: SLF001
         return recording
 
     def _use_dividends(self, way: str) -> None:
-        """A guessed tick only gets finer, so that it fits the adjusted prices and whole cents."""
         self.dividends, adjustment, tracks = way, self._adjustment, self._tracks
         is_bare = all(x.count(*m.BARS) == x.counts.sum() for x in tracks)
         self.has_only_bars = is_bare and not adjustment.pays(way)
@@ -128,13 +127,24 @@ class Recording:
         self.warnings = list(by_source((x.source, x.warnings) for x in notes))
         self.first_price = self._first_price
         if adjustment.changes_prices(way):
-            tick, first = gcd(int(self.contract.tick * m.ONE), _CENT), 0
-            for block in self._adjusted():
-                if (prices := block[b.PRICE, b.is_kind(block, m.BARS)]).size:
-                    tick, first = gcd(tick, int(np.gcd.reduce(prices))), first or int(prices[0])
-            self.first_price = displayed(first)
-            if "tick" in self.guessed:
-                self.contract = replace(self.contract, tick=displayed(tick))
+            self._fit_adjusted_prices()
+
+    def _fit_adjusted_prices(self) -> None:
+        """A guessed tick only gets finer, so that it fits them and whole cents."""
+        tick = int(self.contract.tick * m.ONE)
+        step, first, lowest = tick, 0, b.INT_MAX
+        for block in self._adjusted():
+            if (prices := block[b.PRICE, b.is_kind(block, m.BARS)]).size:
+                step, first = gcd(step, int(np.gcd.reduce(prices))), first or int(prices[0])
+                lowest = min(lowest, int(prices.min()))
+        self.first_price = displayed(first)
+        if "tick" in self.guessed:
+            self.contract = replace(self.contract, tick=displayed(gcd(step, _CENT)))
+        elif step != tick and lowest < _TICKS_MIN * tick:
+            self.warnings.append(
+                f"{self.contract.symbol}: fills are rounded to the stated tick {displayed(tick):f}"
+                f", which is coarse for adjusted prices down to {displayed(lowest):f}; leave it out"
+            )
 
     def _adjusted(self) -> Iterator[b.Block]:
         blocks, decimals = overlap.combined(self._tracks), decimal_places(self.contract.lot)
@@ -167,7 +177,7 @@ class Recording:
             unstated = {name: guesses[name] for name in guesses.keys() - source.stated.keys()}
             recording = copy(recording)
             recording.contract = replace(self.contract, **unstated)
-        way = self._conventions.dividends or str(default_of(edition, "backtest_dividends"))
+        way = self._stated_dividends or str(default_of(edition, "backtest_dividends"))
         if way != self.dividends and self._adjustment.pays("cash"):
             recording = copy(recording)
             recording._use_dividends(way)  # noqa: SLF001

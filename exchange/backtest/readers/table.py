@@ -102,7 +102,7 @@ class Table(ColumnReader):
             if price <= 0:
                 raise self.error(line, "a dividend needs a positive price")
             findings = self.findings.setdefault(key, Findings(self.file.path.name, "events"))
-            findings.dividends.append(Action(ts_ns, price / ONE, line))
+            findings.dividends.append(Action(ts_ns, price / ONE))
         return b.where(block, ~is_dividend)
 
     def _bar_parts(self, wanted: Wanted) -> Iterator[Part]:

@@ -52,7 +52,9 @@ class CsvSource:
         number, self.first_row = rows[at]
         if not self.first_row:
             raise DataError(f"{path} is no market data: it is empty")
-        self.names = headings.names_for(self.first_row, cells[at:]) or self.first_row
+        is_named = _is_heading(self.first_row, {})  # even if some name is a number
+        unnamed = None if is_named else headings.names_for(self.first_row, cells[at:])
+        self.names = unnamed or self.first_row
         self._skipped = number if self.names is self.first_row else number - 1
         self.tickers: list[str] = []
         if self.names is self.first_row:
@@ -61,7 +63,7 @@ class CsvSource:
     def _read_tickers(
         self, above: list[str], below: list[list[str]], mapped: Mapping[str, str]
     ) -> None:
-        """pandas writes two levels of columns as two rows, and the index's name as a third."""
+        """Pandas writes two levels of columns as two rows, and the index's name as a third."""
         for row in (above, *below[:1]):
             if len(row) == len(self.names) and headings.bare(row[0]) in _TICKER_ROWS:
                 tickers = ["", *(x * (not x.startswith("Unnamed: ")) for x in row[1:])]
@@ -107,7 +109,9 @@ class CsvSource:
             column_types=dict.fromkeys(names, pa.string()),
             include_columns=[str(at) for at in set(places.values())],
         )
-        parsing = csv.ParseOptions(delimiter=self.delimiter, quote_char=False, ignore_empty_lines=False)
+        parsing = csv.ParseOptions(
+            delimiter=self.delimiter, quote_char=False, ignore_empty_lines=False
+        )
         reading = csv.ReadOptions(column_names=names, use_threads=False, block_size=2 * CSV_BYTES)
         pieces, done = [], self._skipped
         with self._file.open() as stream:

@@ -222,6 +222,17 @@ async def test_a_recording_moves_only_by_steps(venue, http, tmp_path):
 
 
 @slow
+def test_a_recorded_dividend_is_no_step_of_its_own(venue, tmp_path):
+    def steps(dividend):
+        rows = f"2024-03-04,50,50,50,50,0\n2024-03-05,48,48,48,48,{dividend}"
+        (path := tmp_path / "ETHUSDT.csv").write_text(f"date,open,high,low,close,dividend\n{rows}")
+        venue.set_up(replay=path)
+        return [venue.step() for _ in range(4)]
+
+    assert steps(2) == steps(0) == [True, True, True, False]
+
+
+@slow
 def test_bad_arguments_are_named_and_the_venue_goes_on(venue):
     calls = {
         "markets are BTC-USDT, ETH-USDT": lambda: venue.set_book("SOL"),

@@ -28,7 +28,7 @@ class AdjustedClose:
             if one.adjusted_closes is None:
                 continue
             starts, closes, adjusted = one.adjusted_closes
-            error = sum(0.5 * 10.0 ** -decimals_of(x) / x for x in (closes, adjusted))
+            error = np.add(*(0.5 * 10.0 ** -decimals_of(x) / x for x in (closes, adjusted)))
             places = np.minimum(np.searchsorted(series.starts, starts), count - 1)
             is_new = (series.starts[places] == starts) & np.isnan(ratios[places])
             places = places[is_new]

@@ -15,7 +15,7 @@ from exchange.model.units import DAY_NS
 
 _DECISIVE = 5.0
 """The logarithm of the odds at which the moves on ex-dates settle whether prices are adjusted."""
-_NIGHT_MOVE_MIN = 0.002
+_NIGHT_MOVE_MIN, _USUAL_NIGHT_MOVE, _NIGHTS_MIN = 0.002, 0.01, 20
 _QUOTED_DECIMALS = 4
 _LARGE, _DISAGREEMENT = 0.1, 0.01
 
@@ -96,7 +96,7 @@ class Dividends:
         return own if is_adjusted else paid
 
     def _are_contained(self, listed: list[Placed]) -> bool:
-        """yfinance lists dividends beside prices that it has adjusted for them."""
+        """Yfinance lists dividends beside prices that it has adjusted for them."""
         if self._adjusted or self._splits.applied or self._close.steps.any():
             return False
         if any(one.has_adjusted_prices for one in self._sources):
@@ -105,13 +105,15 @@ class Dividends:
         drops = np.minimum([one.value for one in listed] / self.closes[places - 1], 1)
         moves = 1 - self._opens[1:] / self.closes[:-1]
         others = np.delete(moves, places - 1)
-        spread = max(float(np.std(others)) if others.size else 0, _NIGHT_MOVE_MIN)
+        spread = _USUAL_NIGHT_MOVE
+        if others.size >= _NIGHTS_MIN:
+            spread = max(float(np.std(others)), _NIGHT_MOVE_MIN)
         seen = np.clip(moves[places - 1], -drops, 2 * drops)
         odds = float((seen**2 - (seen - drops) ** 2).sum() / (2 * spread**2))
         is_computed = decimals_of(self._opens[: places.max()]) > _QUOTED_DECIMALS
         own = [one.findings for one in listed if one.findings.origin == "bars"]
         is_yfinance = any(one.is_yahoo and one.adjusted_closes is None for one in own)
-        if is_yfinance and is_computed:
+        if is_yfinance and is_computed and odds < 3 * _DECISIVE:
             return True
         if abs(odds) >= _DECISIVE:
             return odds < 0
@@ -124,7 +126,7 @@ class Dividends:
 
     def _plausible(self, listed: list[Placed]) -> list[Placed]:
         """Some sources have amounts in another unit than the prices."""
-        kept, wrong = [], []
+        kept, wrong = list[Placed](), list[Placed]()
         for one in listed:
             before = self.closes[one.at - 1]
             drop = before - min(self._opens[one.at], self.closes[one.at : one.at + 2].min())

@@ -27,7 +27,6 @@ _ROWS_MIN = 10
 class Listed(NamedTuple):
     """For each row, the split's ratio and the dividend, or 0, and whether it has only those."""
 
-    lines: Column
     splits: Column
     dividends: Column
     is_own_row: Column
@@ -57,7 +56,7 @@ class Listed(NamedTuple):
         self, values: Column, rows: Column, times: Column, *, is_date: bool
     ) -> list[Action]:
         return [
-            Action(int(times[at]), float(values[rows[at]]), int(self.lines[rows[at]]), is_date)
+            Action(int(times[at]), float(values[rows[at]]), is_date)
             for at in np.flatnonzero(values[rows])
         ]
 
@@ -72,7 +71,7 @@ def beside_bars(cells: Cells, numbers: dict[str, Numbers], is_timed: Column) -> 
             if found and (value := _ratio(found[1])) >= 0:
                 is_own_row[at] = True
                 (splits if "split" in found[2].lower() else dividends)[at] = value
-    return Listed(cells.lines, np.where(splits == 1, 0, splits), dividends, is_own_row)
+    return Listed(np.where(splits == 1, 0, splits), dividends, is_own_row)
 
 
 def alone(
@@ -95,7 +94,7 @@ def alone(
     dividends = _amounts(cells, numbers, every, is_needed=True)
     local = read_times(cells, "time", given).local
     cells.refuse((local == NONE) & (splits + dividends > 0), "time", "is not a date")
-    return Listed(cells.lines, np.where(splits == 1, 0, splits), dividends, every), local
+    return Listed(np.where(splits == 1, 0, splits), dividends, every), local
 
 
 def _amounts(

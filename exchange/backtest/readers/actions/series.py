@@ -27,7 +27,6 @@ class Placed(NamedTuple):
     at: int
     value: float
     findings: Findings
-    line: int = 0
 
 
 class Series:
@@ -53,14 +52,13 @@ class Series:
 
     def placed(self, findings: Findings, actions: Sequence[Action]) -> Iterator[Placed]:
         """Those after the first bar and up to the last; others change nothing."""
-        for one in dict.fromkeys(x._replace(line=0) for x in actions):
+        for one in dict.fromkeys(actions):
             if one.is_date:
                 at = int(np.searchsorted(self._last_days, one.ts_ns))
             else:
                 at = int(np.searchsorted(self.ends, one.ts_ns, "right"))
             if 0 < at < len(self.starts):
-                line = next(x.line for x in actions if x.ts_ns == one.ts_ns)
-                yield Placed(at, one.value, findings, line)
+                yield Placed(at, one.value, findings)
 
     def is_near(self, at: int, other: int) -> bool:
         """Whether two sources may mean the same action with these bars."""

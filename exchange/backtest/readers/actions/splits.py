@@ -97,8 +97,8 @@ class Splits:
             raise self._inside_a_bar(one.findings.source, what)
         if not self._adjusted and min(abs(jump - size), abs(jump)) > min(_POOR_FIT, abs(size) / 3):
             self._notes.warnings.append(
-                f"the price goes from {series.closes[one.at - 1]:.6g} to {series.opens[one.at]:.6g} "
-                f"at {what}, which fits neither raw nor adjusted prices well; check the ratio, or "
+                f"the move from {series.closes[one.at - 1]:.6g} to {series.opens[one.at]:.6g} at "
+                f"{what} fits neither raw nor adjusted prices well; check the ratio, or "
                 f"state {option('adjusted', 'none', 'splits')}"
             )
         (self.applied if is_raw or self._adjusted else self.contained).append(one)
@@ -134,7 +134,7 @@ class Splits:
             return False
         self._notes.warnings.append(
             f"the split {show_ratio(one.value)} on {self._series.date(one.at)} is too small to "
-            f"tell surely whether the prices contain it; state {option('adjusted', 'none', 'splits')}"
+            f"tell whether the prices contain it; state {option('adjusted', 'none', 'splits')}"
         )
         return bool(abs(jump - size) < abs(jump))
 

@@ -49,7 +49,7 @@ def bar_columns(
 
     `tickers` is a second heading row. The result is empty for a table of another kind.
     """
-    if headings.shape_of(headings.places_of(names, mapped)) == "events":
+    if headings.shape_of(headings.places_of(names, mapped)) in {"events", "quotes", "levels"}:
         return {}
     if any(tickers):
         return _by_ticker(names, mapped, tickers)

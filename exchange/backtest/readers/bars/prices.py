@@ -16,6 +16,7 @@ _NOISE = 1e-6
 """A high or low that misses the open or close by this share of it was only rounded otherwise."""
 _ROUNDING_MAX = 1e-3
 _EXACT, _WRITTEN_DIGITS = 1e-14, 11
+_SAMPLE_MIN, _RUNNING_SHARE = 10, 0.8
 BAD_BARS = option("bad_bars", "repair", "skip")
 
 
@@ -39,6 +40,9 @@ def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tu
     is_too_low = high < np.maximum(first, last) * (1 - _NOISE)
     is_too_high = low > np.minimum(first, last) * (1 + _NOISE)
     is_bad = is_missing.any(axis=0) | is_too_low | is_too_high
+    if len(is_bad) >= _SAMPLE_MIN and 2 * (is_too_low | is_too_high).sum() > len(is_bad):
+        cause = "and most others contradict their bars; map the columns, as in --column high=4"
+        cells.refuse(is_too_low | is_too_high, "high", cause)
     if is_bad.any() and way in {"", "refuse"}:
         is_first = np.arange(len(is_bad)) == is_bad.argmax()
         fix = f"; correct the bar, or pass {BAD_BARS}"
@@ -58,7 +62,17 @@ def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tu
             last = np.where(np.isnan(last), other, last)
         prices = np.where(is_missing, last, prices)
     widened = np.stack([prices[0], prices.max(axis=0), prices.min(axis=0), prices[3]])
-    return widened, ~is_missing.all(axis=0) if way == "repair" else ~is_bad
+    return widened, np.asarray(~is_missing.all(axis=0) if way == "repair" else ~is_bad)
+
+
+def refuse_running_totals(cells: Cells, prices: Column, heading: str) -> None:
+    """A ticker's rows have the last price beside the open, high and low of the day so far."""
+    stays = np.diff(prices) == 0
+    moved = ~stays[3]
+    is_running = stays[:3].all(axis=0) & moved
+    if moved.sum() >= _SAMPLE_MIN and is_running.sum() > _RUNNING_SHARE * moved.sum():
+        cause = f"is that of the day, so the rows are no bars; for trades, pass --column price={heading}"
+        cells.refuse(np.append([False], is_running), "open", cause)
 
 
 def in_units(cells: Cells, prices: Column, findings: Findings) -> Column:

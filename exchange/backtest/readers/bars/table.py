@@ -71,7 +71,8 @@ class BarTable:
         self._is_row = self._is_timed & ~self._actions.is_own_row
         for name, one in numbers.items():
             if name != "dividend":
-                cells.refuse(one.is_bad & self._is_row, name, "is not a number")
+                is_bad = one.is_bad | np.isinf(one.values) & (name in PRICES)
+                cells.refuse(is_bad & self._is_row, name, "is not a number")
         self._ends = None
         if "close_time" in cells.columns and not self._is_stamped_by_close():
             self._ends = read_times(cells, "close_time", given)
@@ -108,9 +109,10 @@ class BarTable:
         cells = self._cells.take(rows)
         units = bar_prices.in_units(cells, prices, findings)
         volumes = self._volumes(cells, rows, prices[3], findings)
-        if "adj_close" in self._values and (has := self._values["adj_close"][rows] > 0).any():
-            adjusted = self._values["adj_close"][rows]
-            findings.adjusted_closes = starts[has], prices[3, has], adjusted[has]
+        if "adj_close" in self._values:
+            _note_adjusted(starts, prices[3], self._values["adj_close"][rows], findings)
+        if bare(self._habits.headings["close"]) in {"price", "last", "lastprice"}:
+            bar_prices.refuse_running_totals(cells, prices, self._habits.headings["close"])
         blocks = _blocks(cells, (starts, ends), units, volumes)
         return Bars(blocks, length_ns, clean is not None)
 
@@ -159,7 +161,8 @@ class BarTable:
         is_end = given.stamp == "end" or bool(reason)
         findings.day_shift_ns = int(times.local[0] - utc[0])
         if length_ns >= stamps.DAILY_NS:  # the offset changes in summer
-            findings.day_shift_ns += 22 * HOUR_NS if is_end and times.has_clock else 2 * HOUR_NS
+            starts_on_eve = is_end and times.has_clock and length_ns <= 2 * DAY_NS
+            findings.day_shift_ns += 22 * HOUR_NS if starts_on_eve else 2 * HOUR_NS
         stamp = (
             f"a stamp is the bar's {'end' if is_end else 'start'}{f', as {reason}' * bool(reason)}"
         )
@@ -168,7 +171,8 @@ class BarTable:
             f"a bar lasts {show_length(int(lengths[-1]))}",
             stamp,
         ]
-        if is_end and not times.has_clock:  # a date includes its whole day
+        is_dated = length_ns > 2 * DAY_NS and not (times.local % DAY_NS).any()
+        if is_end and (is_dated or not times.has_clock):  # a date includes its whole day
             utc = utc + DAY_NS
         return *stamps.spans(utc, lengths, is_end=is_end), length_ns
 
@@ -188,7 +192,7 @@ class BarTable:
         return "taken as UTC (--zone states another)" if times.has_clock else "taken as UTC"
 
     def _volumes(self, cells: Cells, rows: Column, closes: Column, findings: Findings) -> Column:
-        """Of two volumes, the coin's is the one that gives the other when multiplied by the price."""
+        """Of two volumes, the coin's is the one that, times the price, gives the other."""
         name, headings = "volume", self._habits.headings
         if "other_volume" in self._values:
             one, other = self._values["volume"][rows], self._values["other_volume"][rows]
@@ -213,6 +217,17 @@ class BarTable:
         cells.refuse(volumes < 0, name, f"is negative{fix}")
         cells.refuse(volumes >= AMOUNT_MAX, name, f"is not below {AMOUNT_MAX:g}{fix}")
         return np.asarray(np.nan_to_num(volumes))
+
+
+def _note_adjusted(starts: Column, closes: Column, adjusted: Column, findings: Findings) -> None:
+    has = (adjusted > 0) & (adjusted < AMOUNT_MAX)
+    if has.any():
+        findings.adjusted_closes = starts[has], closes[has], adjusted[has]
+    if unusable := int((~has & (np.nan_to_num(adjusted) != 0)).sum()):
+        findings.warnings.append(
+            f"the adjusted close of {counted(unusable, 'bar')} is negative or too large, so it "
+            "shows none of their splits and dividends"
+        )
 
 
 def _blocks(
