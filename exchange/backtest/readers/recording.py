@@ -163,7 +163,7 @@ class Recording:
         self._is_trimmed = len(trading) < len(tracks)  # a month of funding with a day of quotes
 
     def for_edition(self, edition: str) -> Recording:
-        """This recording with the times, guessed terms and dividends of an edition, unless stated."""
+        """This recording with the times, terms and dividends of an edition, unless stated."""
         recording = self
         source = self.description
         is_dbn = any(map(_is_dbn, self._tracks))

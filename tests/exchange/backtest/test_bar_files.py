@@ -130,8 +130,10 @@ MINUTES = {
         0,
     ),
     "dukascopy": (
-        "Local time,Open,High,Low,Close,Volume\n"
-        f"13.03.2024 10:30:00.000 GMT-0400,{A},7\n13.03.2024 10:31:00.000 GMT-0400,{B},7",
+        (
+            "Local time,Open,High,Low,Close,Volume\n"
+            f"13.03.2024 10:30:00.000 GMT-0400,{A},7\n13.03.2024 10:31:00.000 GMT-0400,{B},7"
+        ),
         7,
     ),
     "ninjatrader": (f"20240313 143100,{A},7\n20240313 143200,{B},7".replace(",", ";"), 7),

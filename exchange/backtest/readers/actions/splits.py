@@ -110,17 +110,18 @@ class Splits:
         )
 
     def _at_its_jump(self, one: Placed) -> Placed:
-        """Sources differ by a day in the date, and some write the ratio the other way round."""
+        """Sources differ by a bar in the date, or write the ratio the other way round."""
         series, size = self._series, log(one.value)
         if abs(series.jumps[one.at] - size) < abs(size) / 2:
             return one
         start = series.starts[one.at]
         first, last = np.searchsorted(series.starts, [start - DAY_NS, start + DAY_NS + 1])
         first, last = max(min(first, one.at - 1), 1), max(last, one.at + 2)
-        for value in (one.value, 1 / one.value):
-            errors = np.abs(series.jumps[first:last] - log(value))
-            if errors.min() < abs(size) / 5:
-                return one._replace(at=int(first + errors.argmin()), value=value)
+        errors = np.abs(series.jumps[first:last] - size)
+        if errors.min() < abs(size) / 5:
+            return one._replace(at=int(first + errors.argmin()))
+        if abs(series.jumps[one.at] + size) < abs(size) / 5:
+            return one._replace(value=1 / one.value)
         return one
 
     def _lacks_small(self, one: Placed) -> bool:

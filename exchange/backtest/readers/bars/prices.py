@@ -23,10 +23,10 @@ BAD_BARS = option("bad_bars", "repair", "skip")
 def without_noise(prices: Column) -> Column | None:
     """The decimals that 32-bit floats such as 16.799999237060547 stand for; None for others."""
     given = prices[(prices > 0) & (prices <= PRICE_MAX / m.ONE)]
+    if (np.abs(given.astype(np.float32) - given) > _EXACT * given).any():
+        return None
     scaled = given * 10 ** (_WRITTEN_DIGITS - np.ceil(np.log10(given)))
     if not (np.abs(scaled - np.rint(scaled)) > _EXACT * scaled).any():
-        return None
-    if not np.allclose(given.astype(np.float32), given, rtol=_EXACT, atol=0):
         return None
     with np.errstate(over="ignore"):  # such a price is refused later
         short = pa.array(prices.ravel().astype(np.float32)).cast(pa.string())
@@ -71,7 +71,7 @@ def refuse_running_totals(cells: Cells, prices: Column, heading: str) -> None:
     moved = ~stays[3]
     is_running = stays[:3].all(axis=0) & moved
     if moved.sum() >= _SAMPLE_MIN and is_running.sum() > _RUNNING_SHARE * moved.sum():
-        cause = f"is that of the day, so the rows are no bars; for trades, pass --column price={heading}"
+        cause = f"is the day's, so the rows are no bars; for trades, pass --column price={heading}"
         cells.refuse(np.append([False], is_running), "open", cause)
 
 

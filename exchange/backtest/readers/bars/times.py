@@ -99,13 +99,14 @@ def read_times(cells: Cells, name: str, given: Conventions) -> Times:
     text = cells.text(name)
     if name == "time" and "date" in cells.columns:
         text = _joined(cells.text("date"), text)
+    with suppress(pa.ArrowInvalid):  # another form, or one with offsets
+        local = _integers(text.cast(pa.timestamp("ns")))
+        longest = pc.max(pc.binary_length(text)).as_py() or 0
+        return Times(local, unstated, ISO, longest > len("2024-03-05"))
     is_count = matches(text, r"^-?\d+(\.\d*)?([eE]\+?\d+)?$")
     is_date = matches(text, rf"{_DIGITS}(\.0)?$|^\d{{6}}$")
     if is_count.sum() > 2 * is_date.sum() and 2 * is_count.sum() >= matches(text, r"\d").sum():
         return _counted(cells, name, pc.if_else(is_count, text, None))
-    with suppress(pa.ArrowInvalid):  # another form, or one with offsets
-        local = _integers(text.cast(pa.timestamp("ns")))
-        return Times(local, unstated, ISO, bool(matches(text, r"\d[ T]\d").any()))
     return _written(cells, name, text, given)
 
 
@@ -115,9 +116,9 @@ def _integers(column: pa.Array) -> Column:
 
 def _joined(days: pa.Array, times: pa.Array) -> pa.Array:
     """The days with the times, if those are times of day: 9:30, 0930 or 93000."""
-    is_digits, has_digit = matches(times, r"^\d{1,6}$"), matches(times, r"\d")
     if days.equals(times):
         return times
+    is_digits, has_digit = matches(times, r"^\d{1,6}$"), matches(times, r"\d")
     if not has_digit.any():
         return days
     if 2 * is_digits.sum() > has_digit.sum():
