@@ -16,6 +16,7 @@ from exchange.backtest.messages import DataError
 from exchange.backtest.readers.conventions import Findings
 from exchange.backtest.readers.source import Reader
 from exchange.model.notation.spelling import suggestion
+from exchange.model.units import TIMESTAMP_MAX_NS
 
 SAMPLE = 5_000
 """A fault among so many events of a source is raised at once, and a later one by the replay."""
@@ -116,7 +117,11 @@ class Conversion:
                 hint = suggestion(symbol, seen) or f"; it has {_some(seen)}"
                 raise DataError(f"the data has no symbol {symbol!r}{hint}")
         if self._unused and not self._found:
-            hint = " before the end" if seen else "; it has terms, so add a file of market data"
+            hint = "; it has terms, so add a file of market data"
+            if seen:
+                hint = (
+                    " before the end" if self._end_ns < TIMESTAMP_MAX_NS else ": no row has prices"
+                )
             raise DataError(f"{self._unused[0].file.path} has no orders or trades to replay{hint}")
         families: dict[tuple[str, str], list[Found]] = defaultdict(list)
         for key, one in list(self._found.items()):

@@ -317,9 +317,10 @@ def test_bars_from_before_1970_are_left_out_with_a_warning(read):
         ('{"a": [{"t": 1}], "b": [{"t": 1}]}', "holds 2 tables"),
         ("ARROW1 and no more", "cannot be read as a table"),
         (PLAIN, "has no rows"),
+        (f"{PLAIN}\n2024-03-13,null,null,null,null,0", "no row has prices"),
         ("1710288000,1.0851,1.0852", "a known table"),
     ],
-    ids=range(6),
+    ids=range(7),
 )
 def test_a_file_without_usable_bars_is_refused(read, text, message):
     with pytest.raises(DataError, match=message):
