@@ -141,6 +141,9 @@ GROUPED = {
 }
 
 MEMBERS = {
+    "exchange.backtest.simulated:SimulatedVenue.follow_bar": (
+        "exchange.backtest.released_names:follow_bar"
+    ),
     "exchange.engine.reference.state:State.begin_trading_day": (
         "exchange.engine.reference.retirement.retire:begin_trading_day"
     ),
@@ -154,12 +157,15 @@ MEMBERS = {
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
     "cli.local.paper_venue:CASH COINS": "exchange.backtest.live.traders",
+    "exchange.backtest.mirror:BAR_LOTS": ".released_names",
     "exchange.backtest.readers.recording:JUMP_MAX": "exchange.backtest.events.track",
     "exchange.backtest.readers.recording:SAMPLE": ".conversion",
     "exchange.backtest.readers.recording:merged": "exchange.backtest.messages",
     "exchange.backtest.readers.source:Levels level_changes": "exchange.backtest.messages",
     "exchange.backtest.readers.tardis": ".table",
     "exchange.backtest.readers.tardis:Tardis": ".table:Table",
+    "exchange.backtest.replay.bookless:OPEN_VALID_NS": "exchange.backtest.released_names",
+    "exchange.backtest.sharpe": ".released_names",
     "exchange.backtest.simulated:RecordedOrders": ".replay.recorded_orders",
     "exchange.client.orders.session:COMMAND_BYTES_SPARE": "exchange.client.channel.machine",
     "exchange.client.orders.session:MESSAGE_BYTES_SPARE": "exchange.client.channel.machine",

@@ -26,6 +26,7 @@ from exchange.rpc.catalogue import describe, rpc_named
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.web.app import application
 from exchange.services.web.binance.endpoints import ENDPOINTS
+from exchange.services.web.binance.profile.state import Profile
 from exchange.services.web.http.routing import BODY_METHODS, PREFIX, ROUTES
 from exchange.services.web.websocket import CHANNELS
 from tests.service_rig import refusal, venue
@@ -83,7 +84,8 @@ def test_the_manual_has_the_permission_table():
     } == DOCUMENTED
 
 
-def test_every_http_route_has_a_rule():
+def test_every_http_route_has_a_rule(monkeypatch):
+    monkeypatch.setattr(Profile, "of", lambda _: None)  # its own routes are Endpoints too
     routes = application(None).router.routes()
     served = {(one.method, one.resource.canonical) for one in routes}
     served -= {(one.method, PREFIX + one.path) for one in ROUTES}

@@ -69,9 +69,15 @@ def figures(results: Results) -> Iterator[tuple[str, str]]:
         value = values[name]
         is_empty = value in (None, 0, "0", {}) and not (name.endswith("_pct") and value == 0)
         is_left_out = name == "ambiguous_bars" and not results.bars
-        if name in {"settings", "notes"} or is_left_out or (is_empty and name in _ONLY_IF_ANY):
+        if (
+            name in {"settings", "assumed", "notes"}
+            or is_left_out
+            or (is_empty and name in _ONLY_IF_ANY)
+        ):
             continue
         yield _label(name), _text(name, value)
+    for assumption in values.get("assumed", ()):
+        yield "assumed", assumption
     for note in results.notes:
         yield "note", note
 
@@ -86,7 +92,7 @@ def _text(name: str, value: Any) -> str:
     if name in _MONEY:
         return rounded(value)
     if name.endswith("_pct"):
-        return rounded(round(value, 2) if abs(value) >= 1 else round(value, 4))
+        return rounded(round(value, 2) or value)
     if isinstance(value, dict):
         value = [f"{key}: {item}" for key, item in value.items()]
     return ("; ".join(value) if isinstance(value, list) else str(value)) or "none"
@@ -106,9 +112,8 @@ def sweep_text(runs: Sequence[Results]) -> str:
 
 def html_report(results: Results) -> str:
     """One page: the headline figures, notes and charts, then trades and settings."""
-    shown = dict(figures(results))
-    headline = {label: shown.pop(label) for label in map(_label, _HEADLINE) if label in shown}
-    shown.pop("note", None)
+    rows, on_top = list(figures(results)), list(map(_label, _HEADLINE))
+    headline = {label: text for label, text in rows if label in on_top}
     cards = "".join(
         _card(label, text)
         for label, text in headline.items()
@@ -130,7 +135,7 @@ def html_report(results: Results) -> str:
         ),
         _section("Fills", _COLUMNS, list(_rows(results.fills[:FILLS_SHOWN])), len(results.fills)),
         '<details open class="run"><summary>The run</summary>',
-        table(("figure", "value"), shown.items()),
+        table(("figure", "value"), (x for x in rows if x[0] not in {*on_top, "note"})),
         "</details>",
     ]
     return page(f"Backtest of {results.strategy}", filter(None, parts))

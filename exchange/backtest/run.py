@@ -109,7 +109,6 @@ class Backtest:
             LATENCY_NS if feed_latency is None else feed_latency, order_latency
         )
         self._bars: BarReplay | None = None
-        self._paying: set[str] = set()  # the symbols of `add_dividend`
         self._latencies, self._leverage = (feed_latency, order_latency), leverage
         a.money("capital", capital)
         self._capital = a.number("capital", capital)
@@ -181,7 +180,10 @@ class Backtest:
     def add_dividend(self, ts_ns: int, symbol: str, amount: a.Number) -> None:
         """Pay an amount per share at a time, and none that the data has. Shorts pay it."""
         symbol = self._market.instrument(symbol).symbol
-        self._paying.add(symbol)
+        self._recordings = [
+            one.with_dividends("ignore") if one.contract.symbol == symbol else one
+            for one in self._recordings
+        ]
         a.money("amount", amount)
         adjust = symbol not in self._recorded  # a recording has its own adjustments
         self._schedule(ts_ns, partial(self._market.pay_dividend, symbol, amount, adjust=adjust))
@@ -287,8 +289,7 @@ class Backtest:
         venue, symbol = self._venue, recording.contract.symbol
         orders = self._recorded[symbol]
         on_bars = self._bars.markets.get(symbol) if self._bars else None
-        if symbol not in self._paying:
-            orders.followers.append(partial(recorder.follow_dividend, symbol))
+        orders.followers.append(partial(recorder.follow_dividend, symbol))
         if fills_without_book(recording, self._edition):
             if not on_bars:
                 self._bookless[symbol] = Bookless(venue, own, orders)

@@ -39,6 +39,7 @@ def settings(
         "parameters": {k: f"{getattr(strategy, k)!s:.200}" for k in strategy.parameters()},
         "files": list(dict.fromkeys(name for one in recordings for name in one.sources if name)),
         "terms": {one.contract.symbol: one.describe() for one in recordings},
+        "assumed": list(dict.fromkeys(text for one in recordings for text in one.assumptions)),
         "fee_rates": {symbols.get(one.instrument_id, "all"): _rates(one) for one in schedules},
         "feed_latency": _duration(feed),
         "order_latency": _duration(orders),
@@ -62,6 +63,8 @@ def notes(
     results: Results, recordings: Sequence[Recording], margined: Collection[str]
 ) -> Iterator[str]:
     """One sentence for each thing that a reader of the figures should know."""
+    for one in recordings:
+        yield from one.warnings
     for symbol, qty in results.unfilled.items():
         yield (
             f"{symbol}: market orders for {trimmed_text(qty)} did not fill, as the book had no "

@@ -318,7 +318,11 @@ class Controls:
         """A trader's assets and positions."""
         own = (await self._site.operator.portfolios(self._trader(trader)))[0]
         decimals = await self._qty_decimals()
-        held = {x.symbol: decimal_of(int(x.qty), decimals[x.symbol]) for x in own.holdings}
+        held = {}
+        for row in own.holdings:
+            sides = {"": row.qty, " LONG": row.long_qty, " SHORT": -row.short_qty}
+            for suffix, qty in sides.items():
+                held[row.symbol + suffix] = decimal_of(int(qty), decimals[row.symbol])
         return {x.currency: Decimal(x.cash) for x in own.balances} | {
             k: v for k, v in held.items() if v
         }

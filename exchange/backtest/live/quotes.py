@@ -46,13 +46,16 @@ def guests_of(orders: Sequence[Order], scale: PriceScale, qty_unit: Decimal) -> 
     """Those that a price can reach. `qty_unit` is the engine's smallest quantity in messages."""
     guests = []
     for order in orders:
-        price, is_buy = order.price, order.side == Side.BUY
+        price, is_buy = order.price, int(order.side) == Side.BUY
         awaits_fall = is_buy
         if order.is_waiting and order.terms.activation_price:
             price = order.terms.activation_price
         elif order.is_waiting:
-            price, awaits_fall = order.terms.stop_price, is_buy == (order.ord_type in _IF_TOUCHED)
-        if price and order.ord_status != OrdStatus.SUSPENDED:
+            price, awaits_fall = (
+                order.terms.stop_price,
+                is_buy == (int(order.ord_type) in _IF_TOUCHED),
+            )
+        if price and int(order.ord_status) != OrdStatus.SUSPENDED:
             amounts = int(scale.decimal(price) * m.ONE), int(order.leaves_qty * qty_unit)
             guests.append(Guest(BID if is_buy else ASK, *amounts, order.is_waiting, awaits_fall))
     return guests

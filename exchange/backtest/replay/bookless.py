@@ -28,8 +28,15 @@ class Bookless:
     """An order that cannot rest fills whole at the next trade, and a stop at its trigger."""
 
     def __init__(
-        self, venue: SimulatedVenue, own: SimulatedSession, orders: RecordedOrders
+        self,
+        venue: SimulatedVenue,
+        own: SimulatedSession,
+        orders: RecordedOrders,
+        *,
+        uses_bars: bool = False,
     ) -> None:
+        """`uses_bars` is a released parameter. It has no effect, since `BarReplay` plays bars."""
+        self.uses_bars = uses_bars
         self._venue, self._own, self._contract = venue, own, orders.contract
         self._counterparty = Counterparty(venue, self._contract)
         self._scale = PriceScale.of(venue.market.instrument(self._contract.symbol))

@@ -157,7 +157,7 @@ class Venue:
         return [Order(**row | {k: row[k] and Decimal(row[k]) for k in numbers}) for row in rows]
 
     def balances(self, trader: str = "") -> dict[str, Decimal]:
-        """Totals by asset, and positions by symbol."""
+        """Totals by asset, and positions by symbol. Hedge mode adds "SYMBOL LONG" and SHORT."""
         return {k: Decimal(v) for k, v in self._call("balances", trader=trader).items()}
 
     def reject_next(self, reason: str = "INSUFFICIENT_BALANCE", count: int = 1) -> None:

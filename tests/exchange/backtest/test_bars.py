@@ -348,3 +348,21 @@ def test_the_example_for_bars_trades_within_its_capital():
     results = Backtest(open_recordings(days(*closes)), capital=1000, edition="0.5").run(strategy)
 
     assert (len(results.round_trips), results.rejections) == (3, {})
+
+
+@pytest.mark.parametrize("edition", ["0.4", "0.5"])
+def test_a_dividend_that_is_added_by_hand_replaces_those_of_the_file(edition):
+    table = days(50, 50, 48, 48) | {"Dividends": [0, 0, 2, 0]}
+    backtest = Backtest(open_recordings(table), edition=edition)
+    backtest.add_dividend((MONDAY + 2 * DAY) * 10**9, "DATA", 2)
+
+    results = backtest.run(Steps(steps=[order("buy", 100)]))
+
+    assert (trades_of(results), results.pnl) == ([(100, 50)], 0)
+
+
+def test_the_summary_says_what_was_assumed_and_warns_of_a_jump():
+    lines = list(figures(run(days(400, 400, 100, 100, skips_weekends=True))))
+
+    assert any(label == "assumed" and "a bar lasts 1d" in text for label, text in lines)
+    assert any(label == "note" and "split" in text for label, text in lines)
