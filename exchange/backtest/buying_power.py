@@ -4,15 +4,51 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from decimal import Decimal
+from operator import attrgetter
+from typing import NamedTuple
 
-from exchange.backtest.simulated import Resting, SimulatedSession, SimulatedVenue
-from exchange.backtest.strategy import OwnOrder
+from exchange.backtest.simulated import SimulatedSession, SimulatedVenue
+from exchange.backtest.strategy import STOP_TERMS, OwnOrder
 from exchange.model.enums import OrderFlag
 from exchange.model.money.risk import FEE_SCALE, FIXED_FEE_DECIMALS, FeeSchedule
 from exchange.model.notation.decimals import decimal_of
 from exchange.sim import arguments as a
 
+_ZERO = Decimal(0)
 _NO_FEES = FeeSchedule(0, 0, 0, 0, 0)
+
+
+class _Claim(NamedTuple):
+    """What an order has open, and the price that it counts at."""
+
+    order: OwnOrder
+    qty: Decimal
+    price: Decimal
+
+    @property
+    def value(self) -> Decimal:
+        return self.qty * self.price
+
+
+def _can_open(order: OwnOrder) -> bool:
+    is_reducing = a.ALL_FLAGS(order.terms.get("flags", 0)) & OrderFlag.REDUCE_ONLY
+    return not (is_reducing or "parent" in order.terms)
+
+
+def _kind(order: OwnOrder) -> str:
+    if STOP_TERMS & order.terms.keys():
+        return "stop"
+    return "immediate" if order.price is None or order.tif in {"ioc", "fok"} else "limit"
+
+
+def _without_smaller_twins(claims: dict[int, _Claim]) -> list[_Claim]:
+    """Only one of two orders that cancel each other can fill."""
+    left_out = set()
+    for claim in claims.values():
+        twin = claims.get(claim.order.terms["oco"].number) if "oco" in claim.order.terms else None
+        if twin and twin.order.side == claim.order.side:
+            left_out.add(min(claim, twin, key=attrgetter("value")).order.number)
+    return [claim for number, claim in claims.items() if number not in left_out]
 
 
 class BuyingPower:
@@ -49,52 +85,56 @@ class BuyingPower:
 
     def refuses(self, order: OwnOrder, qty: Decimal, price: Decimal | None) -> bool:
         """Whether the order, with so much open, would add more than the equity covers."""
-        if not self._is_limited or not self._can_open(order):
+        if not self._is_limited or not _can_open(order):
             return False
         symbol, price = order.symbol, self._price_of(order, price)
         if not qty and "cash_qty" in order.terms and price:
             qty = a.number("cash_qty", order.terms["cash_qty"]) / self._value(symbol, price)
-        sides, resting = self._cases(symbol), self._own.in_engine(order)
-        before = max(sides.values())
-        if resting:
-            sides[order.side] -= self._open_value(resting)
-        sides[order.side] += self._uncovered(order, qty) * self._value(symbol, price)
-        needed = max(sides.values())
+        held, claims = self._held(symbol), self._claims(symbol)
+        before = self._needed(symbol, held, claims)
+        needed = self._needed(symbol, held, claims | {order.number: _Claim(order, qty, price)})
         if needed <= before:
             return False
-        others = (max(self._cases(x).values()) for x in self._venue.contracts if x != symbol)
-        return needed + sum(others) + self._fee(symbol, price, qty) > self._equity()
+        for other in self._venue.contracts.keys() - {symbol}:
+            needed += self._needed(other, self._held(other), self._claims(other))
+        return needed + self._fee(symbol, price, qty) > self._equity()
 
-    def _cases(self, symbol: str) -> dict[str, Decimal]:
-        """The value of the position if all buys fill, and that of the short one if all sales do."""
+    def _held(self, symbol: str) -> Decimal:
         position = Decimal(self._venue.market.position(self._own.member, symbol))
-        held = position / self._venue.contracts[symbol].unit
-        value = held * self._value(symbol, self._mark(symbol))
+        return position / self._venue.contracts[symbol].unit
+
+    def _claims(self, symbol: str) -> dict[int, _Claim]:
         return {
-            side: sign * value + sum(map(self._open_value, self._own.resting(symbol, side)))
-            for side, sign in (("buy", 1), ("sell", -1))
+            x.order.number: _Claim(x.order, x.left, self._price_of(x.order, x.price))
+            for x in self._own.resting(symbol)
+            if _can_open(x.order)
         }
 
-    def _open_value(self, resting: Resting) -> Decimal:
-        order = resting.order
-        if not self._can_open(order):
-            return Decimal(0)
-        price = self._price_of(order, resting.price)
-        return self._uncovered(order, resting.left) * self._value(order.symbol, price)
+    def _needed(self, symbol: str, held: Decimal, claims: dict[int, _Claim]) -> Decimal:
+        """The value of the position if all buys fill, or if all sales do, whichever is larger.
 
-    def _can_open(self, order: OwnOrder) -> bool:
-        is_reducing = a.ALL_FLAGS(order.terms.get("flags", 0)) & OrderFlag.REDUCE_ONLY
-        return not (is_reducing or "parent" in order.terms)
-
-    def _uncovered(self, order: OwnOrder, qty: Decimal) -> Decimal:
-        """Only one of two orders that cancel each other can fill."""
-        twin = order.terms.get("oco")
-        resting = twin and twin.side == order.side and self._own.in_engine(twin)
-        return max(qty - resting.left, Decimal(0)) if resting else qty
+        Each kind of order can close the position once for free, so that a target, a stop and a
+        market order to leave all pass.
+        """
+        groups: dict[tuple[str, str], list[_Claim]] = {}
+        for claim in _without_smaller_twins(claims):
+            groups.setdefault((claim.order.side, _kind(claim.order)), []).append(claim)
+        mark = self._mark(symbol)
+        sides = {"buy": max(held, _ZERO) * mark, "sell": max(-held, _ZERO) * mark}
+        for (side, _), group in groups.items():
+            qty = sum(claim.qty for claim in group)
+            opened = qty - max(-held if side == "buy" else held, _ZERO)
+            if qty and opened > 0:
+                sides[side] += sum(claim.value for claim in group) * opened / qty
+        return self._value(symbol, max(sides.values()))
 
     def _price_of(self, order: OwnOrder, limit: Decimal | None) -> Decimal:
-        stop = order.terms.get("stop_price")
-        return limit or (a.number("stop_price", stop) if stop else self._mark(order.symbol))
+        """A sale below the market trades at the market, and opens a short of that value."""
+        stop, mark = order.terms.get("stop_price"), self._mark(order.symbol)
+        stop_price = a.number("stop_price", stop) if stop else None
+        if order.side == "sell":
+            return max(limit or _ZERO, stop_price or mark)
+        return limit or stop_price or mark
 
     def _value(self, symbol: str, price: Decimal) -> Decimal:
         return price * self._venue.contracts[symbol].multiplier

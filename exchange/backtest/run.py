@@ -289,7 +289,11 @@ class Backtest:
         venue, symbol = self._venue, recording.contract.symbol
         orders = self._recorded[symbol]
         on_bars = self._bars.markets.get(symbol) if self._bars else None
-        orders.followers.append(partial(recorder.follow_dividend, symbol))
+        pay_dividend = partial(recorder.follow_dividend, symbol)
+        if on_bars and self._bars:
+            orders.followers.append(partial(self._bars.defer_to_open, symbol, pay_dividend))
+        else:
+            orders.followers.append(pay_dividend)
         if fills_without_book(recording, self._edition):
             if not on_bars:
                 self._bookless[symbol] = Bookless(venue, own, orders)
@@ -300,7 +304,7 @@ class Backtest:
             one = MarginedPerpetual(venue, recording, orders, view.terms, price)
             self._margined[symbol], one.bookless = one, on_bars or self._bookless.get(symbol)
             if on_bars:
-                on_bars.on_price = one.supply
+                on_bars.on_price, on_bars.liquidation_price = one.supply, one.liquidation_price
             for agent in self._agents:
                 one.fund(agent.member)
             one.supply()

@@ -552,12 +552,15 @@ class SimulatedSession(Session):
     def enter(self, order: OwnOrder, price: Decimal | None = None) -> None:
         """Give an order to the engine. `price` is as for `size`."""
         if self._venue.would_collect(order.symbol):
-            self._reject(order, _HALTED)
+            self.reject(order, _HALTED)
             return
         self.size(order, price)
         is_refused = self.funds and self.funds.refuses(order, order.qty, price or order.price)
         if is_refused or (order.share and not order.qty):
-            self._reject(order, NO_CASH)
+            self.reject(order, NO_CASH)
+            return
+        if "parent" in order.terms and not order.qty:
+            self.reject(order, RejectReason.INVALID_BRACKET.name)  # its entry was never sized
             return
         self._venue.prepare(order, order.price)
         qty, flags = order.qty * self.contracts[order.symbol].unit, _POST_ONLY * order.post_only
@@ -571,7 +574,7 @@ class SimulatedSession(Session):
         else:
             result = self._market.submit(*basics, flags)
         if result.reason:
-            self._reject(order, result.reason)
+            self.reject(order, result.reason)
         else:
             self._open[order.number] = Resting(order, result.order_id, order.qty, order.price)
             self._venue.resting[result.order_id] = self, order
@@ -589,7 +592,8 @@ class SimulatedSession(Session):
             return False
         return bool(result.trades[0].qty == order.qty * self.contracts[order.symbol].unit)
 
-    def _reject(self, order: OwnOrder, reason: str) -> None:
+    def reject(self, order: OwnOrder, reason: str) -> None:
+        """Count and report the rejection of a new order."""
         self.rejections[reason] += 1
         self.reports.send(self.deliver_status, order, "rejected", reason)
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import dis
+import inspect
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable, Mapping
@@ -9,6 +11,7 @@ from decimal import Decimal
 from functools import partial
 from importlib.util import find_spec
 from itertools import count
+from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -92,13 +95,26 @@ class PublicTrade(msgspec.Struct, frozen=True, gc=False):
 
 
 class _Reading:
-    """A read-only attribute that a strategy can still replace by one of its own."""
+    """A read-only attribute. A strategy that assigns one of this name has only its own."""
 
-    def __init__(self, read: Callable[[Any], Decimal]) -> None:
+    def __init__(self, read: Callable[[Any], Decimal] | None) -> None:
         self._read, self.__doc__ = read, read.__doc__
 
     def __get__(self, strategy: Strategy | None, owner: type) -> Any:
-        return self if strategy is None else self._read(strategy)
+        if strategy is None:
+            return self
+        if self._read is None:
+            raise AttributeError(
+                f"{owner.__name__} assigns this attribute, but has not yet done so"
+            )
+        return self._read(strategy)
+
+
+def _assigned_names(kind: type) -> set[str]:
+    """The attributes that the methods of a class assign."""
+    codes = (x.__code__ for x in vars(kind).values() if isinstance(x, FunctionType))
+    steps = (step for code in codes for step in dis.get_instructions(code))
+    return {step.argval for step in steps if step.opname == "STORE_ATTR"}
 
 
 class Strategy:
@@ -116,6 +132,13 @@ class Strategy:
     def __init__(self, **parameters: Any) -> None:
         a.check_names("parameter", parameters, self.parameters())
         vars(self).update(parameters)
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        """These names came after release 0.4.0, whose strategies may test them with `hasattr`."""
+        super().__init_subclass__(**options)
+        for name in {"cash", "equity", "history"} & _assigned_names(cls):
+            if inspect.getattr_static(cls, name) is vars(Strategy)[name]:
+                setattr(cls, name, _Reading(None))
 
     @classmethod
     def parameters(cls) -> dict[str, Any]:
@@ -220,6 +243,10 @@ class Strategy:
             for name in terms.keys() & _LINKS:
                 if not isinstance(terms[name], OwnOrder):
                     raise ValueError(f"{name}: {terms[name]!r:.40} is not an order from `submit`")  # noqa: TRY004
+            if qty is None and "parent" in terms and "cash_qty" in terms["parent"].terms:
+                raise ValueError(
+                    "qty: the exit of an order for cash needs one; send it from on_fill"
+                )
             kind = "gtd" if kind == "gtc" and terms.get("expire_ns") else kind
         order = OwnOrder(
             next(session.numbers),

@@ -67,7 +67,7 @@ class Controls:
         self.lock, self.is_changed = asyncio.Lock(), False
         self._setup: Setup | None = None
         self._recordings: list[Recording] = []
-        self._start_ns = 0  # as the test gave it
+        self._start_ns = self._own_start_ns = 0  # of the copy, and as the setup gave it
         self._first_edition: str | None = None  # the default of later setups
         self._follower: Follower | None = None
         self._follower_numbers = count_from(1)
@@ -93,9 +93,10 @@ class Controls:
             _require_one_clock("start", edition)
             start_ns = moment_ns("start", start)
         if (setup, start_ns) == (self._setup, self._start_ns) and not setup.replay:
-            await self.reset()
+            await self._restart()
         else:
             await self._build(setup, start_ns)
+        self._own_start_ns = start_ns
         return await self.describe()
 
     async def _build(self, setup: Setup, start_ns: int, *, keeps_keys: bool = False) -> None:
@@ -121,13 +122,20 @@ class Controls:
             self._start_ns, self._first_ns, self._edition = start_ns, first_ns, edition
         finally:
             if self._setup is not None:
-                await self.reset()
+                await self._restart()
 
     def _restart_clock(self, edition: str, start_ns: int, *, is_running: bool) -> None:
         self._clock.is_shared = bool(default_of(edition, "test_one_clock"))
         self._clock.restart(start_ns, is_running=is_running)
 
     async def reset(self) -> None:
+        """Go back to the setup's start, also after `set_time` has moved the copy's."""
+        if self._setup is not None and self._start_ns != self._own_start_ns:
+            await self._build(self._setup, self._own_start_ns, keeps_keys=True)
+        else:
+            await self._restart()
+
+    async def _restart(self) -> None:
         """Start from the copy."""
         await self.stop()
         self._restart_clock(self._edition, self._first_ns, is_running=False)

@@ -6,6 +6,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
+from exchange.cancellation import cancel_until_done
+
 ANSWER_S, POLL_S = 5.0, 0.05
 
 
@@ -42,7 +44,7 @@ class Follower:
 
     def stop(self) -> None:
         """Let the process's thread end."""
-        self._polling.cancel()
+        cancel_until_done(self._polling)
         self._is_on = False
         self._questions.put_nowait(self._is_on)
 

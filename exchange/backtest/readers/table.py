@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from copy import deepcopy
 from pathlib import Path
 
@@ -38,6 +38,11 @@ _NOT_TRADES = {"action", "order_id", "update_type"}
 _US = 1_000
 
 
+def _has_trade_sizes(names: Sequence[str], places: Mapping[str, int]) -> bool:
+    """Bars whose close is headed "price" call their quantity a volume."""
+    return "vol" not in names[places["qty"]].lower()
+
+
 class Table(ColumnReader):
     """Without a column for the symbol, it is the selected one or starts the file's name."""
 
@@ -49,6 +54,8 @@ class Table(ColumnReader):
         self._places = headings.places_of(source.names, selection.columns)
         self._shape, self.unit = headings.shape_of(self._places), source.unit
         self._bars = bar_columns(source.names, selection.columns, source.tickers)
+        if self._shape == "trades" and _has_trade_sizes(source.names, self._places):
+            self._bars = {}  # a ticker repeats the day's open, high and low beside each trade
         self._actions = action_columns(source.names, selection.columns)
         self._shape = "bars" if self._bars else self._shape or "actions" * bool(self._actions)
         names = {name.strip().lower() for name in source.names}

@@ -13,11 +13,12 @@ from typing import Any, NamedTuple
 
 from exchange.backtest.bars import Bar
 from exchange.backtest.messages import Contract
-from exchange.backtest.replay.counterparty import Counterparty
+from exchange.backtest.replay.counterparty import Counterparty, awaits_fall
 from exchange.backtest.simulated import Resting, SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import STOP_TERMS, OwnOrder
 from exchange.model.enums import OrdStatus
 from exchange.model.notation.price_scale import PriceScale
+from exchange.model.reject import RejectReason
 
 LEGS = 4
 """The open and the three moves after it. Each offers an equal share of the volume."""
@@ -32,11 +33,13 @@ class Level(NamedTuple):
     side: str
     price: Decimal
     is_stop: bool
+    is_below: bool  # it waits for a falling price
 
-    @property
-    def is_below(self) -> bool:
-        """Whether it waits for a falling price."""
-        return (self.side == "buy") != self.is_stop
+    @classmethod
+    def of(cls, order: OwnOrder, price: Decimal, *, is_stop: bool) -> Level:
+        """The level of an order's stop price or limit."""
+        is_below = awaits_fall(order) if is_stop else order.side == "buy"
+        return cls(order.number, order.side, price, is_stop, is_below)
 
     def is_touched(self, price: Decimal) -> bool:
         """Whether a price is at it or beyond."""
@@ -53,6 +56,7 @@ class BarMarket:
     Attributes:
         prices: the present price of each such instrument, which this object keeps for its own.
         on_price: is called at each stop of the path, before orders act there.
+        liquidation_price: gives that of a position on margin, where the path stops too.
         floor, ceiling: no order acts while the price stays between them.
         ambiguous_bars: in how many bars the other order of high and low would have filled others.
         limited_bars: in how many the volume left part of a limit order unfilled.
@@ -73,7 +77,9 @@ class BarMarket:
         self._counterparty = Counterparty(venue, contract)
         self._scale = PriceScale.of(venue.market.instrument(self.symbol))
         self.on_price: Callable[[Decimal], None] | None = None
+        self.liquidation_price: Callable[[], Decimal | None] = lambda: None
         self.floor, self.ceiling = -_NO_BOUND, _NO_BOUND
+        self._last_close = Decimal(0)
         self.ambiguous_bars = self.limited_bars = self.oversized_bars = 0
         self._has_agents = len(venue.sessions) > 1
         self._bar: Bar | None = None
@@ -89,7 +95,7 @@ class BarMarket:
     def open(self, bar: Bar) -> None:
         """Jump to a bar's open. Orders that it has passed fill there."""
         self._begin(bar)
-        self._is_at_open = True
+        self._is_at_open, self._last_close = True, self._price
         self._begin_leg()
         if self.floor < bar.open < self.ceiling:
             self.prices[self.symbol] = bar.open
@@ -126,6 +132,10 @@ class BarMarket:
             price = level.price + beyond
             if level.is_below == is_falling and min(present, target) < price < max(present, target):
                 stops.append(price)
+        if price := self.liquidation_price():
+            price = self._counterparty.on_tick("sell" if is_falling else "buy", price)
+            price += -tick if is_falling else tick
+            stops += [price] * (min(present, target) < price < max(present, target))
         return max(stops) if is_falling else min(stops)
 
     def _stop_at(self, price: Decimal) -> None:
@@ -174,6 +184,9 @@ class BarMarket:
         is_marketable = order.price is None or (
             order.price >= price if order.side == "buy" else order.price <= price
         )
+        if order.post_only and order.price and not is_stop and self._would_take(order, order.price):
+            self._own.reject(order, RejectReason.POST_ONLY_WOULD_TAKE.name)
+            return
         if is_stop:
             self._print(order.side)  # the engine compares a new stop with its last trade
         takes_now = is_marketable and not (is_stop or order.post_only)
@@ -181,6 +194,11 @@ class BarMarket:
         qty = self._counterparty.qty_of(order, price)
         with self.counterparty(order.side, price, qty) if takes_now or is_stop else nullcontext():
             self._own.enter(order, price if takes_now else None)
+
+    def _would_take(self, order: OwnOrder, limit: Decimal) -> bool:
+        """An order from before the open has rested, unless the last close was beyond it too."""
+        prices = [self._price, self._last_close] if self._is_at_open else [self._price]
+        return all(map(Level.of(order, limit, is_stop=False).is_due, prices))
 
     def replace(self, order: OwnOrder, changes: dict[str, Any]) -> None:
         """Amend an order at the present price. Call `settle` afterwards."""
@@ -196,7 +214,9 @@ class BarMarket:
             return False
         for name, is_stop in (("price", False), ("stop_price", True)):
             price = changes.get(name)
-            if price and Level(0, order.side, Decimal(str(price)), is_stop).is_touched(self._price):
+            if price and Level.of(order, Decimal(str(price)), is_stop=is_stop).is_touched(
+                self._price
+            ):
                 return False
         if STOP_TERMS & order.terms.keys():
             self._print(order.side)
@@ -333,7 +353,7 @@ class BarMarket:
                 continue
             if view and view.is_waiting:
                 stop_price = self._scale.decimal(view.terms.stop_price)
-                levels.append(Level(order.number, order.side, stop_price, is_stop=True))
+                levels.append(Level.of(order, stop_price, is_stop=True))
             elif resting.price:
-                levels.append(Level(order.number, order.side, resting.price, is_stop=False))
+                levels.append(Level.of(order, resting.price, is_stop=False))
         return levels

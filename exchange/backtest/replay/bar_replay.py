@@ -6,10 +6,12 @@ and low were, so a later request waits for the next open, and the rest is walked
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
+from exchange.backtest import messages as m
 from exchange.backtest.bars import Bar
 from exchange.backtest.clock import FlushableLink
 from exchange.backtest.readers.recording import Recording
@@ -20,6 +22,7 @@ from exchange.backtest.strategy import OwnOrder
 
 OPEN_DELAY_PARTS = 10
 """The open waits for requests no longer than this part of its bar."""
+Follower = Callable[[int, Decimal, Decimal], None]
 Request = tuple[OwnOrder, dict[str, Any] | None]
 """A new order, or an order and its amendment."""
 
@@ -35,6 +38,8 @@ class _Stream:
     def __init__(self, rows: Iterator[tuple[Bar, bool]], market: BarMarket | None) -> None:
         self.rows, self.market = rows, market
         self.is_high_first = self.is_open = False
+        self.opened: tuple[int, Bar] | None = None  # the newest bar, and when it opened
+        self.at_open: list[Callable[[], None]] = []
 
 
 class BarReplay:
@@ -67,9 +72,9 @@ class BarReplay:
         self._streams: dict[str, _Stream] = {}
         self._waiting: list[Request] = []
         self._cancels: list[OwnOrder] = []
-        self._opening: list[tuple[_Stream, BarMarket, Bar]] = []
         self._live: set[str] = set()  # the symbols whose requests apply at once
-        self._valued_ns = 0
+        self._finished: set[str] = set()  # their data has ended, so they stay live
+        self._valued_ns = self._opening_ns = 0
         self._shows_books = self._is_ended = False
 
     def add(self, recording: Recording) -> None:
@@ -94,9 +99,20 @@ class BarReplay:
     def end(self) -> None:
         """No bar will come, so requests apply at the last price."""
         self._is_ended = True
-        self._live = set(self.markets)
+        self._finish(set(self.markets))
+
+    def defer_to_open(
+        self, symbol: str, follower: Follower, kind: int, price: Decimal, qty: Decimal
+    ) -> None:
+        """Pass a dividend on at the next open, where the price has fallen by it."""
+        if kind == m.DIVIDEND:
+            self._streams[symbol].at_open.append(partial(follower, kind, price, qty))
+
+    def _finish(self, symbols: set[str]) -> None:
+        self._finished |= symbols
+        self._live = self._finished
         self._venue.advance()
-        self._apply_cancels()
+        self._apply_cancels(symbols)
         self._apply_waiting()
 
     def _rows(self, recording: Recording) -> Iterator[tuple[Bar, bool]]:
@@ -109,58 +125,67 @@ class BarReplay:
             yield from zip(block.bars, block.is_high_first, strict=True)
 
     def _schedule_next(self, stream: _Stream) -> None:
-        if row := next(stream.rows, None):
-            bar, stream.is_high_first = row
-            if stream.market is None:
-                self._clock.at(bar.end_ns, self._close, stream, bar)
-                return
-            longest_ns = (bar.end_ns - bar.start_ns) // OPEN_DELAY_PARTS
-            delay_ns = self._reaction_ns + 1 if self._reaction_ns < longest_ns else longest_ns
-            self._clock.at(
-                max(bar.start_ns + delay_ns, self._clock.now_ns), self._open, stream, bar
-            )
+        row, clock = next(stream.rows, None), self._clock
+        if row is None:
+            if stream.market:
+                self._finish({stream.market.symbol})
+            return
+        bar, stream.is_high_first = row
+        if stream.market is None:
+            clock.at(max(bar.end_ns - 1, clock.now_ns), self._announce, stream, bar)
+            return
+        longest_ns = (bar.end_ns - bar.start_ns) // OPEN_DELAY_PARTS
+        delay_ns = self._reaction_ns + 1 if self._reaction_ns < longest_ns else longest_ns
+        clock.at(max(bar.start_ns + delay_ns, clock.now_ns), self._open, stream, stream.market, bar)
 
-    def _open(self, stream: _Stream, bar: Bar) -> None:
-        market = stream.market
-        if market is None or self._is_ended:
+    def _open(self, stream: _Stream, market: BarMarket, bar: Bar) -> None:
+        if self._is_ended:
             return
-        is_quiet = market.floor < bar.low and bar.high < market.ceiling
-        if is_quiet and not (self._waiting or self._cancels or self._opening):
+        clock, now_ns = self._clock, self._clock.now_ns
+        stream.opened = now_ns, bar
+        while stream.at_open:
+            stream.at_open.pop()()
+        if market.floor < bar.open < market.ceiling and not (self._waiting or self._cancels):
             self._prices[bar.symbol], stream.is_open = bar.open, True
-            self._clock.at(bar.end_ns, self._close, stream, bar)
-            return
-        if not self._opening:  # requests keep their order across instruments that open together
-            self._clock.at(self._clock.now_ns, self._open_together)
-        self._opening.append((stream, market, bar))
+        elif self._opening_ns != now_ns:
+            self._opening_ns = now_ns
+            clock.at(now_ns, self._open_together)
+        # It closes before all else of its end, such as an expiry or a funding payment.
+        clock.at(
+            bar.end_ns - 1 if bar.end_ns > now_ns else now_ns, self._close, stream, market, bar
+        )
 
     def _open_together(self) -> None:
-        opening, self._opening = self._opening, []
+        """Requests keep their order across the instruments that open at one instant."""
+        opening = {
+            stream.market.symbol: (stream, stream.market, stream.opened[1])
+            for stream in self._streams.values()
+            if stream.market and stream.opened and stream.opened[0] == self._clock.now_ns
+        }
         self._venue.advance()
-        symbols = {market.symbol for _, market, _ in opening}
-        self._apply_cancels(symbols)
-        self._waiting = [x for x in self._waiting if not self._amends_early(x, symbols)]
-        for stream, market, bar in opening:
+        self._apply_cancels(opening)
+        self._amend_before_open(opening)
+        for stream, market, bar in opening.values():
             market.open(bar)
             stream.is_open = True
-        self._live = symbols
+        self._live = self._finished | opening.keys()
         self._apply_waiting()
-        self._live = set()
-        for stream, market, bar in opening:
-            if market.floor < bar.low and bar.high < market.ceiling:
-                self._clock.at(bar.end_ns, self._close, stream, bar)
-            else:
-                self._clock.at(max(bar.end_ns - 1, self._clock.now_ns), self._walk, stream, bar)
+        self._live = self._finished
         self._venue.publish_books()
 
-    def _amends_early(self, request: Request, symbols: set[str]) -> bool:
-        order, changes = request
-        if changes is None or order.symbol not in symbols:
-            return False
-        return self.markets[order.symbol].replace_before_open(order, changes)
+    def _amend_before_open(self, symbols: Container[str]) -> None:
+        """Once an amendment has to wait for the open, the later ones of its order wait too."""
+        requests, self._waiting, deferred = self._waiting, [], set()
+        for order, changes in requests:
+            may_apply = order.symbol in symbols and order.number not in deferred
+            market = self.markets[order.symbol]
+            if not (changes and may_apply and market.replace_before_open(order, changes)):
+                self._waiting.append((order, changes))
+                deferred.add(order.number)
 
-    def _apply_cancels(self, symbols: set[str] | None = None) -> None:
-        due = [x for x in self._cancels if symbols is None or x.symbol in symbols]
-        self._cancels = [x for x in self._cancels if symbols and x.symbol not in symbols]
+    def _apply_cancels(self, symbols: Container[str]) -> None:
+        due = [x for x in self._cancels if x.symbol in symbols]
+        self._cancels = [x for x in self._cancels if x.symbol not in symbols]
         for order in due:
             self._own.direct.cancel(order)
 
@@ -181,25 +206,31 @@ class BarReplay:
             for market in markets:
                 market.settle()
 
-    def _walk(self, stream: _Stream, bar: Bar) -> None:
-        if stream.market and not self._is_ended:
+    def _close(self, stream: _Stream, market: BarMarket, bar: Bar) -> None:
+        if self._is_ended:
+            return
+        if not (market.floor < bar.low and bar.high < market.ceiling):
             self._venue.advance()
-            self._live = {bar.symbol}
-            stream.market.walk(bar, is_high_first=stream.is_high_first)
-            self._live = set()
+            self._live = self._finished | {bar.symbol}
+            market.walk(bar, is_high_first=stream.is_high_first)
+            self._live = self._finished
             self._venue.publish_books()
-            self._clock.at(max(bar.end_ns, self._clock.now_ns), self._close, stream, bar)
+        self._prices[bar.symbol], stream.is_open = bar.close, False
+        self._value(bar.end_ns)
+        self._announce(stream, bar)
 
-    def _close(self, stream: _Stream, bar: Bar) -> None:
+    def _announce(self, stream: _Stream, bar: Bar) -> None:
+        """A bar that ends as the strategy starts is only history."""
+        clock, sessions = self._clock, self._venue.sessions if self._own.is_started else ()
+        clock.at(max(bar.end_ns, clock.now_ns), self._publish, stream, bar, sessions)
+
+    def _publish(self, stream: _Stream, bar: Bar, readers: Container[SimulatedSession]) -> None:
         if self._is_ended:
             return
         venue, symbol = self._venue, bar.symbol
         self.played += 1
-        if stream.market:
-            self._prices[symbol], stream.is_open = bar.close, False
-            self._value(bar.end_ns)
         for session in venue.sessions:
-            if session.is_started:
+            if session in readers:
                 if self._shows_books or venue.resting or session.shows_orders:
                     session.publish_books_soon()
                 session.feed.send(symbol, session.deliver_recorded_bar, bar)

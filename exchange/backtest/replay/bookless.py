@@ -8,7 +8,7 @@ from decimal import Decimal
 
 from exchange.backtest import messages as m
 from exchange.backtest.readers.recording import Recording
-from exchange.backtest.replay.counterparty import Counterparty
+from exchange.backtest.replay.counterparty import Counterparty, awaits_fall
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import STOP_TERMS, OwnOrder
@@ -94,7 +94,7 @@ class Bookless:
         self._release(price)
         for order in sorted(self._waiting, key=lambda one: -abs(self._stop_price(one) - price)):
             stop = self._stop_price(order)
-            is_reached = stop and (price >= stop if order.side == "buy" else price <= stop)
+            is_reached = stop and (price <= stop if awaits_fall(order) else price >= stop)
             if is_reached and not self._is_suspended(order):
                 self._trigger(order, price)
         self._waiting[:] = [

@@ -10,9 +10,18 @@ from exchange.backtest.messages import Contract
 from exchange.backtest.mirror import MAKER, TAKER
 from exchange.backtest.simulated import SimulatedVenue
 from exchange.backtest.strategy import OwnOrder
+from exchange.model.enums import OrdType
 from exchange.sim import arguments as a
 
 OPPOSITE = {"buy": "sell", "sell": "buy"}
+_IF_TOUCHED = {OrdType.MARKET_IF_TOUCHED, OrdType.LIMIT_IF_TOUCHED}
+
+
+def awaits_fall(order: OwnOrder) -> bool:
+    """Whether a falling price triggers a stop or an if-touched order."""
+    given = order.terms.get("order_type")
+    is_if_touched = given is not None and a.word("order_type", OrdType, given) in _IF_TOUCHED
+    return (order.side == "buy") == is_if_touched
 
 
 class Counterparty:

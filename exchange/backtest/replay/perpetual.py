@@ -91,6 +91,11 @@ class MarginedPerpetual:
             venue.route_orders(market.set_mark(symbol, mark, index=index, valid=MARK_VALID_MAX_NS))
             venue.route(market.apply())
 
+    def liquidation_price(self) -> Decimal | None:
+        """Of the strategy's position, if it has one."""
+        position = self._venue.market.perpetual_position(MEMBER, self._contract.symbol)
+        return position.liquidation_price if position else None
+
     def _follow(self, kind: int, price: Decimal, _: Decimal) -> None:
         market, symbol = self._venue.market, self._contract.symbol
         if kind in {m.INDEX, m.MARK}:

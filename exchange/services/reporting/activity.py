@@ -82,7 +82,16 @@ def large_positions(job: Job, engine: Engine) -> None:
 def _holdings(engine: Engine) -> Iterator[tuple[int, int, int]]:
     """Account, instrument and amount at 18 decimals. For a spot pair it is the base balance."""
     listed = {view.instrument.instrument_id: view.instrument for view in engine.instruments()}
-    for account, number, qty in engine.positions(0):
+    sides = [
+        (owner.account_id, row.instrument_id, row.qty)
+        for owner in engine.accounts()
+        if owner.hedge_mode
+        for row in engine.perpetual_account(owner.account_id).positions
+        if row.qty
+    ]
+    hedged = {(account, number) for account, number, _ in sides}
+    nets = [row for row in engine.positions(0) if row[:2] not in hedged]
+    for account, number, qty in [*nets, *sides]:
         yield account, number, qty * listed[number].base_scale
     pairs = defaultdict(list)
     for number, instrument in listed.items():

@@ -69,6 +69,7 @@ class Venue:
         self.fix_address: tuple[str, int] = host, int(port)
         self.grpc_endpoint: str = found["grpc"]
         self.edition: str = found.get("edition", "0.4")  # release 0.4.0 does not report it
+        self._has_stream_path = "protocol" in found  # nor does it serve /stream/ws
         self.keys = {name: Key(**key) for name, key in found["keys"].items()}
 
     def connect_ccxt(self, client: C, trader: str = "") -> C:
@@ -101,7 +102,10 @@ class Venue:
         if isinstance(urls, list):
             return list(map(self._local, urls))
         if isinstance(urls, str):
-            return re.sub(r"^\w+://[^/]+", self.ws_url if urls[:2] == "ws" else self.url, urls)
+            base = self.ws_url if urls[:2] == "ws" else self.url
+            if urls.startswith("wss://stream.") and self._has_stream_path:
+                base += "/stream"  # ccxt knows spot streams by this word in the URL
+            return re.sub(r"^\w+://[^/]+", base, urls)
         return urls
 
     def reset(self) -> None:

@@ -366,3 +366,131 @@ def test_the_summary_says_what_was_assumed_and_warns_of_a_jump():
 
     assert any(label == "assumed" and "a bar lasts 1d" in text for label, text in lines)
     assert any(label == "note" and "split" in text for label, text in lines)
+
+
+def both(*steps):
+    return lambda s: [step(s) for step in steps]
+
+
+def test_a_target_a_stop_and_an_exit_all_pass_the_limit():
+    guard = both(order("sell", 100, 250), order("sell", 100, stop_price=90))
+    steps = order("buy", 100), guard, order("sell", 100)
+
+    results = run(days(100, 100, 100, 100), *steps, capital=10_000, edition="0.5")
+
+    assert (trades_of(results), results.rejections) == ([(100, 100), (-100, 100)], {})
+
+
+def test_a_low_limit_or_a_cheap_twin_does_not_pass_the_limit():
+    def twins(s):
+        s.submit("DATA", "buy", 200, stop_price=101, oco=s.submit("DATA", "buy", 200, 50))
+
+    amended = order("sell", 1, 200), lambda s: s.replace(s.orders()[0], 5000, 1)
+
+    for steps in (twins,), amended:
+        results = run(days(100, 100, 100, 102), *steps, capital=10_000, edition="0.5")
+        assert (results.fills, results.rejections) == ([], {"INSUFFICIENT_CASH": 1})
+
+
+def test_the_exits_of_an_entry_that_cannot_be_sized_are_rejected():
+    def guarded(s):
+        s.submit("DATA", "sell", stop_price=90, parent=s.submit("DATA", "buy", share=1))
+
+    results = run(days(100, 100), guarded, capital=50)
+
+    assert results.rejections == {"INSUFFICIENT_CASH": 1, "INVALID_BRACKET": 1}
+
+
+def test_a_bar_closes_before_all_else_at_its_end():
+    table, end_ns = days(100, 100, (100, 120, 100, 120), 130), (MONDAY + 3 * DAY) * 10**9
+    future = open_recordings(table, kind="future", expiry_ns=end_ns)
+
+    expired = Backtest(future).run(Steps(steps=[order("buy", 1)]))
+    late = Backtest(open_recordings(table)).run(Strategy(), start_ns=end_ns)
+    paid = run(days(50, 50, 48, 48) | {"Dividends": [0, 0, 2, 0]}, order("buy", 9), capital=450)
+
+    assert expired.pnl == 20
+    assert (late.bars, late.buy_and_hold()[-1]) == (1, pytest.approx(130 / 120 - 1))
+    assert (paid.pnl, paid.max_drawdown) == (0, 0)
+
+
+def test_an_instrument_whose_data_has_ended_is_sold_once():
+    def leave(s):
+        if held := s.position("A"):
+            s.submit("A", "sell", held)
+
+    tables = {"B": days(*[10] * 8), "A": days(90, 90, 95)}
+
+    results = run(tables, lambda s: s.submit("A", "buy", 5), lambda _: None, *[leave] * 5)
+
+    assert trades_of(results) == [(5, 90), (-5, 95)]
+
+
+@pytest.mark.parametrize("names", ["AB", "BA"])
+def test_a_hedge_at_the_open_does_not_depend_on_the_order_of_the_files(names):
+    tables = {"A": days(100, 100, 80, 80), "B": days(100, 100, 100, 120)}
+
+    def hedge(s, fill):
+        if fill.symbol == "A":
+            s.submit("B", "sell", 1)
+
+    results = run({x: tables[x] for x in names}, lambda s: s.submit("A", "buy", 1, 90), react=hedge)
+
+    assert trades_of(results) == [(1, 80), (-1, 100)]
+
+
+def test_the_last_amendment_wins():
+    def amend(s):
+        s.replace(s.orders()[0], price=105), s.replace(s.orders()[0], price=91)
+
+    assert not run(days(100, 100, 110, 110), order("buy", 1, 90), amend).fills
+
+
+def test_an_if_touched_order_waits_for_the_opposite_move():
+    table, terms = days(100, (100, 110, 90, 100), 100), {"order_type": "market_if_touched"}
+    steps = both(order("sell", 1, stop_price=105, **terms), order("buy", 1, stop_price=95, **terms))
+
+    assert trades_of(run(table, steps)) == [(1, 95), (-1, 105)]
+
+
+def test_a_post_only_order_through_the_market_is_rejected():
+    crossed = run(days(100, 100), order("buy", 1, 105, post_only=True))
+    gapped = run(days(100, 90), order("buy", 1, 95, post_only=True))
+
+    assert (crossed.rejections, trades_of(gapped)) == ({"POST_ONLY_WOULD_TAKE": 1}, [(1, 90)])
+
+
+def test_a_liquidation_comes_at_its_price_on_the_path():
+    recordings = open_recordings(
+        days(100, 100, (100, 100, 80, 99), 99), kind="perpetual", tick="0.1"
+    )
+
+    results = Backtest(recordings, capital=10_000, leverage=10).run(
+        Steps(steps=[order("buy", 900)])
+    )
+
+    assert 89 < results.fills[1].price < 90
+
+
+def test_a_strategy_may_test_for_an_attribute_that_it_assigns():
+    class Lazy(Strategy):
+        def on_bar(self, bar):
+            if not hasattr(self, "history"):
+                self.history = []
+            self.history.append(self.cash)
+
+    Backtest(open_recordings(days(1, 1)), capital=5).run(strategy := Lazy())
+
+    assert strategy.history == [5, 5]
+
+
+def test_columns_that_only_look_like_actions_or_bars_are_passed_over(tmp_path):
+    heading = "time,open,high,low,close,volume,adjusted,div\n"
+    rows = [f"{MONDAY + DAY * n},5,5,5,5,9,True,{n - 1}\n" for n in range(3)]
+    (path := tmp_path / "ABC.csv").write_text(heading + "".join(rows))
+    day = {name: [5, 5] for name in ("open", "high", "low", "qty")}
+
+    (bars,) = open_recordings(path)
+    (trades,) = open_recordings(day | {"time": [MONDAY, MONDAY + 1], "price": [5, 6]})
+
+    assert (bars.has_only_bars, trades.has_trades, trades.has_bars) == (True, True, False)

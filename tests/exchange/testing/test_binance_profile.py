@@ -402,6 +402,16 @@ def test_each_order_of_a_batch_is_checked_alone(futures):
     assert int(answer.headers["X-MBX-ORDER-COUNT-1M"]) <= 1
 
 
+def test_both_sides_of_a_hedge_pass_and_show_in_the_balances(futures):
+    futures.send("POST", "positionSide/dual", dualSidePosition="true")
+    for side, position_side in ("BUY", "LONG"), ("SELL", "SHORT"):
+        fields = {"side": side, "positionSide": position_side, "quantity": "0.5"}
+        futures.send("POST", "order", symbol="ETHUSDT", type="MARKET", **fields)
+
+    sides = {k: v for k, v in futures.venue.balances().items() if "PERP" in k}
+    assert sides == {"ETH-USDT-PERP LONG": Decimal("0.5"), "ETH-USDT-PERP SHORT": Decimal("-0.5")}
+
+
 def test_a_stock_has_no_filters_and_no_fees(bot):
     bot.venue.set_book("ABC", asks=[(2, 10)])
 

@@ -220,7 +220,8 @@ def test_the_clock_goes_back_only_before_the_market_changes(lockstep_process):
         venue.set_time("2024-03-01")
 
     assert [row[0] for row in bot.candles()] == [MARCH_4_S, MARCH_4_S + HOUR_S]
-    assert abs(bot_at(venue).server_ms() / 1000 - time.time()) < 60
+    venue.reset()
+    assert abs(bot.server_ms() / 1000 - time.time()) < 60
 
 
 @slow

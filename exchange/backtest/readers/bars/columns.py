@@ -11,7 +11,7 @@ from exchange.backtest.readers.headings import bare
 Places = dict[str, int]
 PRICES = ("open", "high", "low", "close")
 _ACTIONS = {
-    "dividend": "dividends div_cash ex_dividend dividend_amount cash_amount cash_dividend div",
+    "dividend": "dividends div_cash ex_dividend dividend_amount cash_amount cash_dividend",
     "split": "stock_splits stock_split splits split_ratio split_factor split_coefficient",
 }
 _NAMES = _ACTIONS | {
@@ -30,6 +30,7 @@ _NAMES = _ACTIONS | {
     "distributions",
 }
 _OF_ACTION_TABLES = _ACTIONS | {
+    "dividend": f"{_ACTIONS['dividend']} div",  # beside bars, that may be an indicator
     "time": "ex_date ex_dividend_date ex_eff_date ex_div_date execution_date effective_date",
     "action": "type",
     "value": "amount ratio",

@@ -62,6 +62,8 @@ class BarTable:
         self._cells, self._given, self._habits = cells, given, habits
         self._times = read_times(cells, "time", given)
         numbers = read_numbers(cells, _NUMBERS, given, habits.delimiter, findings)
+        if "adj_close" in numbers and numbers["adj_close"].is_bad.all():
+            del numbers["adj_close"]  # a column "adjusted" can also say true or false
         self._values = {name: one.values for name, one in numbers.items()}
         self._prices = np.stack([self._values[name] for name in PRICES])
         self._is_timed = self._times.local != NONE

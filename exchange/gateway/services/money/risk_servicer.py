@@ -26,6 +26,7 @@ from exchange.model.command import Command
 from exchange.model.money import risk_command as c
 from exchange.model.money.risk import AccountLimits, CashDirection, RiskReference
 from exchange.model.reject import RejectReason
+from exchange.model.venue.venue_settings import PAPER_MIC
 from exchange.rpc.access.principal import EVERY_MEMBER, operator_of, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -84,7 +85,10 @@ class RiskServicer:
 
     @admin_rpc(pb.SetFeeScheduleResponse)
     def SetFeeSchedule(self, request: pb.SetFeeScheduleRequest, by: Signature) -> Command:
-        """Replace fees."""
+        """Replace fees. Clearing cannot defer or late-bust a fee in the coin, so it is for play."""
+        instruments = self._core.directory.instruments()
+        if request.schedule.in_received_asset and all(x.mic != PAPER_MIC for x in instruments):
+            raise invalid("in_received_asset", "is only for paper and test venues; leave it out")
         return c.SetFeeSchedule(
             **by,
             schedule=to.fee_schedule_of(request.schedule, self._core.directory),

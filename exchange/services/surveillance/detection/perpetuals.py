@@ -8,7 +8,7 @@ import msgspec
 
 from exchange.model.enums import Side
 from exchange.model.money.margin import MarkChanged
-from exchange.model.money.perpetual import RATE_SCALE, FundingFixed
+from exchange.model.money.perpetual import RATE_SCALE, FundingFixed, PositionSideChanged
 from exchange.model.money.risk_event import VariationSettled
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS, NS_PER_S
@@ -37,6 +37,8 @@ class Perpetual(msgspec.Struct):
         suspects: by party, what it added to the last funding's premium in bp, and its orders.
         unit_funding: what that funding pays for one base unit.
         positions: by account, from the trades seen.
+        sides: by account in hedge mode, the signed quantity of each `PositionSide`.
+        isolated: the accounts whose sides have separate margin.
     """
 
     scale: int = 0
@@ -49,6 +51,20 @@ class Perpetual(msgspec.Struct):
     funded_ns: int = 0
     unit_funding: float = 0.0
     positions: dict[int, int] = {}
+    sides: dict[int, dict[int, int]] = {}
+    isolated: list[int] = []
+
+    def follow_side(self, event: PositionSideChanged) -> None:
+        """Keep a hedged account's long or short."""
+        own = self.sides.pop(event.account_id, {}) | {event.position_side: event.qty}
+        if any(own.values()):
+            self.sides[event.account_id] = own
+
+    def held(self, account: int, sign: int) -> int:
+        """An account's position, or in hedge mode its long (1) or short (-1)."""
+        if account in self.sides:
+            return sum(qty for qty in self.sides[account].values() if sign * qty > 0)
+        return self.positions.get(account, 0)
 
     def count(self, buyer: int, seller: int, qty: int) -> None:
         """Follow a trade; a negative quantity takes it back."""
@@ -152,15 +168,19 @@ def on_related_fill(
 def on_bankruptcy(
     market: Market, own: Perpetual, forced: Act, related: Iterable[int]
 ) -> Finding | None:
-    """A finding if related accounts keep the gain of a loss that others have to pay."""
-    sign, held = 1 if forced.side == BUY else -1, {x: own.positions[x] for x in related}
+    """A finding if related accounts, or its own hedge, keep the gain of a loss that others pay."""
+    sign = 1 if forced.side == BUY else -1
+    keeps_hedge = forced.account in own.sides and forced.account in own.isolated
+    holders = [*related, *[forced.account] * keeps_hedge]
+    held = {account: own.held(account, sign) for account in holders}
     if 2 * (opposite := sign * sum(held.values())) < forced.qty:
         return None
     return Finding(
         "related_liquidation",
         2 * min(opposite / forced.qty, 1),
         f"A position of {market.qty(forced.qty)} was liquidated with a deficit, while related "
-        f"accounts held {market.qty(opposite)} on the other side.",
+        f"accounts{' or its hedge' * (forced.account in held)} held {market.qty(opposite)} on the "
+        "other side.",
         [forced],
-        sorted([forced.account, *[x for x in held if sign * held[x] > 0][:KEPT]]),
+        sorted({forced.account, *[x for x in held if sign * held[x] > 0][:KEPT]}),
     )

@@ -19,7 +19,13 @@ from exchange.model.layout import CodecError
 from exchange.model.market.corporate_action import InstrumentSplit
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.margin import LiquidationOrdered, MarkChanged
-from exchange.model.money.perpetual import FundingFixed, PaymentCause
+from exchange.model.money.perpetual import (
+    FundingFixed,
+    LeverageChanged,
+    MarginMode,
+    PaymentCause,
+    PositionSideChanged,
+)
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected, VariationSettled
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.versions.stored_format import decode_stored
@@ -50,8 +56,9 @@ _TRADE = ["instrument_id", "trade_id", "price", "qty", "aggressor"]
 _TRADE += [f"{side}.{name}" for side in ("buy", "sell") for name in _PARTY]
 _CHANGES = e.PhaseChanged, e.InstrumentChanged, e.AccountChanged, InstrumentSplit, RecordChanged
 _MARGIN = MarkChanged, FundingFixed, LiquidationOrdered, TradeBusted, TradeCorrected
-_RARE, _NOT_NATIVE = kinds_of(*_CHANGES), kinds_of(*_CHANGES, *_MARGIN)
-_OF_PERPETUALS = kinds_of(*_MARGIN, VariationSettled)
+_HEDGES = LeverageChanged, PositionSideChanged
+_RARE, _NOT_NATIVE = kinds_of(*_CHANGES), kinds_of(*_CHANGES, *_MARGIN, *_HEDGES)
+_OF_PERPETUALS = kinds_of(*_MARGIN, *_HEDGES, VariationSettled)
 _TERMS = (
     "instrument_id",
     "qty_decimals",
@@ -166,10 +173,15 @@ class Monitor(Tracker):
             case VariationSettled(cause=PaymentCause.FUNDING) if own.suspects:
                 party = self._owners.party_of(event.account_id)
                 self._raise(market, perpetuals.on_payment(self.limits, own, party, event))
+            case LeverageChanged(account_id=account):
+                own.isolated = [x for x in own.isolated if x != account]
+                own.isolated += [account] * (event.mode == MarginMode.ISOLATED)
+            case PositionSideChanged():
+                own.follow_side(event)
             case LiquidationOrdered(account_id=account, qty=qty) if event.equity < 0:
                 side = BUY if qty > 0 else Side.SELL.value
                 order = Act("order", seq, ts_ns, account, event.order_id, side, 0, abs(qty))
-                related = sorted(self._owners.related_to(account) & own.positions.keys())
+                related = sorted(self._owners.related_to(account) & {*own.positions, *own.sides})
                 self._raise(market, perpetuals.on_bankruptcy(market, own, order, related))
             case TradeBusted():
                 own.count(event.buy.account_id, event.sell.account_id, -event.qty)

@@ -13,6 +13,7 @@ from aiohttp.test_utils import RawTestServer
 from aiosmtpd.smtp import SMTP
 
 from exchange.api.v1.risk_service_pb2 import FeeSchedule
+from exchange.model.venue.venue_settings import PAPER_MIC
 from exchange.services.runtime.outbound.webhooks import Signer
 from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.service_rig import refusal
@@ -50,8 +51,10 @@ async def test_spending_a_coin_closes_its_lot(desk):
 
 
 async def test_a_fee_in_the_coin_is_booked_and_a_bust_returns_it(desk):
-    await desk.add("ETH/USD", "crypto", "3000", base_asset="ETH")
-    await desk.admin.set_fee_schedule(FeeSchedule(taker_ppm=1000, in_received_asset=True))
+    fees = FeeSchedule(taker_ppm=1000, in_received_asset=True)
+    assert await refusal(desk.admin.set_fee_schedule(fees)) == "INVALID_FIELD"  # on a real venue
+    await desk.add("ETH/USD", "crypto", "3000", base_asset="ETH", mic=PAPER_MIC)
+    await desk.admin.set_fee_schedule(fees)
     await desk.trade("alice bob 2 ETH/USD 3000")
     await desk.reconcile()
     assert await desk.balances("alice") == {"ETH": "1.998", "USD": "-6000"}

@@ -19,6 +19,7 @@ from exchange.services.history.writer import HistoryWriter
 from exchange.services.itch.feed import ItchFeed
 from exchange.services.itch.mold import split_messages
 from exchange.services.kafka.records import TOPICS
+from exchange.services.reporting.activity import _holdings
 from exchange.services.runtime.history.files import LocalFiles
 from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
@@ -113,6 +114,27 @@ def test_a_bankruptcy_against_the_owners_other_account(market, is_hedged):
     market.submit("ann", PERP, "sell" if is_hedged else "buy", 100, "100", account="second")
     index(market, "80")
     assert patterns(market) == ["related_liquidation"] * is_hedged
+
+
+@pytest.mark.parametrize("mode", ["isolated", "cross"])
+def test_a_bankruptcy_against_the_accounts_own_hedge(market, mode):
+    market.deposit("dan", 2_000)
+    market.move_margin("dan", PERP, 2_000)
+    market.set_position_mode("dan", "hedge")
+    market.set_leverage("dan", PERP, 9, mode=mode)
+    for side, other, qty, position_side in (
+        ("buy", "sell", 90, "long"),
+        ("sell", "buy", 60, "short"),
+    ):
+        market.submit("cy", PERP, other, qty, "100")
+        market.submit("dan", PERP, side, qty, "100", position_side=position_side)
+    amounts = [
+        qty for account, _, qty in _holdings(market.engine) if account == market.account_id("dan")
+    ]
+    assert amounts == [90 * CASH_SCALE, -60 * CASH_SCALE]  # of the report of large positions
+    index(market, "20")
+    assert not market.perpetual_position("dan", PERP, position_side="long")
+    assert patterns(market) == ["related_liquidation"] * (mode == "isolated")
 
 
 def open_bot(market, *, is_sub=True):
