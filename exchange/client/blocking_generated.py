@@ -86,6 +86,7 @@ class BlockingCalls(LoopDriven):
     move_margin = blocking(AsyncClient.move_margin)
     move_symbol = blocking(AsyncClient.move_symbol)
     moves = blocking(AsyncClient.moves)
+    open_interest = blocking(AsyncClient.open_interest)
     open_session = blocking(AsyncClient.open_session)
     order_book = blocking(AsyncClient.order_book)
     order_history = blocking(AsyncClient.order_history)

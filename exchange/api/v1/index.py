@@ -109,6 +109,7 @@ SERVICE_OF = {
     'GetLogin': 'LoginService',
     'GetMarketQuality': 'MarketProductService',
     'GetNoticeSettings': 'NoticeService',
+    'GetOpenInterest': 'MarketProductService',
     'GetOrder': 'OrderService',
     'GetOrderBook': 'MarketDataService',
     'GetOrderRecord': 'OrderHistoryService',

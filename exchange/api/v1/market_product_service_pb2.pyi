@@ -265,6 +265,22 @@ class GetCandlesResponse(_message.Message):
     candles: _containers.RepeatedCompositeFieldContainer[Candle]
     def __init__(self, seq: _Optional[int] = ..., candles: _Optional[_Iterable[_Union[Candle, _Mapping]]] = ...) -> None: ...
 
+class GetOpenInterestRequest(_message.Message):
+    __slots__ = ("symbol", "times_ns")
+    SYMBOL_FIELD_NUMBER: _ClassVar[int]
+    TIMES_NS_FIELD_NUMBER: _ClassVar[int]
+    symbol: str
+    times_ns: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, symbol: _Optional[str] = ..., times_ns: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class GetOpenInterestResponse(_message.Message):
+    __slots__ = ("seq", "open_interest")
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    OPEN_INTEREST_FIELD_NUMBER: _ClassVar[int]
+    seq: int
+    open_interest: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, seq: _Optional[int] = ..., open_interest: _Optional[_Iterable[str]] = ...) -> None: ...
+
 class SubscribeCandlesRequest(_message.Message):
     __slots__ = ("symbol", "interval")
     SYMBOL_FIELD_NUMBER: _ClassVar[int]

@@ -61,6 +61,11 @@ class MarketProductServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetCandlesRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetCandlesResponse.FromString,
                 _registered_method=True)
+        self.GetOpenInterest = channel.unary_unary(
+                '/exchange.api.v1.MarketProductService/GetOpenInterest',
+                request_serializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetOpenInterestRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetOpenInterestResponse.FromString,
+                _registered_method=True)
         self.SubscribeCandles = channel.unary_stream(
                 '/exchange.api.v1.MarketProductService/SubscribeCandles',
                 request_serializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.SubscribeCandlesRequest.SerializeToString,
@@ -148,6 +153,13 @@ class MarketProductServiceServicer:
 
     def GetCandles(self, request, context):
         """Candles of lit trades, aligned to the Unix epoch. An interval without trades has none.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GetOpenInterest(self, request, context):
+        """A perpetual's open interest at past times, as it was sampled after trades.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -250,6 +262,11 @@ def add_MarketProductServiceServicer_to_server(servicer, server):
                     servicer.GetCandles,
                     request_deserializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetCandlesRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetCandlesResponse.SerializeToString,
+            ),
+            'GetOpenInterest': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetOpenInterest,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetOpenInterestRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetOpenInterestResponse.SerializeToString,
             ),
             'SubscribeCandles': grpc.unary_stream_rpc_method_handler(
                     servicer.SubscribeCandles,
@@ -439,6 +456,33 @@ class MarketProductService:
             '/exchange.api.v1.MarketProductService/GetCandles',
             exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetCandlesRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetCandlesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetOpenInterest(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.MarketProductService/GetOpenInterest',
+            exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetOpenInterestRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_market__product__service__pb2.GetOpenInterestResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -45,6 +45,8 @@ class MarketProductServiceStub:
     """Current statistics over 24 hours, then those of instruments that traded; conflated."""
     GetCandles: _grpc.UnaryUnaryMultiCallable[_market_product_service_pb2.GetCandlesRequest, _market_product_service_pb2.GetCandlesResponse]
     """Candles of lit trades, aligned to the Unix epoch. An interval without trades has none."""
+    GetOpenInterest: _grpc.UnaryUnaryMultiCallable[_market_product_service_pb2.GetOpenInterestRequest, _market_product_service_pb2.GetOpenInterestResponse]
+    """A perpetual's open interest at past times, as it was sampled after trades."""
     SubscribeCandles: _grpc.UnaryStreamMultiCallable[_market_product_service_pb2.SubscribeCandlesRequest, _market_product_service_pb2.SubscribeCandlesResponse]
     """The newest candle, then each one that changes, including those amended by busts; conflated."""
     GetVolumeCurve: _grpc.UnaryUnaryMultiCallable[_market_product_service_pb2.GetVolumeCurveRequest, _market_product_service_pb2.GetVolumeCurveResponse]
@@ -83,6 +85,8 @@ class MarketProductServiceAsyncStub(MarketProductServiceStub):
     """Current statistics over 24 hours, then those of instruments that traded; conflated."""
     GetCandles: _aio.UnaryUnaryMultiCallable[_market_product_service_pb2.GetCandlesRequest, _market_product_service_pb2.GetCandlesResponse]  # type: ignore[assignment]
     """Candles of lit trades, aligned to the Unix epoch. An interval without trades has none."""
+    GetOpenInterest: _aio.UnaryUnaryMultiCallable[_market_product_service_pb2.GetOpenInterestRequest, _market_product_service_pb2.GetOpenInterestResponse]  # type: ignore[assignment]
+    """A perpetual's open interest at past times, as it was sampled after trades."""
     SubscribeCandles: _aio.UnaryStreamMultiCallable[_market_product_service_pb2.SubscribeCandlesRequest, _market_product_service_pb2.SubscribeCandlesResponse]  # type: ignore[assignment]
     """The newest candle, then each one that changes, including those amended by busts; conflated."""
     GetVolumeCurve: _aio.UnaryUnaryMultiCallable[_market_product_service_pb2.GetVolumeCurveRequest, _market_product_service_pb2.GetVolumeCurveResponse]  # type: ignore[assignment]
@@ -148,6 +152,14 @@ class MarketProductServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_market_product_service_pb2.GetCandlesResponse, _abc.Awaitable[_market_product_service_pb2.GetCandlesResponse]]:
         """Candles of lit trades, aligned to the Unix epoch. An interval without trades has none."""
+
+    @_abc_1.abstractmethod
+    def GetOpenInterest(
+        self,
+        request: _market_product_service_pb2.GetOpenInterestRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_market_product_service_pb2.GetOpenInterestResponse, _abc.Awaitable[_market_product_service_pb2.GetOpenInterestResponse]]:
+        """A perpetual's open interest at past times, as it was sampled after trades."""
 
     @_abc_1.abstractmethod
     def SubscribeCandles(

@@ -1040,6 +1040,18 @@ class PlainCalls(ReferenceDataCalls):
         )
         return list(cast("market_product_service_pb2.GetCandlesResponse", await self.call(request)).candles)
 
+    async def open_interest(
+        self,
+        symbol: str,
+        times_ns: Sequence[int],
+    ) -> list[str]:
+        """A perpetual's open interest at each of these times; "" where it is unknown."""
+        request = market_product_service_pb2.GetOpenInterestRequest(
+            symbol=symbol,
+            times_ns=times_ns,
+        )
+        return list(cast("market_product_service_pb2.GetOpenInterestResponse", await self.call(request)).open_interest)
+
     async def book_orders(
         self,
         symbol: str,

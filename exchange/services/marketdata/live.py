@@ -68,6 +68,17 @@ class LiveServicer(ProductServicer):
             await self._ctx.sync()
         return self._ctx.directory.account(account_id)
 
+    async def GetOpenInterest(
+        self, request: pb.GetOpenInterestRequest, call: Call
+    ) -> pb.GetOpenInterestResponse:
+        """Refuse other instruments. Only the process's directory knows the perpetuals."""
+        number, symbol = await self._number(request.symbol), request.symbol
+        if not self._ctx.directory.perpetual(number):
+            await self._ctx.sync()
+        if not self._ctx.directory.perpetual(number):
+            raise invalid("symbol", f"{symbol} is not a perpetual; see `exctl perpetual list`")
+        return await super().GetOpenInterest(request, call)
+
     async def GetCandles(self, request: pb.GetCandlesRequest, call: Call) -> pb.GetCandlesResponse:
         """Refuse adjusted candles with trades that an unreadable adjustment may concern."""
         number = await self._number(request.symbol)

@@ -13,6 +13,7 @@ from prometheus_client import Gauge
 
 from exchange.feeds.market.candles import DAY
 from exchange.model.versions.rules_version import RULES_11
+from exchange.services.marketdata import open_interest
 from exchange.services.marketdata.live import LiveServicer
 from exchange.services.marketdata.node_api import node_api
 from exchange.services.marketdata.own_symbols import own_symbols_only
@@ -71,6 +72,7 @@ async def _serve(ctx: Context[Config], market: Products, servicer: LiveServicer)
     )
     await ctx.serve_grpc(*apis, policies=[partial(own_symbols_only, ctx.directory.shards)])
     ctx.spawn(servicer.publish_indices())
+    ctx.spawn(open_interest.sample(ctx, market, servicer.catch_up))
     ctx.spawn(_watch_quality(ctx, market))
     ctx.ready()
     state = market.state

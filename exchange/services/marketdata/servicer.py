@@ -128,6 +128,17 @@ class ProductServicer:
         found = await self._read(map(messages.candle, islice(bars, limit)))
         return pb.GetCandlesResponse(seq=market.seq, candles=found if start else found[::-1])
 
+    async def GetOpenInterest(
+        self, request: pb.GetOpenInterestRequest, call: Call
+    ) -> pb.GetOpenInterestResponse:
+        """The samples of some times."""
+        market, number, now = self._market, await self._number(request.symbol), self._now_ns()
+        at_most(len(request.times_ns), LISTED_MAX, "times_ns")
+        found = await self._read(
+            market.tape.open_interest(number, at) if at <= now else "" for at in request.times_ns
+        )
+        return pb.GetOpenInterestResponse(seq=market.seq, open_interest=found)
+
     def SubscribeCandles(self, request: pb.SubscribeCandlesRequest, call: Call) -> Stream:
         """Candles that changed."""
         market, [number] = self._market, self._followed([request.symbol])

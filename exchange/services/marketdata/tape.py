@@ -27,6 +27,8 @@ CREATE TABLE IF NOT EXISTS trades (
 CREATE TABLE IF NOT EXISTS bars (
     instrument, width, start_ns, bar, PRIMARY KEY (instrument, width, start_ns)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS adjustments (instrument, last_trade_id, price, qty);
+CREATE TABLE IF NOT EXISTS open_interest (
+    instrument, minute_ns, seq, value, PRIMARY KEY (instrument, minute_ns)) WITHOUT ROWID;
 """
 """`prints` is the stream as published; `trades` has each trade as it stands now."""
 
@@ -124,6 +126,22 @@ class Tape:
             if price:
                 bar = Bar(ts_ns, price, price, price, price, trade_count=1)
                 self._extend([(series(number, basis), bar)], MINUTE, HOUR)
+
+    def add_open_interest(self, number: int, ts_ns: int, seq: int, value: str) -> None:
+        """Record a sample of the trades up to `seq`; "" is unknown. A minute keeps its last."""
+        row = number, ts_ns - ts_ns % MINUTE, seq, value
+        self._db.execute("REPLACE INTO open_interest VALUES (?,?,?,?)", row)
+
+    def open_interest_seqs(self) -> dict[int, int]:
+        """By instrument, the `seq` of its newest sample."""
+        return dict(self._db.execute("SELECT instrument, max(seq) FROM open_interest GROUP BY 1"))
+
+    def open_interest(self, number: int, ts_ns: int) -> str:
+        """The last sample before the minute of a time; "" if there is none."""
+        query = "SELECT value FROM open_interest WHERE instrument = ? AND minute_ns < ?"
+        before = number, ts_ns - ts_ns % MINUTE
+        row = self._db.execute(query + " ORDER BY minute_ns DESC LIMIT 1", before).fetchone()
+        return row[0] if row else ""
 
     def _extend(self, new: list[tuple[int, Bar]], *widths: int) -> None:
         """Add to the bars of some series, in time order, with a few statements for all."""

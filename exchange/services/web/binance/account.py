@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from exchange.api.v1.risk_service_pb2 import ACCOUNT_TYPE_MARGIN
 from exchange.client.messages import FeeSchedule
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.store.namespaces import ASSETS
 from exchange.services.runtime import Permission, allows
 from exchange.services.web.binance import shapes
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.errors import UNSUPPORTED, Refusal
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import OneSymbol, Symbols
 from exchange.services.web.decoding import Params
@@ -96,3 +98,13 @@ async def trade_fees(call: Caller, params: Symbols) -> list[Json]:
         rates = _rates(call, schedules.get(pair.symbol, schedules[""]), ("maker", "taker"))
         rows.append({"symbol": pair.name} | {f"{x}Commission": rate for x, rate in rates.items()})
     return rows
+
+
+@endpoint("GET /sapi/v1/margin/interestHistory", "", Permission.ACCOUNT_READ)
+async def loan_interest(call: Caller) -> Json:
+    """Only a margin account borrows. Clearing charges it by the month, and has no such rows."""
+    (portfolio,) = await call.client.portfolios(account=account_of(call))
+    if portfolio.limits.account_type == ACCOUNT_TYPE_MARGIN:
+        text = f"{portfolio.account} is a margin account; its interest is in its statements"
+        raise Refusal(UNSUPPORTED, "NOT_SERVED", text)
+    return {"rows": [], "total": 0}

@@ -28,6 +28,7 @@ class DialectGateway(Gateway):
 
     Attributes:
         takes_no_retries: a repeated order is a duplicate or a new order, as on Binance.
+        first_trades: by instrument id, the start of a perpetual's first candle.
     """
 
     def __init__(self, ctx: Context[Config], url: str) -> None:
@@ -39,6 +40,7 @@ class DialectGateway(Gateway):
         self.liquidations = Liquidations(ctx)
         self.countdowns = RateLimit(COUNTDOWNS_PER_S)
         self.takes_no_retries = False
+        self.first_trades: dict[int, int] = {}
 
 
 DIALECT = web.AppKey("dialect", DialectGateway)

@@ -21,7 +21,7 @@ from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoi
 from exchange.services.web.binance.order_shapes import fill_fields
 from exchange.services.web.binance.orders import record_fields
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.selection import Period, Window
+from exchange.services.web.binance.selection import Period, PublicPeriod, Window
 from exchange.services.web.decoding import Id
 from exchange.services.web.trading.account import account_of
 
@@ -37,15 +37,16 @@ TRADE_NAMES = {
 }
 
 
-class Trades(Period, frozen=True):
+class Trades(PublicPeriod, frozen=True):
     """Trades by time or id."""
 
     from_id: Annotated[int, msgspec.Meta(ge=0)] | None = None
 
 
-class MyTrades(Trades, frozen=True):
+class MyTrades(Period, frozen=True):
     """Fills by time, id or order."""
 
+    from_id: Annotated[int, msgspec.Meta(ge=0)] | None = None
     order_id: Id | None = None
 
 
@@ -133,6 +134,7 @@ async def trades(call: Caller, params: Trades) -> list[Json]:
 
 async def _trades(call: Caller, params: Trades, *, joins: bool) -> list[Json]:
     pair, first_id = await call.pairs.get(params.symbol), _from_id(params.from_id)
+    params = msgspec.structs.replace(params, limit=params.row_count(call))
     # The trade before the first one shows whether that is in the middle of an aggregate.
     before = first_id - 1 if joins and first_id else None
     request = pb.ListTradeHistoryRequest(

@@ -14,7 +14,7 @@ from exchange.model.units import NS_PER_MS, TIMESTAMP_MAX_NS
 from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.intervals import Interval
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.selection import Period
+from exchange.services.web.binance.selection import PublicPeriod
 from exchange.services.web.binance.shapes import Updates, event
 from exchange.services.web.decoding import Name
 from exchange.services.web.streaming.topic import Topic, Update
@@ -22,11 +22,12 @@ from exchange.services.web.streaming.upstream import within
 
 PAGE = 5000
 PARTS_MAX = 50_000
+FUTURES_ROWS_MAX = 1500
 GRACE_MS = 500
 CLOSED_AT_ONCE_MAX = 1000
 
 
-class Klines(Period, frozen=True):
+class Klines(PublicPeriod, frozen=True):
     """Candles."""
 
     interval: Name
@@ -85,6 +86,7 @@ async def klines(
 ) -> list[list[object]]:
     """Klines that open within the period."""
     pair, client = await call.pairs.get(params.symbol), call.ctx.reader
+    limit = params.row_count(call, FUTURES_ROWS_MAX)
     interval = Interval.of(params.interval, str(params.time_zone))
     end = TIMESTAMP_MAX_NS if params.end_time is None else end_ns(params.end_time)
     first = None
@@ -95,18 +97,16 @@ async def klines(
         return []
     if interval.is_one_part and not call.style.is_strict:
         rows = await client.candles(
-            pair.symbol, interval.part, start_ns=start, end_ns=end, limit=params.limit, basis=basis
+            pair.symbol, interval.part, start_ns=start, end_ns=end, limit=limit, basis=basis
         )
         bars = list(map(_bar, rows))
     else:
         last = interval.number(min(end - 1, time.time_ns()))
-        bars = await _every_interval(
-            client, pair, interval, (first, last), params.limit, basis=basis
-        )
+        bars = await every_interval(client, pair, interval, (first, last), limit, basis=basis)
     return [_row(pair, interval, bar) for bar in bars if bar.trade_count or call.style.is_strict]
 
 
-async def _every_interval(
+async def every_interval(
     client: AsyncClient,
     pair: Pair,
     interval: Interval,

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Annotated, Literal
 
+import msgspec
+
+from exchange.errors import invalid
 from exchange.model.enums import Phase
 from exchange.services.web.binance.endpoints import Caller, Moment
 from exchange.services.web.binance.errors import BAD_COMBINATION, Refusal
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.decoding import Limit, Name, Params
 
+ROWS_MAX = 1000
 STATUSES: dict[int, str] = {
     Phase.CONTINUOUS: "TRADING",
     Phase.HALTED: "HALT",
@@ -77,3 +81,17 @@ class Period(Window, frozen=True, kw_only=True):
     """The same of one instrument."""
 
     symbol: Name
+
+
+class PublicPeriod(Period, frozen=True, kw_only=True):
+    """The same of market data, where Binance's two APIs treat a large limit differently."""
+
+    limit: Annotated[int, msgspec.Meta(ge=1)] = 500
+
+    def row_count(self, call: Caller, futures_max: int = ROWS_MAX) -> int:
+        """Spot gives as many rows as it can. Futures refuses."""
+        if not call.style.is_futures:
+            return min(self.limit, ROWS_MAX)
+        if self.limit > futures_max:
+            raise invalid("limit", f"{self.limit} is too many; ask for at most {futures_max}")
+        return self.limit

@@ -54,6 +54,8 @@ def install(app: web.Application) -> None:
     for path in ("/ws", "/ws/{streams:.*}", "/stream"):
         for prefix in ("", "/{futures:public|market|private}"):
             app.router.add_get(prefix + path, stream_socket.handle)
+    for path in ("/stream/ws", "/stream/ws/{streams:.*}"):  # ccxt knows spot by "/stream" in a URL
+        app.router.add_get(path, stream_socket.handle)
     for path in ("/ws-api/v3", "/ws-fapi/v1"):
         socket = partial(transports.socket, profile) if profile else api_socket.handle
         app.router.add_get(path, socket)

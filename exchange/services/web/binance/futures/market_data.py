@@ -6,9 +6,6 @@ import asyncio
 import re
 from fractions import Fraction
 from functools import partial
-from typing import Annotated
-
-import msgspec
 
 from exchange.api.v1 import perpetual_service_pb2 as perps
 from exchange.api.v1.market_product_service_pb2 import CANDLE_BASIS_INDEX, CANDLE_BASIS_MARK
@@ -29,6 +26,8 @@ from exchange.services.web.binance.endpoints import Caller, Json, endpoint
 from exchange.services.web.binance.exchange_info import size_filters
 from exchange.services.web.binance.futures.contracts import contracts, number
 from exchange.services.web.binance.futures.order_views import ALGO_TYPES, LIFETIMES
+from exchange.services.web.binance.futures.past import onboard_ns
+from exchange.services.web.binance.klines import Klines
 from exchange.services.web.binance.pairs import PLACES, Pair, Pairs
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol, status_of
 from exchange.services.web.binance.shapes import Updates, abbreviated, event
@@ -45,16 +44,11 @@ MARK_STREAM = re.compile(r"(?:!markPrice@arr|([^@]+)@markPrice)(?:@[13]s)?")
 MARK = "p=markPrice i=indexPrice P=estimatedSettlePrice r=lastFundingRate T=nextFundingTime"
 
 
-class Klines(klines.Klines, frozen=True, kw_only=True):
-    """Futures clients ask for more at once."""
-
-    limit: Annotated[int, msgspec.Meta(ge=1, le=1500)] = 500
-
-
 @endpoint("GET /fapi/v1/exchangeInfo")
 async def exchange_info(call: Caller) -> Json:
     """The perpetuals and their filters. It needs no other shard, since spot clients load it too."""
     pairs, directory = await call.pairs.listed(), call.ctx.directory
+    starts = await asyncio.gather(*(onboard_ns(call, pair) for pair in pairs))
     assets = sorted({pair.instrument.currency for pair in pairs})
     return {
         "timezone": "UTC",
@@ -63,8 +57,8 @@ async def exchange_info(call: Caller) -> Json:
         "exchangeFilters": [],
         "assets": [{"asset": x, "marginAvailable": True, "autoAssetExchange": "0"} for x in assets],
         "symbols": [
-            _symbol(pair, terms) | {"status": status_of(call, pair)}
-            for pair in pairs
+            _symbol(pair, terms, start) | {"status": status_of(call, pair)}
+            for pair, start in zip(pairs, starts, strict=True)
             if (terms := directory.perpetual(pair.instrument.instrument_id))
         ],
     }
@@ -74,7 +68,7 @@ def _rate(units: int) -> str:
     return decimal_text(units, RATE_DECIMALS)
 
 
-def _symbol(pair: Pair, terms: PerpetualTerms) -> Json:
+def _symbol(pair: Pair, terms: PerpetualTerms, start_ns: int) -> Json:
     row, tier = pair.instrument, terms.tiers[0]
     filters: dict[str, Json] = {
         **size_filters(pair),
@@ -91,7 +85,7 @@ def _symbol(pair: Pair, terms: PerpetualTerms) -> Json:
         **dict.fromkeys(("symbol", "pair"), pair.name),
         "contractType": "PERPETUAL",
         "deliveryDate": pair.style.time(NO_DELIVERY_NS),
-        "onboardDate": 0,
+        "onboardDate": pair.style.time(start_ns),
         "maintMarginPercent": _rate(100 * tier.maintenance_rate),
         "requiredMarginPercent": _rate(100 * RATE_SCALE // tier.max_leverage),
         "baseAsset": pair.base_asset,

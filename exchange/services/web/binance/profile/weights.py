@@ -109,6 +109,7 @@ WEIGHTS: dict[str, Weight] = {
     "GET /fapi/v1/ticker/bookTicker": _given("symbol", 2, 5),
     "GET /fapi/v1/forceOrders": _given("symbol", 20, 50),
     "GET /fapi/v1/fundingInfo": 0,
+    "GET /futures/data/openInterestHist": 0,
 }
 """Any other request weighs 1."""
 
