@@ -130,9 +130,9 @@ clients: $(STAMP) judges ## one conformance test for each outside client and ser
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m "conformance and covers" tests/conformance $(addprefix --ignore=,$(HOSTS)) $(ARGS)
 	$(BIN)/python -m pytest -n 2 -m "conformance and covers" $(HOSTS) $(ARGS)
 
-bots: $(STAMP) ## install nautilus_trader and freqtrade into .judges, and test with them; not in CI
+bots: $(STAMP) judges ## test with nautilus_trader, freqtrade, Hummingbot and ccxt's own tests; not in CI
 	tests/conformance/install-bots
-	$(BIN)/python -m pytest -m bots tests/conformance/test_bots.py $(ARGS)
+	$(BIN)/python -m pytest -m bots tests/conformance $(ARGS)
 
 e2e-long: $(STAMP) ## the tests that take minutes, except test-day
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m long --ignore=tests/e2e/test_trading_day.py $(ARGS)

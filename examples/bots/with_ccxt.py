@@ -16,6 +16,8 @@ def connect(url: str, key: str, secret: str, name: str = "binance") -> ccxt.pro.
         if isinstance(urls, dict):
             return {api: local(value) for api, value in urls.items()}
         base = url.replace("http", "ws", 1) if urls.startswith("ws") else url
+        if urls.startswith("wss://stream."):  # ccxt knows spot streams by this word in the URL
+            base += "/stream"
         return re.sub(r"^\w+://[^/]+", base, urls)
 
     client = getattr(ccxt.pro, name)({"apiKey": key, "secret": secret})

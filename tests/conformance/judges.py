@@ -30,6 +30,13 @@ def judge_python(*modules):
     return python
 
 
+def bot_program(name, program):
+    """A program of a trading client that has an environment of its own."""
+    if not (found := JUDGES / name / "bin" / program).exists():
+        missing(f"{name} is not installed: run make bots")
+    return found
+
+
 def program(name, *folders):
     """A program among the judges, in one of `folders`, or on PATH."""
     places = [JUDGES / "conda/bin", JUDGES / "venv/bin", *folders, os.environ["PATH"]]

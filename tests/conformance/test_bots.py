@@ -27,7 +27,7 @@ from cli.local.ports import free_ports
 from exchange.client import AsyncClient
 from tests.binance_rig import ETH, Key, crypto_venue, public_pem, set_up_crypto
 from tests.conformance.isolation import isolated, run_isolated
-from tests.conformance.judges import JUDGES, judge_python, missing
+from tests.conformance.judges import bot_program, judge_python
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.timeout(600)
@@ -35,12 +35,6 @@ pytestmark = pytest.mark.timeout(600)
 RECIPES = Path(__file__).parents[2] / "examples/bots"
 PROGRAMS = Path(sys.executable).parent
 BTC = "BTCUSDT"
-
-
-def bot_program(name, program):
-    if not (found := JUDGES / name / "bin" / program).exists():
-        missing(f"{name} is not installed: run make bots")
-    return found
 
 
 async def run_recipe(folder, *command, has_key_pair=False):
@@ -125,7 +119,7 @@ async def cluster(tmp_path):
     data.mkdir()
     (data / "services.toml").write_text(f'[web]\nlisten = "127.0.0.1:{port}"\n')
     try:
-        up = "up", "--detach", "--no-demo-setup", "--data", data, "--port", 0
+        up = "up", "--edition", "0.5", "--detach", "--no-demo-setup", "--data", data, "--port", 0
         endpoints = re.search(r"127\.0\.0\.1:\d+(,127\.0\.0\.1:\d+)+", await call("exchange", *up))[
             0
         ]
