@@ -14,6 +14,7 @@ import time
 from contextlib import suppress
 from itertools import product
 from pathlib import Path
+from types import SimpleNamespace
 
 import grpc
 import pytest
@@ -21,6 +22,7 @@ import pytest
 from exchange.api import v1
 from exchange.api.v1.options_pb2 import Rules
 from exchange.config.node_config import LimitsConfig
+from exchange.feeds.refdata.records import Records
 from exchange.rpc.access.permissions import GRANTS, MEMBER_ROLES, STAFF_ROLES, Permission
 from exchange.rpc.catalogue import describe, rpc_named
 from exchange.services.runtime.definition import load_service, service_names
@@ -37,6 +39,7 @@ FILES = [importlib.import_module(f"{v1.__name__}.{name}").DESCRIPTOR for name in
 METHODS = [m for file in FILES for api in file.services_by_name.values() for m in api.methods]
 SELF_CHECKING = {"/", "/openapi.json", "/ws", "/ws/{streams}", "/stream", "/ws-api/v3"}
 SELF_CHECKING |= {"/ws-fapi/v1", "/{futures}/ws", "/{futures}/ws/{streams}", "/{futures}/stream"}
+SELF_CHECKING |= {"/stream/ws", "/stream/ws/{streams}"}
 SELF_CHECKING |= {f"{PREFIX}/stream", f"{PREFIX}/kyc/callback", f"{PREFIX}/custody/{{name}}"}
 """Static files, sockets that check each message, and the signed callbacks."""
 
@@ -84,7 +87,8 @@ def test_the_manual_has_the_permission_table():
 
 
 def test_every_http_route_has_a_rule():
-    routes = application(None).router.routes()
+    without_profile = SimpleNamespace(ctx=SimpleNamespace(records=Records()))
+    routes = application(without_profile).router.routes()
     served = {(one.method, one.resource.canonical) for one in routes}
     served -= {(one.method, PREFIX + one.path) for one in ROUTES}
     served -= {(one.method, one.path) for one in ENDPOINTS}

@@ -51,7 +51,7 @@ async def outcome(name, test, client, symbols):
     arguments = [given[x] for x in list(inspect.signature(test).parameters)[2:]]
     try:
         await asyncio.wait_for(test(client, {}, *arguments), SECONDS)
-    except Exception as error:  # the test of this script judges it
+    except Exception as error:  # outermost: test_ccxt_suite.py judges it
         return f"{error!r:.1500}"
     return ""
 
