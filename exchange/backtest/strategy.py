@@ -104,9 +104,7 @@ class _Reading:
         if strategy is None:
             return self
         if self._read is None:
-            raise AttributeError(
-                f"{owner.__name__} assigns this attribute, but has not yet done so"
-            )
+            raise AttributeError(f"{owner.__name__} has not assigned this attribute yet")
         return self._read(strategy)
 
 
@@ -244,9 +242,7 @@ class Strategy:
                 if not isinstance(terms[name], OwnOrder):
                     raise ValueError(f"{name}: {terms[name]!r:.40} is not an order from `submit`")  # noqa: TRY004
             if qty is None and "parent" in terms and "cash_qty" in terms["parent"].terms:
-                raise ValueError(
-                    "qty: the exit of an order for cash needs one; send it from on_fill"
-                )
+                raise ValueError("qty: an exit of a cash_qty order needs one; use on_fill")
             kind = "gtd" if kind == "gtc" and terms.get("expire_ns") else kind
         order = OwnOrder(
             next(session.numbers),

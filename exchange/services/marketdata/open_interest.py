@@ -14,7 +14,7 @@ from exchange.rpc.translate.field_checks import LISTED_MAX
 from exchange.services.marketdata.products import Products
 from exchange.services.runtime import Context
 
-PAUSE_S = 0.25
+PAUSE_S, RETRY_S = 0.25, 5.0
 LATE_NS = 10 * NS_PER_S
 """If a trade waited longer than this for its sample, the values in between are unknown."""
 
@@ -45,6 +45,7 @@ async def sample(
                         sampled[number] = seq
             except ClientError as error:
                 ctx.log.warning("open interest is not sampled: %s", error)
+                await asyncio.sleep(RETRY_S)
             await asyncio.sleep(PAUSE_S)
             if not due:
                 await woken.wait()
