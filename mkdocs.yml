@@ -34,6 +34,7 @@ nav:
       - tutorials/walkthrough.md
       - examples/README.md
       - examples/bots/README.md
+      - examples/bot_tests/README.md
   - Trading:
       - trading/console.md
       - trading/python-client.md

@@ -68,7 +68,7 @@ class BuyingPower:
         is_limited: bool,
     ) -> None:
         self._venue, self._own, self._equity, self._mark = venue, own, equity, mark
-        self._is_limited = is_limited
+        self.is_limited = is_limited
         schedules = venue.market.engine.risk_settings().fee_schedules
         by_id = {one.instrument_id: one for one in schedules if not one.tier}
         self._fees = {
@@ -85,7 +85,7 @@ class BuyingPower:
 
     def refuses(self, order: OwnOrder, qty: Decimal, price: Decimal | None) -> bool:
         """Whether the order, with so much open, would add more than the equity covers."""
-        if not self._is_limited or not _can_open(order):
+        if not self.is_limited or not _can_open(order):
             return False
         symbol, price = order.symbol, self._price_of(order, price)
         if not qty and "cash_qty" in order.terms and price:

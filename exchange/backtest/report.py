@@ -47,7 +47,7 @@ _STYLE = """<style>
 .cards{display:grid;grid-template-columns:repeat(auto-fit,minmax(15em,1fr));gap:.6em}
 .cards div{padding:.6em .8em;background:#f3f5f8;border-radius:6px}
 .cards dt{color:#555}.cards dd{margin:0;font-size:1.5em;font-weight:600;white-space:nowrap}
-.notes{background:#fff8e1;padding:.6em 2em;border-radius:6px}
+.note,.warning{background:#fff8e1;padding:.6em 2em;border-radius:6px}.warning{background:#fde0dd}
 svg.wide{width:100%;font-size:12px}details{margin:.8em 0;overflow-x:auto}
 summary{font-size:1.2em;font-weight:600;cursor:pointer}.run td{text-align:left}
 .run tr:first-child{display:none}</style>"""
@@ -70,7 +70,7 @@ def figures(results: Results) -> Iterator[tuple[str, str]]:
         is_empty = value in (None, 0, "0", {}) and not (name.endswith("_pct") and value == 0)
         is_left_out = name == "ambiguous_bars" and not results.bars
         if (
-            name in {"settings", "assumed", "notes"}
+            name in {"settings", "assumed", "notes", "warnings"}
             or is_left_out
             or (is_empty and name in _ONLY_IF_ANY)
         ):
@@ -79,7 +79,7 @@ def figures(results: Results) -> Iterator[tuple[str, str]]:
     for assumption in values.get("assumed", ()):
         yield "assumed", assumption
     for note in results.notes:
-        yield "note", note
+        yield "warning" if note in results.warnings else "note", note
 
 
 def _label(name: str) -> str:
@@ -105,7 +105,7 @@ def sweep_text(runs: Sequence[Results]) -> str:
     rows += [[*map(str, x.swept.values()), *map(dict(figures(x)).__getitem__, names)] for x in runs]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = ["  ".join(map(str.rjust, row, widths)) for row in rows]
-    shown = {"terms", "assumed", "edition", "note"}
+    shown = {"terms", "assumed", "edition", "note", "warning"}
     below = (f"{k}: {v}" for one in runs for k, v in figures(one) if k in shown)
     return "\n".join([*lines, *dict.fromkeys(below)])
 
@@ -119,7 +119,6 @@ def html_report(results: Results) -> str:
         for label, text in headline.items()
         if text != "none" and (label != "max drawdown" or results.max_drawdown_pct is None)
     )
-    notes = "".join(f"<li>{escape(cell_text(note))}" for note in results.notes)
     period = " to ".join(_moment(results.curve[at].ts_ns) for at in (0, -1))
     scope = f"{', '.join(results.contracts):.300}, {period} UTC. Amounts are in {results.currency}."
     mark_outs = [(HORIZONS[name] / NS_PER_S, bp) for name, bp in results.mark_outs.items()]
@@ -127,7 +126,8 @@ def html_report(results: Results) -> str:
     parts = [
         _STYLE,
         f'<p>{escape(scope)}</p><dl class="cards">{cards}</dl>',
-        f'<ul class="notes">{notes}</ul>' * bool(notes),
+        _box("warning", rows),
+        _box("note", rows),
         *_charts(results),
         plot("The midpoint after a fill against its price, bp", mark_outs),
         _section(
@@ -135,10 +135,15 @@ def html_report(results: Results) -> str:
         ),
         _section("Fills", _COLUMNS, list(_rows(results.fills[:FILLS_SHOWN])), len(results.fills)),
         '<details open class="run"><summary>The run</summary>',
-        table(("figure", "value"), (x for x in rows if x[0] not in {*on_top, "note"})),
+        table(("figure", "value"), (x for x in rows if x[0] not in {*on_top, "note", "warning"})),
         "</details>",
     ]
     return page(f"Backtest of {results.strategy}", filter(None, parts))
+
+
+def _box(label: str, rows: Iterable[tuple[str, str]]) -> str:
+    items = "".join(f"<li>{escape(cell_text(text))}" for name, text in rows if name == label)
+    return f'<ul class="{label}">{items}</ul>' if items else ""
 
 
 def _card(label: str, text: str) -> str:

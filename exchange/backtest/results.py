@@ -57,6 +57,7 @@ class Results:
         unfilled: the quantity of market orders that found nothing to trade with.
         settings: what is needed to repeat the run, as text.
         notes: what limits the meaning of the figures.
+        warnings: those of the notes that say that the figures may be wrong.
         swept: this run's values in a sweep.
         max_drawdown_pct: the largest fall of the equity from its peak; None without a capital.
         dividends: all that the data had while the strategy ran.
@@ -89,6 +90,7 @@ class Results:
     settings: dict[str, Any] = field(default_factory=dict, repr=False)
     notes: list[str] = field(default_factory=list)
     swept: dict[str, Any] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
     max_drawdown_pct: float | None = None
     dividends: list[Dividend] = field(default_factory=list, repr=False)
     largest_exposure: Decimal = _ZERO
@@ -188,6 +190,7 @@ class Results:
             "ambiguous_bars": self.ambiguous_bars,
             "settings": self.settings,
             "notes": self.notes,
+            "warnings": self.warnings,
         }
 
 

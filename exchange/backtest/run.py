@@ -251,8 +251,10 @@ class Backtest:
             results.bars = bars.tradable
             results.ambiguous_bars = sum(one.ambiguous_bars for one in bars.markets.values())
             results.notes += run_notes.bar_notes(bars)
+        results.warnings = list(run_notes.warnings(results, self._recordings))
         if self._capital and not self._leverage:
-            results.notes += run_notes.capital_notes(results, is_limited=self._is_limited())
+            results.warnings += run_notes.capital_notes(results, is_limited=self._is_limited())
+        results.notes += results.warnings
         if not own.sent:
             results.notes += run_notes.idle_callbacks(own, [] if self._agents else self._recordings)
 

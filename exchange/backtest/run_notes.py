@@ -17,9 +17,12 @@ from exchange.backtest.simulated import NO_CASH
 from exchange.backtest.strategy import Session, Strategy
 from exchange.model.money.risk import FIXED_FEE_DECIMALS, FeeSchedule
 from exchange.model.notation.decimals import decimal_of, trimmed_text
+from exchange.model.reject import RejectReason
 from exchange.schedule.moments import show_length
 from exchange.sim import Market
 from exchange.sim import arguments as a
+
+_OFF_TICK = (RejectReason.PRICE_NOT_A_TICK_MULTIPLE, RejectReason.INVALID_STOP_PRICE)
 
 
 def settings(
@@ -63,8 +66,6 @@ def notes(
     results: Results, recordings: Sequence[Recording], margined: Collection[str]
 ) -> Iterator[str]:
     """One sentence for each thing that a reader of the figures should know."""
-    for one in recordings:
-        yield from one.warnings
     for symbol, qty in results.unfilled.items():
         yield (
             f"{symbol}: market orders for {trimmed_text(qty)} did not fill, as the book had no "
@@ -100,6 +101,18 @@ def notes(
             yield f"{symbol}: the position was open at the roll, and is valued at its last price"
 
 
+def warnings(results: Results, recordings: Sequence[Recording]) -> Iterator[str]:
+    """Faults of the data, and orders that the strategy probably believes in."""
+    for one in recordings:
+        yield from one.warnings
+    if count := sum(results.rejections.get(reason.name, 0) for reason in _OFF_TICK):
+        ticks = ", ".join(dict.fromkeys(f"{one.tick:f}" for one in results.contracts.values()))
+        yield (
+            f"{count:,} of the orders were rejected for their price or stop price, so a position "
+            f"may have had no exit; round prices to the tick ({ticks:.80}): price // tick * tick"
+        )
+
+
 def bar_notes(bars: BarReplay) -> Iterator[str]:
     """Where the bars were too coarse or too small for the strategy."""
     for symbol, market in bars.markets.items():
@@ -129,7 +142,7 @@ def capital_notes(results: Results, *, is_limited: bool) -> Iterator[str]:
         if count := results.rejections.get(NO_CASH):
             yield (
                 f"the capital did not cover {count:,} of the orders, so they were rejected; "
-                "submit(symbol, side, share=1) sizes an order to fit"
+                "size them with `share`, and state a smaller --lot if one costs too much"
             )
     elif results.largest_exposure > max(results.capital + point.pnl for point in results.curve):
         yield (

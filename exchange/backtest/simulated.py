@@ -66,6 +66,8 @@ class Gate(NamedTuple):
 class Funds(Protocol):
     """The money behind a session's orders. `price` is None where the order has no limit."""
 
+    is_limited: bool
+
     def size(self, order: OwnOrder, price: Decimal | None) -> None:
         """Set the quantity of an order for a share of the equity."""
 
@@ -350,7 +352,9 @@ class SimulatedSession(Session):
         """Check the numbers here, where an error points at the strategy's line."""
         units, contract = self._units[order.symbol], self.contracts[order.symbol]
         if order.share and (contract.inverse or not self.funds):
-            raise ValueError("share needs a linear instrument and a run with a capital")
+            raise ValueError("share needs a linear instrument and a capital: pass --capital")
+        if order.share > 1 and self.funds and self.funds.is_limited:
+            raise ValueError(f"share: {order.share} is more than the whole equity; half is 0.5")
         is_unsized = order.share or ("parent" in order.terms and not order.qty)
         qty = (contract.lot if is_unsized else order.qty) * contract.unit
         if order.terms:

@@ -19,6 +19,7 @@ PAGES = {
     "CONTRIBUTING.md": "CONTRIBUTING.md",
     "examples/README.md": "examples/README.md",
     "examples/bots/README.md": "examples/bots/README.md",
+    "examples/bot_tests/README.md": "examples/bot_tests/README.md",
 }
 LINK = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")
 SEARCH_WEIGHTS = {

@@ -132,8 +132,8 @@ class BarMarket:
             price = level.price + beyond
             if level.is_below == is_falling and min(present, target) < price < max(present, target):
                 stops.append(price)
-        if price := self.liquidation_price():
-            price = self._counterparty.on_tick("sell" if is_falling else "buy", price)
+        if liquidation := self.liquidation_price():
+            price = self._counterparty.on_tick("sell" if is_falling else "buy", liquidation)
             price += -tick if is_falling else tick
             stops += [price] * (min(present, target) < price < max(present, target))
         return max(stops) if is_falling else min(stops)

@@ -233,6 +233,7 @@ def test_a_wrong_share_names_the_fix():
     for step, options, message in (
         (order("buy", share=1), {}, "share needs .* a capital"),
         (order("buy", 1, share=1), {"capital": 1}, "not both"),
+        (order("buy", share=95), {"capital": 1, "edition": "0.5"}, "more than the whole equity"),
         (order("buy", share=0), {"capital": 1}, "half is 0.5"),
     ):
         with pytest.raises(ValueError, match=message):
@@ -365,7 +366,7 @@ def test_the_summary_says_what_was_assumed_and_warns_of_a_jump():
     lines = list(figures(run(days(400, 400, 100, 100, skips_weekends=True))))
 
     assert any(label == "assumed" and "a bar lasts 1d" in text for label, text in lines)
-    assert any(label == "note" and "split" in text for label, text in lines)
+    assert any(label == "warning" and "split" in text for label, text in lines)
 
 
 def both(*steps):
@@ -494,3 +495,10 @@ def test_columns_that_only_look_like_actions_or_bars_are_passed_over(tmp_path):
     (trades,) = open_recordings(day | {"time": [MONDAY, MONDAY + 1], "price": [5, 6]})
 
     assert (bars.has_only_bars, trades.has_trades, trades.has_bars) == (True, True, False)
+
+
+def test_exits_that_are_off_the_tick_get_a_warning():
+    results = run(days(100, 100, 99), lambda s: bracket(s, profit="101.005"))
+
+    assert "round prices to the tick (1)" in results.warnings[0]
+    assert '<ul class="warning"><li>1 of the orders' in html_report(results)
