@@ -95,7 +95,7 @@ check-all: ## every check, for hours; lists what failed or could not run
 	@tests/check-all
 
 test-releases: releases ## the slow compatibility tests, rolling upgrades and tutorials; needs PostgreSQL
-	$(BIN)/python -m pytest -n 4 --dist worksteal -m "slow or conformance" tests/compatibility \
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m "slow or conformance" tests/compatibility \
 	  tests/chaos/test_rolling_upgrade.py tests/e2e/test_tutorials.py $(ARGS)
 
 test-root: $(STAMP) ## the tests that need root, ip and nft
