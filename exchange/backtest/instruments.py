@@ -30,6 +30,11 @@ _INVERSE = re.compile(
     r"|huobi-dm-swap:([A-Z]+)-USD|huobi-dm:([A-Z]+)_[CN][WQ]"
 )
 _PERPETUAL_VENUES = re.compile(r".*-(futures|swap|derivatives)|bybit|hyperliquid|dydx.*")
+_NO_SYMBOL = re.compile(
+    "DAILY|WEEKLY|MONTHLY|INTRADAY|ADJUSTED|EXTENDED|HISTORICAL|HISTORY|DATA|PRICES?|STOCKS?|"
+    r"QUOTES?|OHLCV?|BARS|DOWNLOAD|CSV|TXT|JSON|\d+(MIN|[MHDW])|BINANCE|BITSTAMP|COINBASE|KRAKEN|"
+    "BITFINEX|BYBIT|GEMINI|OKX|KUCOIN|NASDAQ|NYSE|AMEX|BATS|NSE|BSE|MOEX|OANDA|FX|FOREXCOM|TVC|DLY"
+)
 
 
 class Key(NamedTuple):
@@ -66,6 +71,14 @@ def plain(symbol: str) -> str:
 def listable(name: str) -> str:
     """A name in the characters of a symbol."""
     return re.sub(r"[^A-Z0-9.-]", "-", name.upper())
+
+
+def symbol_in_name(name: str, first: str) -> str:
+    """Where a file's first word is no symbol, as in daily_IBM.csv, the one in capitals after it."""
+    if not _NO_SYMBOL.fullmatch(first.upper()):
+        return ""
+    words = (x for x in re.split(r"[_., ]+", name) if not _NO_SYMBOL.fullmatch(x.upper()))
+    return next((x for x in words if re.fullmatch(r"[A-Z][A-Z0-9-]{0,15}", x)), "")
 
 
 def _split(venue: str, symbol: str) -> tuple[str, str] | None:

@@ -89,6 +89,9 @@ class Findings:
         is_shared: a table of actions that names its symbols, so may have others too.
         is_yahoo: its actions have the names that Yahoo gives them.
         has_adjusted_prices: the names of its price columns say that they are adjusted.
+        without_splits: the first and last start of bars whose source would show each split.
+        has_weekends: it has bars on Saturdays, as coins do.
+        symbol: a better guess from the file's name than its first word.
         adjusted_closes: the bars' starts, and each one's close and adjusted close.
         day_shift_ns: added to a bar's start, gives a time on its local trading date.
     """
@@ -104,6 +107,9 @@ class Findings:
     has_adjusted_prices: bool = False
     adjusted_closes: tuple[Column, Column, Column] | None = None
     day_shift_ns: int = 0
+    without_splits: tuple[int, int] | None = None
+    has_weekends: bool = False
+    symbol: str = ""
 
 
 def by_source(sentences: Iterable[tuple[str, Sequence[str]]]) -> Iterator[str]:

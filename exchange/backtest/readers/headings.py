@@ -33,6 +33,8 @@ ALIASES = {
     "volume": "vol qty",
     "close_time": "",
     "adj_close": "",
+    "prev_close": "",
+    "turnover": "",
     "dividend": "",
     "split": "",
     "funding_rate": "last_funding_rate",

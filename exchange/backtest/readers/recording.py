@@ -21,14 +21,17 @@ from exchange.backtest.events import overlap
 from exchange.backtest.events.track import Spool, Track
 from exchange.backtest.instruments import (
     Description,
+    Key,
     Terms,
     checked_terms,
     guess_basic_terms,
+    guess_terms,
     listable,
     plain,
     read_definitions,
 )
 from exchange.backtest.messages import Contract, DataError, Message, displayed
+from exchange.backtest.pair_names import COINS
 from exchange.backtest.readers import lobster
 from exchange.backtest.readers.actions.adjustment import Adjustment
 from exchange.backtest.readers.bundles import unbundled
@@ -45,6 +48,7 @@ from exchange.sim import arguments as a
 
 _SAME_PRICE = 0.01
 _CENT, _TICKS_MIN = m.ONE // 100, 1_000
+_COIN_DECIMALS = 6
 _SHOWN_TERMS = ("kind", "tick", "lot", "multiplier", "currency")
 
 
@@ -106,6 +110,8 @@ class Recording:
             self._adjustment.judge_finer_data(self.first_ns, self.last_ns)
         self._use_dividends("cash")
         guessed["tick"] = self.contract.tick
+        names = {one.symbol for one in found.findings if one.origin == "bars"}
+        self._better_symbol = names.pop() if len(names) == 1 and "symbol" not in stated else ""
         if self._stated_dividends not in {"", "cash"}:
             self._use_dividends(self._stated_dividends)
 
@@ -113,8 +119,7 @@ class Recording:
         """This recording with its dividends as "reinvest", "cash" or "ignore", in any edition."""
         recording = copy(self)
         way = recording._stated_dividends = checked_conventions(dividends=way).dividends  # noqa: SLF001
-        if way != self.dividends:
-            recording._use_dividends(way)  # noqa: SLF001
+        recording._use_dividends(way)  # noqa: SLF001
         return recording
 
     def _use_dividends(self, way: str) -> None:
@@ -122,7 +127,10 @@ class Recording:
         is_bare = all(x.count(*m.BARS) == x.counts.sum() for x in tracks)
         self.has_only_bars = is_bare and not adjustment.pays(way)
         notes = [*self._findings, adjustment.notes]
-        applied = adjustment.notes.source, adjustment.describe(way)
+        applied = (
+            adjustment.notes.source,
+            adjustment.describe(way, is_stated=bool(self._stated_dividends)),
+        )
         self.assumptions = list(by_source([*((x.source, x.assumptions) for x in notes), applied]))
         self.warnings = list(by_source((x.source, x.warnings) for x in notes))
         self.first_price = self._first_price
@@ -177,11 +185,30 @@ class Recording:
             unstated = {name: guesses[name] for name in guesses.keys() - source.stated.keys()}
             recording = copy(recording)
             recording.contract = replace(self.contract, **unstated)
+        if default_of(edition, "backtest_bar_terms") and (terms := self._terms_of_bars()):
+            recording = copy(recording)
+            recording.contract = replace(recording.contract, **terms)
         way = self._stated_dividends or str(default_of(edition, "backtest_dividends"))
         if way != self.dividends and self._adjustment.pays("cash"):
             recording = copy(recording)
             recording._use_dividends(way)  # noqa: SLF001
         return recording
+
+    def _terms_of_bars(self) -> Terms:
+        """A share may have a coin's symbol, but has no bars on Saturdays."""
+        terms: Terms = {}
+        if self._better_symbol:
+            terms = {"symbol": self._better_symbol} | guess_terms(Key("", self._better_symbol))
+        coin = terms.get("base_asset") or self.contract.base_asset
+        if not coin and any(one.has_weekends for one in self._findings):
+            coin = terms.get("symbol", self.contract.symbol)
+        is_coin = COINS.fullmatch(coin) or coin in {"BITCOIN", "ETHEREUM"}
+        is_plain = self.contract.lot == self.contract.multiplier == 1 and not self.contract.inverse
+        if is_coin and is_plain and self.has_only_bars:
+            largest = max(1, *(track.largest_qty for track in self._tracks))
+            fitting = (x for x in range(_COIN_DECIMALS + 1) if largest * 10**x <= LARGE_QTY_MAX)
+            terms["lot"] = displayed(m.ONE // 10 ** max(fitting, default=0))
+        return {k: v for k, v in terms.items() if k not in self.description.stated}
 
     def _tracks_by_arrival(self) -> list[Track]:
         """Converted on first use, and kept for further runs."""
@@ -384,7 +411,10 @@ def _tell_apart(recordings: Sequence[Recording], found: Sequence[Found]) -> None
         for one, x in zip(recordings, found, strict=True)
     ]
     counts = Counter(names)
+    taken = Counter(plain(x) for x in (*names, *(one._better_symbol for one in recordings)))  # noqa: SLF001
     for one, name in zip(recordings, names, strict=True):
+        if taken[plain(one._better_symbol)] > 1:  # noqa: SLF001
+            one._better_symbol = ""  # noqa: SLF001
         venue = listable(one.contract.venue) * (counts[name] > 1)
         symbol = f"{venue}:{name}"[-SYMBOL_MAX:] if venue else name
         one.contract = replace(one.contract, symbol=symbol)

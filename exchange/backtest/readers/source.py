@@ -37,11 +37,24 @@ _SAMPLE_LINES = 30
 _UNKNOWN_DAY = date(2026, 1, 5)
 
 
+class RowError(DataError):
+    """A fault in the line or record `number`."""
+
+    number = 0
+
+
+def row_error(path: Path, unit: str, number: int, cause: object) -> RowError:
+    """The error that names a line or record."""
+    error = RowError(f"{path}, {unit} {number}: {cause}")
+    error.number = int(number)
+    return error
+
+
 class DataFile:
     """A file that may be compressed. `delimiter` is known once `rows` has begun."""
 
     def __init__(self, path: Path) -> None:
-        self.path, self.delimiter = path, ","
+        self.path, self.delimiter, self.encoding = path, ",", ""
 
     @contextmanager
     def open(self) -> Iterator[io.BufferedReader[Any]]:
@@ -77,7 +90,9 @@ class DataFile:
         Unless they are wanted `as_written`, commas within the cells become decimal points.
         """
         with self.open() as stream:
-            text = io.TextIOWrapper(stream, _encoding(stream.peek(4)[:4]), "replace")
+            text = io.TextIOWrapper(
+                stream, self.encoding or _encoding(stream.peek(4)[:4]), "replace"
+            )
             lines = iter(partial(text.readline, LINE_MAX), "")
             filled = ((n, x) for n, x in enumerate(lines) if x.strip() and x[:4] != "sep=")
             skipped, first = next(filled, (0, ""))
@@ -198,7 +213,7 @@ class Reader(ABC):
 
     def error(self, number: int, cause: object) -> DataError:
         """The error for a line or record."""
-        return DataError(f"{self.file.path}, {self.unit} {number}: {cause}")
+        return row_error(self.file.path, self.unit, number, cause)
 
     def day(self) -> date:
         """The selected date, or else the one in the file's name."""

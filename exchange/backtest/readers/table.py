@@ -11,7 +11,14 @@ import msgspec
 import numpy as np
 
 from exchange.backtest.events import blocks as b
-from exchange.backtest.instruments import METADATA_KEY, Description, Key, checked_terms, guess_terms
+from exchange.backtest.instruments import (
+    METADATA_KEY,
+    Description,
+    Key,
+    checked_terms,
+    guess_terms,
+    symbol_in_name,
+)
 from exchange.backtest.messages import DIVIDEND, ONE, DataError, displayed
 from exchange.backtest.readers import headings
 from exchange.backtest.readers.actions import listed
@@ -20,9 +27,10 @@ from exchange.backtest.readers.bars.numbers import matches
 from exchange.backtest.readers.bars.table import BarTable, Habits
 from exchange.backtest.readers.cells import Cells
 from exchange.backtest.readers.conventions import Action, Findings
-from exchange.backtest.readers.source import ColumnReader, Part, Selection, Wanted
+from exchange.backtest.readers.source import ColumnReader, Part, RowError, Selection, Wanted
 from exchange.backtest.readers.table_rows import TableRows
 from exchange.backtest.readers.table_sources import ArrowSource, CsvSource
+from exchange.model.units import TIMESTAMP_MAX_NS
 
 HEADINGS = frozenset({"exchange", "symbol", "timestamp", "local_timestamp"})
 """Those of every Tardis file."""
@@ -35,6 +43,8 @@ _FREQTRADE = re.compile(
 _HISTDATA, _HISTDATA_ZONE = re.compile(r"DAT_[A-Z]+_([A-Z]{6})_M1_"), "Etc/GMT+5"
 _TICK_VOLUME = re.compile(r"\W*tick[ _]?vol", re.IGNORECASE)
 _NOT_TRADES = {"action", "order_id", "update_type"}
+_STOOQ = re.compile(r".+\.(us|uk|de|jp|hk|hu)\.txt")
+_FAULTS_MAX = 8
 _US = 1_000
 
 
@@ -59,6 +69,11 @@ class Table(ColumnReader):
         self._actions = action_columns(source.names, selection.columns)
         self._shape = "bars" if self._bars else self._shape or "actions" * bool(self._actions)
         names = {name.strip().lower() for name in source.names}
+        if not self._shape and "\ufffd" in "".join(source.first_row):
+            raise DataError(
+                f"{path}: its heading is not in UTF-8, and is no known one in the usual other "
+                "encodings; save the file as UTF-8, or map its columns as in --column time=1"
+            )
         if not self._shape:
             raise DataError(f"{path} {headings.how_to_map(source.first_row)}")
         if self._shape == "trades" and (odd := names & _NOT_TRADES) and not selection.columns:
@@ -78,7 +93,8 @@ class Table(ColumnReader):
     def parts(self, wanted: Wanted) -> Iterator[Part]:
         """Split the rows by venue and symbol."""
         if self._bars:
-            return self._bar_parts(wanted)
+            has_end = self.selection.end_ns < TIMESTAMP_MAX_NS
+            return iter(self._bars_to_end(wanted)) if has_end else self._bar_parts(wanted)
         return self._action_parts() if self._actions else self._row_parts(wanted)
 
     def _row_parts(self, wanted: Wanted) -> Iterator[Part]:
@@ -112,10 +128,34 @@ class Table(ColumnReader):
             findings.dividends.append(Action(ts_ns, price / ONE))
         return b.where(block, ~is_dividend)
 
-    def _bar_parts(self, wanted: Wanted) -> Iterator[Part]:
+    def _bars_to_end(self, wanted: Wanted) -> list[Part]:
+        """A fault does not count if the rows before it are oldest first and pass the end."""
+        faults: list[RowError] = []
+        while len(faults) < _FAULTS_MAX:
+            try:
+                parts = list(self._bar_parts(wanted, faults[-1].number if faults else b.INT_MAX))
+            except RowError as error:
+                faults.append(error)
+                continue
+            if not faults:
+                return parts
+            lasts = {one.key: one.block[b.TS, -1] for one in parts}
+            is_ordered = all((np.diff(one.block[b.LINE]) >= 0).all() for one in parts)
+            is_one = all(one.block[b.LINE, 0] == one.block[b.LINE, -1] for one in parts)
+            if is_one or not is_ordered or min(lasts.values()) <= self.selection.end_ns:
+                break
+            for key in lasts:
+                self.findings[key].warnings.append(
+                    f"it is not read from {self.unit} {faults[-1].number} on, which has a fault "
+                    "and follows the end of the run"
+                )
+            return parts
+        raise faults[0]
+
+    def _bar_parts(self, wanted: Wanted, before: int = b.INT_MAX) -> Iterator[Part]:
         source, given = self._source, self.selection.conventions
         places = {f"{x}\n{k}": at for x, own in self._bars.items() for k, at in own.items()}
-        columns, lines = source.whole(places)
+        columns, lines = source.whole(places, before)
         for ticker, own in self._bars.items() if lines.size else ():
             cells = Cells({name: columns[f"{ticker}\n{name}"] for name in own}, lines, self.error)
             names = {name: source.names[at] for name, at in own.items()}
@@ -126,6 +166,8 @@ class Table(ColumnReader):
                     continue
                 table = table or BarTable(cells, given, self._habits(names), shared)
                 findings = self.findings[key] = deepcopy(shared)
+                if not (self.selection.symbol or symbol or "symbol" in own):
+                    findings.symbol = symbol_in_name(self.file.path.name, key.symbol)
                 bars = table.convert(rows, findings)
                 if bars.had_noise:  # orders may be as fine as the prices that the file has
                     self.guessed[key] = self.guessed[key] | {"tick": displayed(1)}
@@ -196,7 +238,8 @@ class Table(ColumnReader):
         if _HISTDATA.match(name) and self._is_unnamed():
             return Habits(names, source.delimiter, _HISTDATA_ZONE)
         is_ninjatrader = source.delimiter == ";" and re.match(r"\d{8} \d{6}$", source.first_row[0])
-        return Habits(names, source.delimiter, is_ninjatrader=bool(is_ninjatrader))
+        is_stooq = bool(_STOOQ.match(name)) and "openint" in map(headings.bare, source.names)
+        return Habits(names, source.delimiter, "", bool(is_ninjatrader), is_stooq)
 
     def _instruments(self, cells: Cells) -> Iterator[tuple[Key, np.ndarray]]:
         (venue_codes, venues), (codes, symbols) = cells.words("venue"), cells.words("symbol")

@@ -12,18 +12,19 @@ import numpy as np
 import pyarrow as pa
 from pyarrow import csv, parquet
 
-from exchange.backtest.events.blocks import ROWS, Column
+from exchange.backtest.events.blocks import INT_MAX, ROWS, Column
 from exchange.backtest.messages import DataError
 from exchange.backtest.readers import headings
 from exchange.backtest.readers.actions.listed import OWN_ROW
 from exchange.backtest.readers.bars.columns import action_columns, bar_columns
-from exchange.backtest.readers.source import LINE_MAX, DataFile
+from exchange.backtest.readers.source import LINE_MAX, DataFile, row_error
 
 Piece = tuple[dict[str, pa.Array], Column]
 """Columns under our names, and the line of each row."""
 TITLE_ROWS_MAX = 10
 WHOLE_ROWS_MAX = 50_000_000
 """A table of bars is held in memory while it is converted."""
+LEGACY_ENCODINGS = ("gb18030", "cp950", "cp932", "cp949", "cp1251", "cp1252")
 CSV_BYTES = 1 << 20
 _CELLS_MAX = 16 * ROWS
 _TICKER_ROWS = {"", "ticker", "tickers", "symbol", "symbols"}
@@ -40,7 +41,7 @@ class CsvSource:
     def __init__(self, path: Path, mapped: Mapping[str, str]) -> None:
         self._file = DataFile(path)
         self.metadata: dict[bytes, bytes] = {}
-        rows = list(islice(self._file.rows(as_written=True), 2 * TITLE_ROWS_MAX)) or [(0, [])]
+        rows = self._first_rows(mapped)
         self.delimiter, cells = self._file.delimiter, [row for _, row in rows]
         titles = list(enumerate(cells[: TITLE_ROWS_MAX + 1]))
         known = (at for at, row in titles if _is_heading(row, mapped))
@@ -59,6 +60,22 @@ class CsvSource:
         self.tickers: list[str] = []
         if self.names is self.first_row:
             self._read_tickers(cells[at - 1] if at else [], cells[at + 1 : at + 3], mapped)
+            if "volume" not in mapped and _is_metatrader(self.names, cells[at + 1 : at + 2]):
+                self.names[-1] = "tick_volume"
+
+    def _first_rows(self, mapped: Mapping[str, str]) -> list[tuple[int, list[str]]]:
+        """Text that is no Unicode gets the first encoding in which it has a known heading."""
+        tried = []
+        for encoding in ("", *LEGACY_ENCODINGS):
+            self._file.encoding = encoding
+            rows = list(islice(self._file.rows(as_written=True), 2 * TITLE_ROWS_MAX)) or [(0, [])]
+            tried.append(rows)
+            titles = [row for _, row in rows[: TITLE_ROWS_MAX + 1]]
+            is_unicode = not encoding and "\ufffd" not in "".join(map("".join, titles))
+            if is_unicode or any(_is_heading(row, mapped) for row in titles):
+                return rows
+        self._file.encoding = ""
+        return tried[0]
 
     def _read_tickers(
         self, above: list[str], below: list[list[str]], mapped: Mapping[str, str]
@@ -75,9 +92,10 @@ class CsvSource:
                     self.names = self.first_row = names
                     self.tickers = tickers
 
-    def whole(self, places: Mapping[str, int]) -> Piece:
-        """All rows as text, as it is written. A note or an action may have fewer cells."""
-        return self._plain_text(places) or _joined(self._file.path, self._parsed(places, None))
+    def whole(self, places: Mapping[str, int], before: int = INT_MAX) -> Piece:
+        """The rows before a line, as written. A note or an action may have fewer cells."""
+        plain = self._plain_text(places)
+        return _cut(plain or _joined(self._file.path, self._parsed(places, None, before)), before)
 
     def pieces(self, places: Mapping[str, int]) -> Iterator[Piece]:
         """The columns at some positions."""
@@ -85,10 +103,12 @@ class CsvSource:
         if done is not None:
             yield from self._parsed(places, done)
 
-    def _parsed(self, places: Mapping[str, int], done: int | None) -> Iterator[Piece]:
+    def _parsed(
+        self, places: Mapping[str, int], done: int | None, before: int = INT_MAX
+    ) -> Iterator[Piece]:
         """The rows after a line, or those of `whole`."""
         is_whole, done = done is None, self._skipped if done is None else done
-        rows = (one for one in self._file.rows(as_written=is_whole) if one[0] > done)
+        rows = (one for one in self._file.rows(as_written=is_whole) if done < one[0] < before)
         needed, width = (
             max(at for at, name in enumerate(self.first_row, 1) if name),
             len(self.names),
@@ -97,7 +117,7 @@ class CsvSource:
             for number, row in some:
                 if (len(row) < needed or any(row[width:])) and not (is_whole and _is_note(row)):
                     cause = f"it has {len(row)} of {width} columns: truncated or damaged"
-                    raise DataError(f"{self._file.path}, line {number}: {cause}")
+                    raise row_error(self._file.path, self.unit, number, cause)
                 row.extend([""] * (width - len(row)))
             columns = {k: pa.array([row[at] for _, row in some]) for k, at in places.items()}
             yield columns, np.array([number for number, _ in some])
@@ -190,9 +210,9 @@ class ArrowSource:
             self.first_row = list(self.names)
         self.metadata: dict[bytes, bytes] = schema.metadata or {}
 
-    def whole(self, places: Mapping[str, int]) -> Piece:
-        """All rows."""
-        return _joined(self._name, self.pieces(places))
+    def whole(self, places: Mapping[str, int], before: int = INT_MAX) -> Piece:
+        """The rows before one."""
+        return _cut(_joined(self._name, self.pieces(places)), before)
 
     def pieces(self, places: Mapping[str, int]) -> Iterator[Piece]:
         """The columns at some positions."""
@@ -213,6 +233,19 @@ def _is_heading(row: list[str], mapped: Mapping[str, str]) -> bool:
     is_led = bool(row) and headings.bare(row[0]) in _FIELD_ROWS
     rows = [row, ["time", *row[1:]]] if is_led else [row]
     return any(bar_columns(one, mapped) or action_columns(one, mapped) for one in rows)
+
+
+def _is_metatrader(names: list[str], rows: list[list[str]]) -> bool:
+    """The export of MetaTrader 4 under a heading."""
+    is_named = " ".join(map(headings.bare, names)) == "date time open high low close volume"
+    form = r"\d{4}\.\d\d\.\d\d,\d\d?:\d\d,.*,\d+"
+    return is_named and any(re.fullmatch(form, ",".join(row)) for row in rows)
+
+
+def _cut(piece: Piece, before: int) -> Piece:
+    columns, lines = piece
+    count = int(np.searchsorted(lines, before))
+    return {name: column.slice(0, count) for name, column in columns.items()}, lines[:count]
 
 
 def _is_note(row: list[str]) -> bool:

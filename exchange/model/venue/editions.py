@@ -246,6 +246,9 @@ DEFAULTS: Final = {
         _since("0.5", before="cash", after="reinvest"),
         "a backtest reinvests the dividends of its bars by lowering the earlier prices",
     ),
+    "backtest_bar_terms": Default(
+        _since("0.5"), "bars get the symbol that follows a word such as daily, and coins a fine lot"
+    ),
     "backtest_capital": Default(
         _since("0.5"), "a backtest rejects orders for shares and coins beyond the equity"
     ),

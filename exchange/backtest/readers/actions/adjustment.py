@@ -102,7 +102,7 @@ class Adjustment:
     def _reinvests(self, way: str) -> bool:
         return way == "reinvest" and self._can_reinvest
 
-    def describe(self, way: str) -> list[str]:
+    def describe(self, way: str, *, is_stated: bool) -> list[str]:
         """What becomes of the dividends, if there are any."""
         if not self._payments.size:
             return []
@@ -110,7 +110,8 @@ class Adjustment:
         what += " that the adjusted close implies" * self._is_implied
         if self._reinvests(way):
             return [f"earlier prices are lowered so as to reinvest {what}"]
-        return [f"holders get {what} in cash" if self.pays(way) else f"ignored {what}"]
+        other = "; edition 0.5 reinvests instead" * (self._can_reinvest and not is_stated)
+        return [f"holders get {what} in cash{other}" if self.pays(way) else f"ignored {what}"]
 
     def apply(self, blocks: Iterable[Block], way: str, qty_decimals: int) -> Iterator[Block]:
         """The adjusted events. Raises DataError if a price leaves the engine's range."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from math import exp, log
+from math import exp, inf, log
 
 import numpy as np
 
@@ -54,7 +54,7 @@ class Dividends:
         implied = self._implied(listed)
         self.due = sorted(certain + self._plausible(doubtful) + implied, key=lambda one: one.at)
         if doubtful and self._close.steps.any():
-            self._compare()
+            self._reconcile()
 
     def _shares_after(self, splits: Sequence[Placed]) -> np.ndarray:
         return later_product(
@@ -160,12 +160,33 @@ class Dividends:
             for at in np.flatnonzero(found).tolist()
         ]
 
-    def _compare(self) -> None:
-        known = self._close.is_known
-        ours = -sum(log(1 - x.value / self.closes[x.at - 1]) for x in self.due if known[x.at])
-        theirs = float(self._splits.steps.sum())
-        if abs(ours - theirs) > _DISAGREEMENT * max(1, 5 * theirs):
-            self._notes.warnings.append(
-                f"the listed dividends add {exp(ours) - 1:.1%} and the adjusted close "
-                f"{exp(theirs) - 1:.1%}; the list is used, unless you pass --column dividend=none"
+    def _added(self, some: Sequence[Placed]) -> float:
+        """The logarithm of what they add to the return, where there is an adjusted close."""
+        shares = [x.value / self.closes[x.at - 1] for x in some if self._close.is_known[x.at]]
+        return -sum(log(1 - x) for x in shares) if max(shares, default=0) < 1 else inf
+
+    def _reconcile(self) -> None:
+        """Take the reading of the list that the adjusted close confirms, or else follow that."""
+        ours, theirs = self._added(self.due), float(self._splits.steps.sum())
+        allowed = _DISAGREEMENT * max(1, 5 * theirs)
+        if abs(ours - theirs) <= allowed:
+            return
+        rescaled = [
+            x._replace(value=x.value * self._shares[x.at]) if x.findings is not self._notes else x
+            for x in self.due
+        ]
+        if abs(self._added(rescaled) - theirs) <= allowed:
+            self.due = rescaled
+            self._notes.assumptions.append(
+                "the listed dividends are adjusted for later splits, as the adjusted close shows"
             )
+            return
+        used = "the list is used, unless you pass --column dividend=none"
+        if theirs > _DISAGREEMENT / 10:  # otherwise it is adjusted for splits only
+            others = [x for x in self.due if not self._close.is_known[x.at]]
+            self.due = sorted(others + self._implied([]), key=lambda one: one.at)
+            used = "the adjusted close is used, unless you pass --column adj_close=none"
+        self._notes.warnings.append(
+            f"the listed dividends add {exp(ours) - 1:.1%} and the adjusted close "
+            f"{exp(theirs) - 1:.1%}; {used}"
+        )

@@ -7,6 +7,7 @@ from math import exp, log
 
 import numpy as np
 
+from exchange.backtest.events.blocks import Column
 from exchange.backtest.messages import DataError
 from exchange.backtest.readers.actions.adjusted_close import AdjustedClose
 from exchange.backtest.readers.actions.series import Placed, Series, show_ratio
@@ -40,6 +41,7 @@ class Splits:
         notes: Findings,
     ) -> None:
         self._series, self._close, self._adjusted, self._notes = series, close, adjusted, notes
+        self._complete = [one.without_splits for one in sources if one.without_splits]
         self.applied: list[Placed] = []
         self.contained: list[Placed] = []
         self.steps = close.steps.copy()
@@ -67,6 +69,7 @@ class Splits:
             is_suspect |= np.abs(jumps - _THREE_FOR_TWO) < _NEAR_THREE_FOR_TWO
         is_suspect[1:] &= np.abs(series.opens[1:] - series.closes[:-1]) > _BOUNCE_TICKS * tick
         is_suspect &= ~((self.steps > CLEAR) & (jumps > 0))  # a large payout
+        is_suspect &= ~self._shows_no_split() | (sizes >= _SUSPECT_OF_COINS)
         if self._adjusted in {"", "none"} and (places := np.flatnonzero(is_suspect).tolist()):
             moves = [f"from {series.closes[x - 1]:.6g} to {series.opens[x]:.6g}" for x in places]
             self._notes.warnings.append(
@@ -74,6 +77,14 @@ class Splits:
                 "is one, the results are wrong: add a file with the columns date and split. If "
                 f"the move was real, pass {option('adjusted', 'splits')}"
             )
+
+    def _shows_no_split(self) -> Column:
+        """By the bars' own source. An adjusted close that copies the close shows nothing."""
+        starts, close = self._series.starts, self._close
+        found = close.is_known & np.append([False], close.is_known[:-1]) & close.steps.any()
+        for first, last in self._complete:
+            found |= (starts > first) & (starts <= last)
+        return np.asarray(found & (np.abs(close.steps) < CLEAR))
 
     def _is_known(self, at: int) -> bool:
         return any(self._series.is_near(at, x.at) for x in (*self.applied, *self.contained))

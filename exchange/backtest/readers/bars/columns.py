@@ -16,15 +16,21 @@ _ACTIONS = {
 }
 _NAMES = _ACTIONS | {
     "time": "window_start gmt_time local_time trade_date trading_date start_time start begin unix "
-    "unix_timestamp epoch t dt day dtyyyymmdd data datum fecha tarih дата 日期 时间 日付",
-    "open": "o opening first eroffnung erster apertura abertura ouverture ouv otwarcie 开盘 开盘价",
-    "high": "h max highest hoch maximo maxima massimo plus_haut najwyzszy 最高 最高价",
-    "low": "l min lowest tief minimo minima plus_bas najnizszy 最低 最低价",
+    "unix_timestamp epoch t dt day dtyyyymmdd data datum fecha tarih дата 日期 时间 日付 "
+    "交易日期 交易日 時間 年月日 日時 일자 날짜 tradedate",
+    "open": "o opening first eroffnung erster apertura abertura ouverture ouv otwarcie 开盘 开盘价 "
+    "開盤 開盤價 始値 시가 откр открытие",
+    "high": "h max highest hoch maximo maxima massimo plus_haut najwyzszy 最高 最高价 "
+    "最高價 高値 고가 макс максимум",
+    "low": "l min lowest tief minimo minima plus_bas najnizszy 最低 最低价 "
+    "最低價 安値 저가 мин минимум",
     "close": "c close_last closing close_close_price_adjusted_for_splits last last_price price "
     "settle schluss schlusskurs zuletzt cierre cerrar ultimo fechamento cloture dernier "
-    "zamkniecie 收盘 收盘价",
+    "zamkniecie 收盘 收盘价 收盤 收盤價 終値 종가 закр закрытие цена",
     "volume": "v real_volume base_volume total_volume total_traded_quantity total_trade_quantity "
-    "shares_traded no_of_shares volumen wolumen 成交量",
+    "shares_traded no_of_shares volumen wolumen 成交量 成交股數 出来高 거래량 объем объём",
+    "prev_close": "pre_close previous_close 前收盘 前收盘价 昨收 昨收价",
+    "turnover": "amount 成交额 成交金额",
     "adj_close": "adjusted_close close_adj close_adjusted adjusted "
     "adj_close_adjusted_close_price_adjusted_for_splits_and_dividend_and_or_capital_gain_"
     "distributions",
@@ -41,6 +47,8 @@ _FIELD = r"adj(?:usted)?[\W_]*close|adjusted$|open|high|low|close|volume"
 _AFFIXED = (re.compile(rf"()\W*({_FIELD})(.*)"), re.compile(rf"(.*?)({_FIELD})\W*()"))
 _SIDES = ("mid", "bid", "ask")
 _PAIR = 2
+_MISLEADING = {"prev_close": {"series"}, "turnover": {"oi", "openinterest", "持仓量"}}
+"""NSE's files, which have a series, never adjust the first. That of futures has a multiplier."""
 
 
 def bar_columns(
@@ -135,5 +143,8 @@ def _places(names: Sequence[str], mapped: Mapping[str, str]) -> Places:
     volumes = [at for at, name in enumerate(plain) if name.startswith("volume")]
     if "volume" not in places and len(volumes) == _PAIR:
         places["volume"], places["other_volume"] = volumes
+    for name, signs in _MISLEADING.items():
+        if name not in mapped and signs.intersection(plain):
+            places.pop(name, None)
     kept = {"time", "date", "arrival", "venue", "symbol", "close_time", "other_volume", *_NAMES}
     return {k: v for k, v in places.items() if k in kept and not headings.is_left_out(k, mapped)}

@@ -17,6 +17,8 @@ _NOISE = 1e-6
 _ROUNDING_MAX = 1e-3
 _EXACT, _WRITTEN_DIGITS = 1e-14, 11
 _SAMPLE_MIN, _RUNNING_SHARE = 10, 0.8
+_FEW, _SLIGHT = 0.05, 0.03
+"""Without an option, this share of the bars is widened, each by up to that share of its price."""
 BAD_BARS = option("bad_bars", "repair", "skip")
 
 
@@ -43,9 +45,26 @@ def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tu
     if len(is_bad) >= _SAMPLE_MIN and 2 * (is_too_low | is_too_high).sum() > len(is_bad):
         cause = "and most others contradict their bars; map the columns, as in --column high=4"
         cells.refuse(is_too_low | is_too_high, "high", cause)
+    is_slight = not is_missing.any() and _are_slight(prices, is_bad)
+    if is_bad.any() and is_slight and not way:
+        findings.warnings.append(
+            f"widened the high or low of {counted(int(is_bad.sum()), 'bar')} to the open and the "
+            f"close, first in line {cells.lines[is_bad].min()}; or pass "
+            + option("bad_bars", "skip", "refuse")
+        )
+        is_bad[:] = False
     if is_bad.any() and way in {"", "refuse"}:
         is_first = np.arange(len(is_bad)) == is_bad.argmax()
         fix = f"; correct the bar, or pass {BAD_BARS}"
+        if (count := int(is_bad.sum())) > 1:
+            fix = f"; {count:,} bars are faulty: correct them, or pass {BAD_BARS}"
+        if (_misses(prices)[~is_missing.any(axis=0)] > _SLIGHT).sum() > max(
+            _SAMPLE_MIN, _FEW * len(is_bad)
+        ):
+            fix = (
+                f"; {count:,} bars are faulty, many by far, so one column may be adjusted and the "
+                f"others raw; get the file again, or pass {option('bad_bars', 'skip')}"
+            )
         for name, rows in zip(PRICES, is_missing, strict=True):
             cells.refuse(rows & is_first, name, f"is not a positive number{fix}")
         cells.refuse(is_too_low & is_first, "high", f"is below the open or the close{fix}")
@@ -63,6 +82,19 @@ def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tu
         prices = np.where(is_missing, last, prices)
     widened = np.stack([prices[0], prices.max(axis=0), prices.min(axis=0), prices[3]])
     return widened, np.asarray(~is_missing.all(axis=0) if way == "repair" else ~is_bad)
+
+
+def _misses(prices: Column) -> Column:
+    """By what share each range misses the close, or an open that is not just the last close."""
+    first, high, low, last = prices
+    with np.errstate(divide="ignore", invalid="ignore"):  # missing prices are judged apart
+        is_carried = np.append([False], np.abs(first[1:] / last[:-1] - 1) < _ROUNDING_MAX)
+        ends = np.stack([np.where(is_carried, last, first), last])
+        return np.asarray(np.maximum(ends.max(axis=0) / high - 1, 1 - ends.min(axis=0) / low))
+
+
+def _are_slight(prices: Column, is_bad: Column) -> bool:
+    return bool(is_bad.sum() <= _FEW * len(is_bad) and (_misses(prices)[is_bad] <= _SLIGHT).all())
 
 
 def refuse_running_totals(cells: Cells, prices: Column, heading: str) -> None:

@@ -6,6 +6,7 @@ import numpy as np
 
 from exchange.backtest.events.blocks import INT_MAX, ROWS, Column
 from exchange.backtest.readers.bars.times import HOUR_NS, ISO, NONE, Times
+from exchange.backtest.readers.conventions import Findings, option
 from exchange.model.units import DAY_NS, NS_PER_S
 
 MINUTE_NS = 60 * NS_PER_S
@@ -13,6 +14,7 @@ DAILY_NS = 20 * HOUR_NS
 """A bar of this length or more covers whole trading days."""
 _WEEK_NS, _MONTH_NS = 6 * DAY_NS, 27 * DAY_NS
 _FRIDAY = 1  # in days after a Thursday, which 1970 began with
+_HALF_HOUR_NS, _TURN_NS, _STEP = HOUR_NS // 2, 4 * DAY_NS, 4
 _MOST, _SESSIONS_MIN = 0.75, 2
 
 
@@ -49,6 +51,48 @@ def sign_of_end(times: Times, length_ns: int) -> str:
         return ""
     is_shifted = (firsts % (HOUR_NS // 2) == length_ns) & (lasts % (HOUR_NS // 2) == 0)
     return "each session's first comes one bar after the open" * _mostly(is_shifted)
+
+
+def sign_in_volumes(times: Times, volumes: Column, length_ns: int, findings: Findings) -> str:
+    """With extended hours, the volume steps up at the open and down at the close.
+
+    Both are on a half hour. A closing auction may fall into the bar that starts at the close, so
+    the open decides, and the close must agree.
+    """
+    if not MINUTE_NS <= length_ns <= _HALF_HOUR_NS // 2 or _HALF_HOUR_NS % length_ns:
+        return ""
+    slots, hour = times.local % DAY_NS // length_ns, HOUR_NS // length_ns
+    totals = np.bincount(slots, np.clip(np.nan_to_num(volumes), 0, INT_MAX), DAY_NS // length_ns)
+    rises = np.diff(totals, prepend=totals[0])
+    opens = [
+        at
+        for at in range(int(slots.min()) + 1, len(totals) - hour)
+        if np.median(totals[at : at + hour]) > _STEP * np.median(totals[max(at - hour, 0) : at])
+    ]
+    if not opens:
+        return ""
+    first = max(opens, key=lambda at: rises[at])
+    later = np.diff(totals, append=0)[first + hour :]
+    last = first + hour + int(later.argmin())
+    if totals[first] <= totals[first - 1] or first * length_ns % _HALF_HOUR_NS != length_ns:
+        return ""
+    if totals[first] > _STEP * totals[first - 1] and not last * length_ns % _HALF_HOUR_NS:
+        return "the volume rises one bar after the open and falls after the close"
+    findings.warnings.append(
+        "the volumes at the open and the close leave unclear whether a stamp is the bar's start, "
+        f"as assumed, or its end; state {option('stamp', 'start', 'end')}"
+    )
+    return ""
+
+
+def month_lengths(local: Column, length_ns: int, *, is_end: bool) -> Column | None:
+    """Of monthly bars, from or to the turn of their calendar month. None for other bars."""
+    if not _MONTH_NS <= length_ns <= _MONTH_NS + _TURN_NS + HOUR_NS or (local % DAY_NS).any():
+        return None
+    months = local.astype("M8[ns]").astype("M8[M]")
+    firsts, nexts = (x.astype("M8[ns]").astype(np.int64) for x in (months, months + 1))
+    lengths = local + DAY_NS - firsts if is_end else nexts - local
+    return lengths if _mostly(lengths >= nexts - firsts - _TURN_NS) else None
 
 
 def spans(stamps: Column, lengths: Column, *, is_end: bool) -> tuple[Column, Column]:

@@ -13,9 +13,10 @@ from exchange.backtest.events.blocks import Block, Column
 from exchange.backtest.readers import shapes
 from exchange.backtest.readers.actions import listed
 from exchange.backtest.readers.bars import prices as bar_prices
-from exchange.backtest.readers.bars import stamps
+from exchange.backtest.readers.bars import side_columns, stamps
 from exchange.backtest.readers.bars.columns import PRICES
 from exchange.backtest.readers.bars.numbers import read_numbers
+from exchange.backtest.readers.bars.oddities import warn_of_oddities
 from exchange.backtest.readers.bars.prices import BAD_BARS
 from exchange.backtest.readers.bars.times import HOUR_NS, NONE, Times, read_times
 from exchange.backtest.readers.cells import AMOUNT_MAX, Cells
@@ -28,6 +29,7 @@ _NUMBERS = (*PRICES, "volume", "other_volume", "adj_close", "dividend")
 _ZONES_OF_HEADINGS = {"eet": "Europe/Athens", "cet": "Europe/Berlin", "est": "America/New_York"}
 _ZONES_OF_HEADINGS |= {"et": "America/New_York", "utc": "UTC", "gmt": "UTC"}
 _SAME_VALUE = 0.5
+_SATURDAY, _SATURDAYS_SHARE = 2, 0.1  # 1970 began with a Thursday
 
 
 class Habits(NamedTuple):
@@ -37,12 +39,14 @@ class Habits(NamedTuple):
         headings: the source's name for each of our columns.
         zone: of times that state none.
         is_ninjatrader: it has that program's form, in which a stamp is the bar's end.
+        is_stooq: it has that site's form, whose prices are adjusted.
     """
 
     headings: Mapping[str, str]
     delimiter: str = ""
     zone: str = ""
     is_ninjatrader: bool = False
+    is_stooq: bool = False
 
 
 class Bars(NamedTuple):
@@ -111,12 +115,33 @@ class BarTable:
         cells = self._cells.take(rows)
         units = bar_prices.in_units(cells, prices, findings)
         volumes = self._volumes(cells, rows, prices[3], findings)
-        if "adj_close" in self._values:
-            _note_adjusted(starts, prices[3], self._values["adj_close"][rows], findings)
+        if rows.size:
+            self._note_adjustments(cells, rows, (starts, prices[3]), findings)
+            if cells.columns.keys() >= {"turnover", "volume"}:
+                names = self._habits.headings
+                volumes = side_columns.in_shares(cells, (prices[3], volumes), names, findings)
+            warn_of_oddities(cells.lines, starts, prices, volumes, findings)
+            findings.has_weekends = (starts // DAY_NS % 7 == _SATURDAY).mean() > _SATURDAYS_SHARE
         if bare(self._habits.headings["close"]) in {"price", "last", "lastprice"}:
             bar_prices.refuse_running_totals(cells, prices, self._habits.headings["close"])
         blocks = _blocks(cells, (starts, ends), units, volumes)
         return Bars(blocks, length_ns, clean is not None)
+
+    def _note_adjustments(
+        self, cells: Cells, rows: Column, bars: tuple[Column, Column], findings: Findings
+    ) -> None:
+        starts, closes = bars
+        lists_splits = any(re.search(r"\d", word) for word in cells.words("split")[1])
+        is_unused = 2 * np.count_nonzero(self._actions.splits[rows]) > len(rows)
+        if (lists_splits and not is_unused) or self._habits.is_stooq:
+            findings.without_splits = int(starts[0]), int(starts[-1])
+        if "adj_close" in self._values:
+            _note_adjusted(starts, closes, self._values["adj_close"][rows], findings)
+        elif "prev_close" in cells.columns and len(rows) > 1:
+            is_daily = stamps.DAILY_NS <= np.diff(starts).min() < 2 * DAY_NS
+            found = side_columns.adjusted_closes(cells, closes, findings) if is_daily else None
+            if found is not None:
+                _note_adjusted(starts, closes, found, findings)
 
     def _is_stamped_by_close(self) -> bool:
         return bare(self._habits.headings["time"]) in {"closetime", "endtime", "timeclose"}
@@ -159,8 +184,13 @@ class BarTable:
             lengths = np.where(closes.local == NONE, lengths, closes.in_utc(self._zone) - utc)
             self._cells.take(rows).refuse(lengths < 0, "close_time", "is before the bar's start")
         length_ns = int(lengths[0])
-        reason = "" if given.stamp or self._ends is not None else self._sign_of_end(rows, length_ns)
+        is_stated = given.stamp or self._ends is not None
+        reason = "" if is_stated else self._sign_of_end(rows, length_ns, findings)
         is_end = given.stamp == "end" or bool(reason)
+        shown = show_length(int(lengths[-1]))
+        months = stamps.month_lengths(times.local, length_ns, is_end=is_end)
+        if months is not None and not given.bar_length and self._ends is None:
+            lengths, shown = months, "a calendar month"
         findings.day_shift_ns = int(times.local[0] - utc[0])
         if length_ns >= stamps.DAILY_NS:  # the offset changes in summer
             starts_on_eve = is_end and times.has_clock and length_ns <= 2 * DAY_NS
@@ -170,7 +200,7 @@ class BarTable:
         )
         findings.assumptions += [
             f"times are {times.form}, {self._zone_in_words(times)}",
-            f"a bar lasts {show_length(int(lengths[-1]))}",
+            f"a bar lasts {shown}",
             stamp,
         ]
         is_dated = length_ns > 2 * DAY_NS and not (times.local % DAY_NS).any()
@@ -178,13 +208,16 @@ class BarTable:
             utc = utc + DAY_NS
         return *stamps.spans(utc, lengths, is_end=is_end), length_ns
 
-    def _sign_of_end(self, rows: Column, length_ns: int) -> str:
+    def _sign_of_end(self, rows: Column, length_ns: int, findings: Findings) -> str:
         if self._is_stamped_by_close():
             return "its heading says"
         has_volume = "volume" in self._values and (self._values["volume"][rows] > 0).any()
         if self._habits.is_ninjatrader and has_volume:  # HistData has the same form without one
             return "in NinjaTrader's files"
-        return stamps.sign_of_end(self._times.take(rows), length_ns)
+        times = self._times.take(rows)
+        if (sign := stamps.sign_of_end(times, length_ns)) or not has_volume:
+            return sign
+        return stamps.sign_in_volumes(times, self._values["volume"][rows], length_ns, findings)
 
     def _zone_in_words(self, times: Times) -> str:
         if (times.offsets != NONE).all():
