@@ -77,7 +77,7 @@ def test_legacy_encodings(read, encoding, heading):
     bar = bars_of(read(days(BAR, BAR), heading, encoding=encoding))[0]
     assert (bar.open, bar.close, bar.volume) == (100, 101, 9)
     with pytest.raises(DataError, match="not in UTF-8"):
-        read(days(BAR), heading[:6], encoding=encoding)
+        read(days(BAR), heading[:9], encoding=encoding)
 
 
 def test_a_previous_close_shows_a_split_unless_it_is_raw(read):
