@@ -57,8 +57,8 @@ from exchange.services.clearing import requests, timetable, trades
 from exchange.services.clearing.accounting import own_accounts, payments
 from exchange.services.clearing.accounts import charges, interest, loan_hold
 from exchange.services.clearing.accounts.currencies import before_listing
-from exchange.services.clearing.accounts.forced_trades import stored_flags
 from exchange.services.clearing.accounts.moves import Moves
+from exchange.services.clearing.accounts.side_changes import SideChanges
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import (
     adjustment_method,
@@ -78,6 +78,7 @@ from exchange.services.clearing.books import (
     fenced,
     future_costs,
     late_payments,
+    lot_sides,
     shard_cash,
     valuation_price,
 )
@@ -202,6 +203,7 @@ class _Command:
         self, books: Books, fees: dict[int, tuple[int, int]], shard: int, events: list[ev.Event]
     ) -> None:
         self._books, self._fees, self._shard, self._events = books, fees, shard, events
+        self._sides = SideChanges(books, shard, events)
         self._new_pair: Instrument | None = None
         self._trade_before = books.head.last_trade
         self._request_id = self._split_unit = ""
@@ -381,7 +383,8 @@ class _Command:
                 head = event.trade_id, books.now_ns, event.instrument_id
                 buy, sell = event.buy, event.sell
                 row = (*head, buy.account_id, sell.account_id, event.price, event.qty)
-                of_orders = buy.ord_type, sell.ord_type, stored_flags(buy), stored_flags(sell)
+                flags = (self._sides.flags(x, event.instrument_id) for x in (buy, sell))
+                of_orders = buy.ord_type, sell.ord_type, *flags
                 orders = {event.trade_id: (buy.order_id, sell.order_id)}
                 trades.clear(books, [row + of_orders], self._fees, orders)
                 books.last_trade_ids[self._shard] = event.trade_id
@@ -420,6 +423,7 @@ class _Command:
                     market.cost(*leg[1:]),
                 )
             case risk.TradeBusted() | risk.TradeCorrected():
+                self._sides.note_revision(event)
                 trades.revise(books, event)
                 if isinstance(event, risk.TradeBusted):
                     register.resolve(books, event.trade_id)
@@ -560,6 +564,8 @@ class _Command:
             return (
                 (value, f"becomes {pair.base_asset} {pair.base_scale}") if security else (None, "")
             )
+        if security and (side := self._sides.next_adjusted(leg.account, security.instrument_id)):
+            return value, lot_sides.instruction(side)
         if value is None or kind not in {"deposit", "withdrawal"}:
             return value, ""
         acquired, cost = LotBasis.of(reason) if leg.amount > 0 else LotBasis()

@@ -119,6 +119,8 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
         )
     if any(row["forced"] for row in sections["Trades"]):
         notes.append("The venue entered the orders marked liquidation or adl (auto-deleveraging).")
+    if any(row.get("position_side") for row in sections["Trades"]):
+        notes.append("The position side of a trade in hedge mode is in brackets.")
     if "Summary" in sections:
         title, notes = "Account statement", [*_STATEMENT_NOTES, *notes]
         if report.market.perpetuals:
@@ -133,9 +135,7 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
         ]
         if sides := sections.get("Position sides"):
             tables.insert(2, Section("Position sides", _titled(sides, _SIDES)))
-            notes.append(
-                "Holdings and lots count a long and a short in one perpetual as their sum."
-            )
+            notes.append("Holdings count a long and a short in one perpetual as their sum.")
         if fees := sections.get("Payment fees"):
             tables.append(Section("Payment fees", _titled(fees, _ACTIVITY)))
             notes.append("Deposits and withdrawals are shown with their fees already charged.")
@@ -172,12 +172,13 @@ def _without(row: Mapping[str, Cell], heading: str) -> dict[str, Cell]:
 def _trade(row: dict[str, Any], zone: str, venue_name: str) -> dict[str, Cell]:
     venue = venue_name if venue_name and row["venue"] in _NO_MIC else row["venue"]
     time = datetime.fromisoformat(row["trade_time"]).astimezone(ZoneInfo(zone))
+    side = f"{row['side']} ({row['position_side']})" if row.get("position_side") else row["side"]
     return {
         "Trade\nStatus": (row["trade_id"], row["status"]),
         "Date\nTime": (row["trade_date"], f"{time:%H:%M:%S}"),
         "Instrument\nISIN": (row["symbol"], row["isin"]),
         "Venue\nOrder": (venue, row["forced"] or row["order_type"].replace("_", " ")),
-        "Side\nCapacity": (row["side"], row["capacity"].replace("_", " ") or "not stated"),
+        "Side\nCapacity": (side, row["capacity"].replace("_", " ") or "not stated"),
         **_titled([row], _AMOUNTS)[0],
     }
 

@@ -16,6 +16,7 @@ from exchange.services.clearing.assets.perpetuals import PAYMENTS
 from exchange.services.clearing.books import views
 from exchange.services.clearing.books.history import History, Selection
 from exchange.services.clearing.books.ledger import FLOWS, Books
+from exchange.services.clearing.books.lot_sides import trade_side
 from exchange.services.clearing.books.lots import Lot, Lots, replay, sources
 from exchange.services.clearing.books.records import Entry, TradeRow, Valuation
 from exchange.services.clearing.calendars import add_days
@@ -121,8 +122,9 @@ class Report:
             return set()
         entries = [e for e in related if e.after_trade < trade.number or e.kind == "lot selection"]
         unit = unit_of(self.market.traded(trade))
-        lots = replay(self.market, self.account, trades, entries).open[unit].values()
-        return {lot.id for lot in lots if (lot.qty > 0) == (trade.seller == self.account)}
+        sign = -1 if trade.seller == self.account else 1
+        lots = replay(self.market, self.account, trades, entries)
+        return {x.id for x in lots.held(unit, trade_side(trade, sign)).values() if x.qty * sign < 0}
 
     def value(self, unit: str, qty: Fraction | int) -> int:
         """A holding's value at the end of the period."""

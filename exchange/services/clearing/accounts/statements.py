@@ -12,7 +12,7 @@ from typing import Any
 from exchange.api.v1.clearing_service_pb2 import ClearedTrade
 from exchange.client.away_fill import AwayFill
 from exchange.files.safe_text import csv_line
-from exchange.model.enums import AssetClass, OrderFlag, OrdType
+from exchange.model.enums import AssetClass, OrderFlag, OrdType, PositionSide
 from exchange.model.notation.decimals import trimmed_text
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounts.forced_trades import stored_cause
@@ -20,6 +20,7 @@ from exchange.services.clearing.accounts.report import Report
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books import views
 from exchange.services.clearing.books.ledger import AWAY_TRADE
+from exchange.services.clearing.books.lot_sides import trade_side
 from exchange.services.clearing.books.records import Entry
 from exchange.services.clearing.calendars import time_text
 
@@ -73,6 +74,9 @@ def tabulate(report: Report, form: str, capacity: str) -> dict[str, Rows]:
         _trades(report, capacity), _away_trades(report, capacity), key=itemgetter("trade_time")
     )
     sections = {"Trades": list(islice(trades, most + 1))}
+    if any("position_side" in row for row in sections["Trades"]):
+        for row in sections["Trades"]:
+            row.setdefault("position_side", "")
     if report.is_statement and len(sections["Trades"]) <= most:
         moved = (
             e
@@ -105,6 +109,7 @@ def _trades(report: Report, capacity: str) -> Iterator[dict[str, str | Decimal]]
             flags = (trade.buy_flags if is_buy else trade.sell_flags) or 0
             kind = trade.buy_type if is_buy else trade.sell_type
             stated = (str(flag.name).lower() for flag in _CAPACITIES if flags & flag.value)
+            held = trade_side(trade, 1 if is_buy else -1)
             yield _row(report, side, _TRADES) | {
                 "trade_time": side.trade_time,
                 "isin": instrument.isin,
@@ -113,6 +118,7 @@ def _trades(report: Report, capacity: str) -> Iterator[dict[str, str | Decimal]]
                 "capacity": next(stated, capacity),
                 "gross_amount": gross,
                 "forced": stored_cause(flags),
+                **({"position_side": PositionSide(held).name.lower()} if held else {}),
             }
 
 
@@ -282,7 +288,9 @@ def _balance(report: Report, unit: str, opening: int, closing: int) -> dict[str,
 def as_csv(sections: dict[str, Rows]) -> bytes:
     """One rectangular table, whose first column names the section."""
     columns = list(dict.fromkeys(name for rows in sections.values() if rows for name in rows[0]))
-    columns.sort(key=lambda name: (name == "forced", name in _LAST_COLUMNS))
+    columns.sort(
+        key=lambda name: (name == "position_side", name == "forced", name in _LAST_COLUMNS)
+    )
     lines = [csv_line(["section", *columns])]
     lines += [
         csv_line([title, *map(row.get, columns)])

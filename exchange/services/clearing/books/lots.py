@@ -16,6 +16,7 @@ from exchange.model.notation.spelling import one_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import unit_of, unit_size
 from exchange.services.clearing.books.ledger import FLOWS, Books, Plan
+from exchange.services.clearing.books.lot_sides import SIDE_MOVE, entry_side, trade_side
 from exchange.services.clearing.books.market import Market
 from exchange.services.clearing.books.records import Entry, Leg, TradeRow
 from exchange.services.clearing.books.views import sides
@@ -27,7 +28,7 @@ SELECTED_MAX = 100
 class Lot:
     """Quantity, cost and proceeds are negative for a short. A split can leave fractions.
 
-    `terms` are a security's at the close.
+    `terms` are a security's at the close. `side` is the `PositionSide` in hedge mode, else 0.
     """
 
     id: str
@@ -40,6 +41,7 @@ class Lot:
     proceeds: int = 0
     proceeds_currency: str = ""
     terms: Instrument | None = None
+    side: int = 0
 
 
 def note_conversion(
@@ -160,6 +162,10 @@ class Lots:
         elif row.status != "busted":
             self._trade(row)
 
+    def held(self, unit: str, side: int = 0) -> OrderedDict[str, Lot]:
+        """The open lots that can close each other, by id."""
+        return self.open[f"{unit} {side}" if side else unit]
+
     def _trade(self, trade: TradeRow) -> None:
         market, name = self._market, f"T{trade.id}"
         instrument = market.traded(trade)
@@ -172,7 +178,8 @@ class Lots:
             if unit not in market.money:
                 cost = sign * trade.worth + round((fee + commission) * rate)
                 qty = sign * trade.qty * unit_size(instrument)
-                self._add(Lot(name, unit, trade.date, qty, cost, currency))
+                side = trade_side(trade, sign)
+                self._add(Lot(name, unit, trade.date, qty, cost, currency, side=side))
             if market.is_coin(instrument.currency):
                 coins = cash + commission  # the commission has a journal row of its own
                 cost = round(coins * rate)
@@ -185,6 +192,7 @@ class Lots:
             return
         self._currency = entry.currency or self._market.rate(entry.unit)[0]
         new = Lot(f"J{entry.id}", entry.unit, entry.date, entry.amount, entry.value, self._currency)
+        new.side = entry_side(entry)
         match entry.kind, (entry.lots or "").split():
             case "lot conversion", _:
                 unit, ratio, sold = entry.detail.split()
@@ -197,6 +205,9 @@ class Lots:
                 if cash is not None:
                     self._selected[new.id] = self._converted
                     self._add(replace(new, qty=-self._fraction, cost=-cash))
+            case kind, _ if kind == SIDE_MOVE:
+                source, target, qty = map(int, entry.detail.split())
+                self._change_side(replace(new, qty=qty), source, target)
             case _, ["becomes", coin, size]:
                 self._convert(entry.unit, coin, Fraction(size), Fraction(0), 0)
             case _, ["acquired", day]:
@@ -235,9 +246,27 @@ class Lots:
         self._deposit(new)
         self._sort(new.unit)
 
+    def _change_side(self, rest: Lot, source: int, target: int) -> None:
+        """Move long lots to the target, or short ones from it.
+
+        If a later bust has removed them, both sides get a lot at the cost of `rest`.
+        """
+        for old, new, sign in ((source, target, 1), (target, source, -1)):
+            lots = self.held(rest.unit, old)
+            for lot in list(lots.values()):
+                if (size := min(sign * lot.qty, rest.qty)) > 0:
+                    _take(rest, size)
+                    self._add(replace(lot, qty=sign * size, cost=_take(lot, sign * size), side=new))
+                    if not lot.qty:
+                        del lots[lot.id]
+        self._add(replace(rest, qty=-rest.qty, cost=-rest.cost, side=source))
+        self._add(replace(rest, side=target))
+        for side in (source, target):
+            self._sort(rest.unit, side)
+
     def _add(self, new: Lot) -> None:
         """Close opposite lots with it, and keep the rest open."""
-        lots = self.open[new.unit]
+        lots = self.held(new.unit, new.side)
         selected = (name for name in self._selected.get(new.id, ()) if name in lots)
         while new.qty and lots:
             lot = lots[next(selected, "") or next(reversed(lots) if self._is_lifo else iter(lots))]
@@ -254,7 +283,7 @@ class Lots:
     def _close(self, lot: Lot, qty: Fraction | int, proceeds: int, currency: str) -> None:
         opening = lot.id, lot.unit, lot.open_date, qty, _take(lot, qty), lot.currency
         terms = self._market.security_of(self._row, lot.unit)
-        self.closed.append(Lot(*opening, self._row.date, proceeds, currency, terms))
+        self.closed.append(Lot(*opening, self._row.date, proceeds, currency, terms, lot.side))
 
     def _convert(self, old: str, new: str, ratio: Fraction, sold: Fraction, cash: int) -> None:
         lots = list(self.open.pop(old, OrderedDict()).values())
@@ -279,9 +308,10 @@ class Lots:
             self._add(replace(lot, unit=new, qty=lot.qty * ratio, cost=cost))
         self._sort(new)
 
-    def _sort(self, unit: str) -> None:
-        lots = sorted(self.open[unit].items(), key=lambda item: item[1].open_date)
-        self.open[unit] = OrderedDict(lots)
+    def _sort(self, unit: str, side: int = 0) -> None:
+        lots = self.held(unit, side)
+        for lot in sorted(lots.values(), key=lambda lot: lot.open_date):
+            lots.move_to_end(lot.id)
 
 
 def _order(row: TradeRow | Entry) -> tuple[int, int, int]:

@@ -424,8 +424,8 @@ class Entry(NamedTuple):
     `value` is the signed cost of the amount in `currency`; None leaves the lots alone.
 
     `lots` is "out N" or "in N SOURCES" for a move between accounts whose first row is N, "acquired
-    DATE", or "becomes COIN SIZE" for a position in a new pair. Before store version 3, it and
-    `currency` are None.
+    DATE", "becomes COIN SIZE" for a position in a new pair, or "side N" for a `PositionSide`.
+    Before store version 3, it and `currency` are None.
     """
 
     id: int

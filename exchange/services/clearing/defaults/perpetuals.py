@@ -17,6 +17,7 @@ from exchange.model.money.transfer import LEGS_MAX
 from exchange.services.clearing.accounting import pools
 from exchange.services.clearing.amounts import unit_of, value_at
 from exchange.services.clearing.assets.perpetuals import PAYMENTS
+from exchange.services.clearing.books import lot_sides
 from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
 from exchange.services.clearing.defaults import futures
@@ -139,10 +140,11 @@ def _sell(books: Books, member: int, perpetual: Instrument, sellers: list[tuple[
         sides = books.sides_of(account, key)
         books.count_perpetual(account, key, -cost, value - cost)
         books.count_perpetual(successor, key, value, 0)
-        for part in [held for held, _ in sides.values()] or [qty]:  # a leg closes one side
+        for side, (part, _) in (sides or {0: (qty, cost)}).items():  # a leg closes one side
             legs += [Leg(account, unit, -part, price), Leg(successor, unit, part, price)]
+            for leg, lots in zip(legs[-2:], (lot_sides.instruction(side), ""), strict=True):
+                books.record("close-out", name, leg, books.market.cost(*leg[1:]), lots)
         books.position_sides.drop(*((account, key, side) for side in sides))
-    books.book("close-out", name, legs)
     _add(books, case, successor, key, margin := case.successor_margins.get(key, 0))
     for start in range(0, len(legs), 2 * SELLERS_MAX):
         terms = {"margins": [(successor, key, margin)]} if margin and not start else {}

@@ -87,6 +87,8 @@ async def test_a_default_closes_both_sides(tmp_path, mode, short, left, taken):
         )
         held = (await desk.admin.perpetual_account(member="mm1")).positions
         assert lines(held, "qty entry_price") == [taken]
+        sold = await statement(desk, "bob", "Closed lots", "qty pnl")
+        assert sold == ["10 -200.00", "-10 160.00" if mode == "cross" else "-4 80.00"]
         await assert_rebuilds(desk)
 
 
@@ -103,6 +105,8 @@ async def test_a_defaulters_customer_keeps_its_hedge(tmp_path, mode):
         assert lines(after.positions, "qty entry_price") == ["10 100", "-10 103"]
         assert (after.wallets, after.positions) == (before.wallets, before.positions)
         assert await desk.balances("bob", account="ann") == {}
+        assert await desk.lots("bob", account="ann") == []
+        assert sorted(await desk.lots("mm1", "qty", account="ann")) == ["-10", "10"]
 
 
 @slow
