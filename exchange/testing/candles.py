@@ -32,7 +32,11 @@ class RecordedTape(Tape):
 
 
 class Candles:
-    """Turns one instrument's messages into candles. Until a bar ends, only its open is known."""
+    """Turns one instrument's messages into candles. Until a bar ends, only its open is known.
+
+    Attributes:
+        bar_ns: the length of the shortest bar so far. It is 1 after a trade, and 0 at first.
+    """
 
     def __init__(self, tape: RecordedTape, listed: Instrument, contract: m.Contract) -> None:
         self.number: int = listed.instrument_id
@@ -42,6 +46,7 @@ class Candles:
         self._unit: int = divisor * 10 ** (m.DECIMALS - listed.qty_decimals)
         self._prices: dict[int, int] = {}  # of the unfinished bar, by kind
         self._new: list[Bar] = []
+        self.bar_ns = self._opened_ns = 0
 
     def add(self, ts_ns: int, message: m.Message) -> None:
         """Take a message. Trades count only outside of bars."""
@@ -50,12 +55,16 @@ class Candles:
             return
         price, qty = self._scale.units(m.displayed(price)), qty * self._factor // self._unit
         if kind in m.TRADES:
+            self.bar_ns = 1
             self._add(ts_ns, (price,) * 4, price, qty, qty * (side == m.ASK))
             return
         self._prices[kind] = price
         if kind == m.OPEN:
+            self._opened_ns = ts_ns
             self._add(ts_ns, (price,) * 4, price, 0, 0)
         elif kind == m.CLOSE:
+            length_ns = ts_ns + 1 - self._opened_ns
+            self.bar_ns = min(self.bar_ns or length_ns, length_ns)
             prices = tuple(self._prices.pop(one, price) for one in m.BARS)
             self._add(ts_ns, prices, sum(prices[1:]) // len(prices[1:]), qty, qty // 2)
 

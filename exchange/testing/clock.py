@@ -59,6 +59,7 @@ class Clock(SystemClock):
     Attributes:
         is_shared: the gateways have its time too.
         followed_ns: the last time of the test process that it follows, or 0.
+        kline_streams: those that are open.
     """
 
     def __init__(self) -> None:
@@ -71,6 +72,7 @@ class Clock(SystemClock):
         """Begin at a time, or with 0 at the machine's."""
         self._state, self._moved_s, self.followed_ns = (0, 0), 0.0, 0
         self._read_offsets: deque[int] = deque(maxlen=READINGS_KEPT)
+        self.kline_streams: WeakSet[klines.KlineEvents] = WeakSet()
         if start_ns:
             self.set(start_ns, is_running=is_running)
 
@@ -122,6 +124,7 @@ class Clock(SystemClock):
             (listen_keys, "time", renewing),
             *((x, "check_fresh", check_fresh) for x in web if vars(x).get("check_fresh") is fresh),
             (klines.KlineEvents, "advance", self._settled(klines.KlineEvents.advance)),
+            (klines.KlineEvents, "begin", self._noted(klines.KlineEvents.begin)),
             *self._fix_hooks(),
         ]
 
@@ -158,6 +161,13 @@ class Clock(SystemClock):
                     raise
 
         return check_fresh
+
+    def _noted(self, begin: Callable[..., list[Any]]) -> object:
+        def noted(events: klines.KlineEvents, parts: object) -> list[Any]:
+            self.kline_streams.add(events)
+            return begin(events, parts)
+
+        return noted
 
     def _settled(self, advance: Callable[[klines.KlineEvents, int], list[Any]]) -> object:
         """After a jump, a kline stream waits in real time for late trades before it closes one."""

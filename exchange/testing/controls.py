@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping
 from contextlib import nullcontext
 from decimal import Decimal
 from itertools import count as count_from
@@ -15,6 +16,7 @@ from _lockstep_testing.control import PROTOCOL
 from exchange.backtest import messages as m
 from exchange.backtest.instruments import plain
 from exchange.backtest.live.paper import PaperMarket
+from exchange.errors import invalid
 from exchange.files import documents
 from exchange.model.enums import OrdStatus
 from exchange.model.notation.decimals import decimal_of
@@ -32,7 +34,7 @@ from exchange.testing.local_site import Site, issuing_again
 from exchange.testing.market import FUNDING_NS, Market
 from exchange.testing.relay import Relay
 from exchange.testing.route_faults import RouteFault
-from exchange.testing.venue_setup import Setup
+from exchange.testing.venue_setup import Setup, is_named
 
 if TYPE_CHECKING:
     from exchange.backtest import Recording
@@ -72,6 +74,7 @@ class Controls:
         self._follower: Follower | None = None
         self._follower_numbers = count_from(1)
         faults.before_request, faults.before_order = self._before_request, self._before_order
+        faults.check_candles = self._check_candles
 
     async def describe(self) -> dict[str, Any]:
         """Addresses, keys, symbols and the edition."""
@@ -104,6 +107,12 @@ class Controls:
         site, edition = self._site, str(setup.edition)
         recordings = self._recordings if keeps_keys else setup.recordings()
         listings = setup.listings(recordings)
+        last_ns = max((one.last_ns for one in recordings), default=LATEST_NS)
+        if start_ns >= last_ns and not keeps_keys:
+            raise ValueError(
+                f"start: {show_moment(start_ns)} leaves nothing to play, since the recording ends "
+                f"at {show_moment(last_ns)}; give an earlier time"
+            )
         first_ns = start_ns
         if recordings and not start_ns and default_of(edition, "test_one_clock"):
             first_ns = max(min(one.first_ns for one in recordings), 1)
@@ -302,6 +311,18 @@ class Controls:
             async with self.lock:
                 await self._market.offer_to(symbol, side)
 
+    def _check_candles(self, query: Mapping[str, str]) -> None:
+        """A bar cannot be divided, so shorter candles would show all of it in its last one."""
+        name, symbol = query.get("interval", ""), query.get("symbol") or query.get("pair", "")
+        if name in intervals.NAMES and name != intervals.MONTH:
+            bar_s = self._market.bar_ns(symbol) // NS_PER_S
+            if intervals.Interval.of(name).length_s < bar_s:
+                raise invalid(
+                    "interval",
+                    f"{name} is shorter than the recording's bars of {bar_s} seconds; "
+                    "ask for a longer interval, or replay finer data",
+                )
+
     async def transcript(self) -> list[str]:
         """The lines for a failed test's report."""
         return self._faults.transcript.lines()
@@ -387,7 +408,9 @@ class Controls:
 
     def _contract(self, symbol: str) -> m.Contract:
         known = {plain(one.symbol): one for one in self._contracts}
-        found = known.get(plain(symbol)) or known.get(plain(symbol.partition(":")[0]))
+        found = known.get(plain(symbol))
+        found = found or next((one for one in self._contracts if is_named(one, symbol)), None)
+        found = found or known.get(plain(symbol.partition(":")[0]))
         if found is None:
             names = ", ".join(one.symbol for one in self._contracts)
             raise ValueError(f"symbol: {symbol!r:.50} is not listed; the markets are {names}")

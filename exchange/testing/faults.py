@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from contextvars import ContextVar
 from http import HTTPStatus
@@ -23,7 +23,7 @@ from exchange.model.enums import OrderFlag
 from exchange.model.reject import TEXT, RejectReason
 from exchange.services.fix.application.lane import Entry, Lane
 from exchange.services.web import app
-from exchange.services.web.binance.errors import binance_error
+from exchange.services.web.binance.errors import NO_PRICE, binance_error
 from exchange.services.web.market.order_entry import REJECT_STATUSES, OrderEntry, Rejection
 from exchange.services.web.problems import Problem, problem_of
 from exchange.services.web.streaming.peer import Peer
@@ -53,6 +53,17 @@ def _outcome(fault: OrderFault | RouteFault, answer: str) -> str:
     return f"{done}, {'no answer' if fault.is_silent else answer}"
 
 
+@contextmanager
+def _hinting() -> Iterator[None]:
+    """Books start empty, which the engine's reasons cannot tell."""
+    try:
+        yield
+    except Rejection as error:
+        if error.code == RejectReason.NO_INDEX_PRICE.name or NO_PRICE in error.detail:
+            error.detail += "; on a test venue, set_book gives a market its price"
+        raise
+
+
 async def _nothing(*_: object) -> None:
     """Until the controls have set their own."""
 
@@ -66,6 +77,7 @@ class Faults:
         times_out_changes: a time-out in `orders` also applies to a cancel or an amendment.
         before_request: awaited before a client's data reaches the venue.
         before_order: awaited with a new order's symbol, and its side unless it must not take.
+        check_candles: called with the query of a REST request for klines.
         has_writes: a client may have changed something.
     """
 
@@ -79,6 +91,7 @@ class Faults:
         self.times_out_changes = self.has_writes = False
         self.before_request: Callable[[], Awaitable[None]] = _nothing
         self.before_order: Callable[[str, int | None], Awaitable[None]] = _nothing
+        self.check_candles: Callable[[Mapping[str, str]], None] = lambda _: None
         self._routes: list[RouteFault] = []
         self._answers: dict[Peer, RouteFault] = {}  # what replaces the answer to the present call
         self._silences: set[asyncio.Future[None]] = set()
@@ -206,6 +219,8 @@ class Faults:
                 self.transcript.add("FAULT", f"{route}: refused as too many")
                 raise Problem(HTTPStatus.TOO_MANY_REQUESTS, "RATE_EXCEEDED", "too many requests")
             if not (fault := self._for_route(route)):
+                if request.path.lower().endswith("klines"):
+                    self.check_candles(request.query)
                 return await handler(request)
             if fault.is_accepted and not is_socket:
                 try:
@@ -233,7 +248,8 @@ class Faults:
                 return await send(entry, principal, command)
             await self.before_order(order.symbol, None if order.flags & _POST_ONLY else order.side)
             if not (fault := self._for_order(order.cl_ord_id)):
-                return await send(entry, principal, command)
+                with _hinting():
+                    return await send(entry, principal, command)
             named = {"clientOrderId": order.cl_ord_id}
             if reason := fault.reason:
                 status = REJECT_STATUSES.get(reason, HTTPStatus.UNPROCESSABLE_ENTITY)

@@ -2,22 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import repeat
 from typing import TYPE_CHECKING
 
 from exchange.backtest import messages as m
+from exchange.backtest.instruments import plain
 from exchange.backtest.live.paper import PaperMarket
 from exchange.model.units import DAY_NS, NS_PER_MS, NS_PER_S
 from exchange.schedule.moments import show_moment
 from exchange.testing.candles import BATCH, Candles
 from exchange.testing.local_site import Site
+from exchange.testing.quiet import quiet_ranges
 
 if TYPE_CHECKING:
     from exchange.backtest import Recording
 
 FUNDING_NS = DAY_NS // 3
 _BAR_ENDS = (m.HIGH, m.LOW, m.CLOSE)
+_PRICES = frozenset((*m.TRADES, *m.BARS))
 Played = tuple[m.Message, str]
 """A message and its symbol."""
 
@@ -60,17 +63,17 @@ class Market:
             if one.has_bars or one.has_trades:
                 self._candles[one.contract.symbol] = candles = await self._candles_of(one.contract)
                 self._site.tape.recorded.add(candles.number)
-        await self._send(self._past(self._clock.now_ns()))
+        await self._send(self._past(self._due(self._clock.now_ns() - 1)))
         self._write_candles(is_past=True)
         await self.move_to(self._clock.now_ns())
 
-    def _past(self, now_ns: int) -> Iterator[Played]:
+    def _past(self, due: Iterable[Played]) -> Iterator[Played]:
         """Books are built up. Of the other markets only the last price is played."""
         last: dict[str, m.Message] = {}
-        for count, (message, symbol) in enumerate(self._due(now_ns - 1)):
+        for count, (message, symbol) in enumerate(due):
             if not count % BATCH:
                 self._write_candles(is_past=True)
-            if symbol not in self.quoted or message[1] not in {*m.TRADES, *m.BARS}:
+            if symbol not in self.quoted or message[1] not in _PRICES:
                 yield message, symbol
             elif message[1] in m.BARS or message[5]:
                 last[symbol] = (message[0], m.OPEN, 0, m.BID, message[4], 0, 0)
@@ -93,15 +96,17 @@ class Market:
             await self.play(self._due(self._played_ns))
 
     async def move_to(self, end_ns: int) -> None:
-        """Move the shared clock, and stop at each funding and each recorded second on the way."""
+        """Move the shared clock, and stop at each funding and each recorded second that matters."""
         has_funding = any(one.kind == "perpetual" for one in self._contracts)
         clock, reasons = self._clock, set[str]()
         while True:
             now_ns = clock.now_ns()
             stop_ns = min(end_ns, now_ns - now_ns % FUNDING_NS + FUNDING_NS)
             stop_ns = stop_ns if has_funding else end_ns
-            due: list[Played] = []
-            if self._next and (first_ns := self._next[0][0]) <= stop_ns:
+            due = await self._skip(min(stop_ns, end_ns - NS_PER_S))
+            if due:
+                stop_ns = max(message[0] for message, _ in due)
+            elif self._next and (first_ns := self._next[0][0]) <= stop_ns:
                 due += self._due(min(stop_ns, first_ns - first_ns % NS_PER_S + NS_PER_S - 1))
                 stop_ns = due[-1][0][0]
             clock.set(max(stop_ns, now_ns), is_running=clock.is_running)
@@ -115,6 +120,32 @@ class Market:
         await self._site.caught_up()
         _refuse(reasons)
 
+    async def _skip(self, until_ns: int) -> list[Played]:
+        """Make history of the next prices that affect no trader, and return each market's last."""
+        if not (self._next and self._next[0][0] <= until_ns and self._next[1] in self.quoted):
+            return []
+        if self._clock.kline_streams:  # they would close the skipped bars with wrong prices
+            return []
+        ranges = await quiet_ranges(self._site.operator, self._contracts, self.quoted)
+
+        def is_quiet(message: m.Message, symbol: str) -> bool:
+            low, high = ranges.get(symbol, (0, 0))
+            return message[1] in _PRICES and low < message[4] < high
+
+        last = list(self._past(self._due(until_ns, is_quiet)))
+        self._write_candles(is_past=True)
+        return last
+
+    def bar_ns(self, name: str) -> int:
+        """`Candles.bar_ns` of the market that the Binance dialect calls so, or 0."""
+        found = (
+            self._candles[one.symbol].bar_ns
+            for one in self._contracts
+            if one.symbol in self._candles
+            and plain(name) in {plain(one.symbol), one.base_asset + one.currency}
+        )
+        return min(found, default=0)
+
     async def play(self, messages: Iterable[Played]) -> None:
         """Send messages now, and wait until their effect is visible."""
         reasons = await self._send(messages)
@@ -124,7 +155,9 @@ class Market:
     async def trade(self, message: m.Message, symbol: str) -> None:
         """A trade that the test makes up."""
         if candles := self._candles.get(symbol):
+            bar_ns = candles.bar_ns
             candles.add(self._clock.now_ns(), message)
+            candles.bar_ns = bar_ns  # the recording is no finer for it
             candles.write()
         await self.play([(message, symbol)])
 
@@ -154,8 +187,10 @@ class Market:
         if self._paper:
             await self._paper.offer_to(symbol, side)
 
-    def _due(self, until_ns: int) -> Iterator[Played]:
-        while (played := self._next) and played[0][0] <= until_ns:
+    def _due(
+        self, until_ns: int, is_taken: Callable[[m.Message, str], bool] = lambda *_: True
+    ) -> Iterator[Played]:
+        while (played := self._next) and played[0][0] <= until_ns and is_taken(*played):
             if candles := self._candles.get(played[1]):
                 candles.add(played[0][0], played[0])
             yield played

@@ -20,6 +20,7 @@ from exchange.backtest.pair_names import USUAL_PAIR
 from exchange.client import AsyncClient
 from exchange.client.messages import FeeSchedule
 from exchange.files.extras import install_hint
+from exchange.model.notation.spelling import suggestion
 from exchange.model.venue.editions import default_of, library_edition
 from exchange.sim.arguments import check_names
 
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 
 USUAL_MARKETS = ("BTC-USDT", "ETH-USDT")
 STOCK = re.compile(r"[A-Z0-9]{1,5}([-./][A-Z]{1,2})?")
+_CCXT_PERPETUAL = re.compile(r"([A-Z0-9]+)/([A-Z0-9]+):(\1|\2)")
+_SHORT_PERPETUAL = re.compile(r"([A-Z0-9]+)[-_]PERP")
 Ppm = Annotated[int, msgspec.Meta(ge=-100_000, le=100_000)]
 
 
@@ -76,6 +79,8 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
         for name, given in stated.items():
             own = {key: value for key, value in given.items() if key not in PROFILE_TERMS}
             same = [x.contract for x in recordings if plain(x.contract.symbol) == plain(name)]
+            if self._plan or self._is_strict:
+                same += [x.contract for x in recordings if is_named(x.contract, name)]
             contract = same[0] if same and not own else self._contract(name, checked_terms(own))
             found.setdefault(contract, Decimal(0))
             terms[contract] = given
@@ -115,6 +120,7 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
         return bool(default_of(library_edition(self.edition), "paper_binance_profile"))
 
     def _contract(self, name: str, stated: Terms) -> Contract:
+        name, stated = self._as_perpetual(name, stated)
         guessed = guess_terms(Key("", name))
         if not (self._plan or USUAL_PAIR.match(name.upper())) and self._stays_a_stock(
             guessed, stated
@@ -136,6 +142,22 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
         steps: Terms = {"tick": Decimal("0.01"), "lot": lot}
         return Contract(**steps | terms)
 
+    def _as_perpetual(self, name: str, stated: Terms) -> tuple[str, Terms]:
+        """ETH/USDT:USDT and ETH-PERP as ETH-USDT-PERP. The second keeps its symbol."""
+        upper, terms = name.upper(), dict[str, Any](kind="perpetual")
+        if stated.get("kind", "perpetual") != "perpetual" or not (self._plan or self._is_strict):
+            return name, stated
+        if found := _CCXT_PERPETUAL.fullmatch(upper):
+            base, quote, settled_in = found.groups()
+            terms |= {"symbol": upper, "inverse": True} if settled_in == base else {}
+        elif (found := _SHORT_PERPETUAL.fullmatch(upper)) and not guess_terms(Key("", name)):
+            if not self._plan:
+                return name, stated
+            base, quote, terms["symbol"] = found[1], stated.get("currency", "USDT"), upper
+        else:
+            return name, stated
+        return f"{base}-{quote}-PERP", terms | {"base_asset": base, "currency": quote} | stated
+
     def _stays_a_stock(self, guessed: Terms, stated: Terms) -> bool:
         """Release 0.4.0 took a pair with a rarer quote for a stock in USD. Setups rely on that."""
         assets = {guessed.get("base_asset"), guessed.get("currency")}
@@ -151,6 +173,10 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
         if self.funds and assets.isdisjoint(map(str.upper, self.funds)):
             given, used = ", ".join(self.funds), ", ".join(sorted(assets))
             raise ValueError(f"funds: no market uses {given}; name at least one of {used}")
+        named = {asset.upper() for asset in self.funds or ()}
+        for asset in sorted(named - assets) if self._is_strict else ():
+            if hint := suggestion(asset, sorted(assets - named)):
+                raise ValueError(f"funds: no market uses {asset}{hint}")
 
     async def apply(
         self, operator: AsyncClient, listings: dict[Contract, Decimal]
@@ -172,6 +198,12 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
         return keys
 
 
+def is_named(contract: Contract, name: str) -> bool:
+    """Whether it is the perpetual that ccxt calls so, as in ETH/USDT:USDT."""
+    own = f"{contract.base_asset}/{contract.currency}:{contract.currency}"
+    return contract.kind == "perpetual" and name.upper() == own
+
+
 def _require_terms(name: str, stated: Terms) -> None:
     """Refuse a name that is neither a pair nor a stock's, unless its terms say what it is."""
     is_pair = stated.get("kind", "spot") == "spot" and (
@@ -180,5 +212,6 @@ def _require_terms(name: str, stated: Terms) -> None:
     if is_pair and not {"base_asset", "currency"} <= stated.keys():
         raise ValueError(
             f"markets: {name!r:.50} cannot be split into base and quote. Write it like BTC-USDT, "
-            'or state its base_asset and currency, or kind = "equity"'
+            "or BTC-USDT-PERP for a perpetual, or state its base_asset and currency, or kind = "
+            '"equity"'
         )

@@ -6,7 +6,7 @@ import json
 import os
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from datetime import timedelta
 from http import HTTPStatus
@@ -21,9 +21,10 @@ _FREEZEGUN_FRAMES = 8
 
 
 class Control:
-    """One venue's control URL."""
+    """One venue's control URL. `ending` says how its process has ended, or gives ""."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, ending: Callable[[], str] = str) -> None:
+        self._ending = ending
         self._url = urlsplit(url.strip().rstrip("/"))
         if self._url.scheme != "http" or not self._url.path:
             raise ValueError(f"{url!r:.100} is not the `control` URL of `exchange test-venue`")
@@ -31,7 +32,12 @@ class Control:
     def call(self, name: str, arguments: dict[str, Any], timeout_s: float = ANSWER_S) -> Any:
         """The answer. Raises ValueError for a refusal."""
         with closing(HTTPConnection(self._url.netloc, timeout=timeout_s)) as connection:
-            return self._ask(connection, name, arguments)
+            try:
+                return self._ask(connection, name, arguments)
+            except (ConnectionError, HTTPException):
+                if ending := self._ending():
+                    raise ConnectionError(ending) from None
+                raise
 
     def _ask(self, connection: HTTPConnection, name: str, arguments: dict[str, Any]) -> Any:
         connection.request("POST", f"{self._url.path}/{name}", encode(arguments))

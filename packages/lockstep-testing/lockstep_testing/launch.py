@@ -8,8 +8,9 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from http.client import HTTPException
 from pathlib import Path
 from typing import Any
@@ -21,6 +22,33 @@ from .venue import Venue
 EDITION = "0.5"
 START_S, STOP_S = 600, 30
 _LINE_MAX = 1 << 24
+_EXIT_POLLS, _EXIT_POLL_S = 40, 0.05
+
+
+class StartedVenue(Venue):
+    """A venue whose process this one has started."""
+
+    def __init__(
+        self, stack: ExitStack, start: Callable[[], tuple[subprocess.Popen[bytes], str]]
+    ) -> None:
+        self._stack, self._start = stack, start
+        self.start_again()
+
+    def start_again(self) -> None:
+        """Replace the process by a new one, which has other addresses and keys."""
+        self._stack.close()
+        self._process, url = self._start()
+        super().__init__(url)
+        self._control = Control(url, self.ending)
+
+    def ending(self) -> str:
+        """How the process has ended, or "". Its sockets close a moment before it does."""
+        for _ in range(_EXIT_POLLS):  # `wait` would never time out under freezegun
+            if (status := self._process.poll()) is not None:
+                how = f"by signal {-status}" if status < 0 else f"with status {status}"
+                return f"the process of the test venue ended {how}; its output is on stderr"
+            time.sleep(_EXIT_POLL_S)
+        return ""
 
 
 @contextmanager
@@ -34,15 +62,19 @@ def lockstep_venue(*, program: str | os.PathLike[str] = "", **setup: Any) -> Ite
     """
     found = find_program(program or os.environ.get(PROGRAM_VARIABLE, ""))
     environment = {k: v for k, v in os.environ.items() if not k.startswith("PYTHON")}
-    with tempfile.TemporaryDirectory(prefix="lockstep-client-") as folder:
+    with tempfile.TemporaryDirectory(prefix="lockstep-client-") as folder, ExitStack() as stack:
         setup = with_full_paths(setup) | {"edition": setup.get("edition") or EDITION}
         Path(folder, "setup.json").write_text(encode(setup), encoding="utf-8")
         command = [found, "test-venue", "setup.json", "--until-input-ends", "--json-errors"]
-        with _running(command, environment, folder) as described:
+
+        def start() -> tuple[subprocess.Popen[bytes], str]:
+            process, described = stack.enter_context(_running(command, environment, folder))
             if not _is_recent(described):
                 problem = f"{found} did not start a venue that this package can use"
                 raise ProgramError(f"{problem}; see its output on stderr. {install_advice()}")
-            yield Venue(described["control"])
+            return process, described["control"]
+
+        yield StartedVenue(stack, start)
 
 
 @contextmanager
@@ -52,10 +84,15 @@ def venue_of_this_environment(**setup: Any) -> Iterator[Venue]:
     if paths := environment.get("PYTHONPATH"):  # they may have a bot's own `exchange` or `storage`
         environment["PYTHONPATH"] = f"{Path(__file__).parents[1]}{os.pathsep}{paths}"
     command = [sys.executable, "-P", "-m", "exchange.testing.process", given]
-    with _running(command, environment, None) as described:
+
+    def start() -> tuple[subprocess.Popen[bytes], str]:
+        process, described = stack.enter_context(_running(command, environment, None))
         if "control" not in described:
             raise RuntimeError("the test venue did not start; its error is on stderr")
-        yield Venue(described["control"])
+        return process, described["control"]
+
+    with ExitStack() as stack:
+        yield StartedVenue(stack, start)
 
 
 def connect(control_url: str, edition: str = EDITION) -> Venue:
@@ -79,8 +116,8 @@ def _is_recent(described: dict[str, Any]) -> bool:
 @contextmanager
 def _running(
     command: list[str], environment: dict[str, str], folder: str | None
-) -> Iterator[dict[str, Any]]:
-    """Gives the JSON object that the process prints first, or an empty one."""
+) -> Iterator[tuple[subprocess.Popen[bytes], dict[str, Any]]]:
+    """Gives the process, and the JSON object that it prints first, or an empty one."""
     try:
         process = subprocess.Popen(  # noqa: S603
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, cwd=folder
@@ -91,7 +128,7 @@ def _running(
         try:
             if "error" in (described := _first_line(process)):
                 raise ValueError(described["error"])
-            yield described
+            yield process, described
         finally:
             try:
                 process.communicate(timeout=STOP_S)  # it stops when its input ends

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import warnings
 from collections.abc import Callable, Generator, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from http.client import HTTPException
@@ -97,5 +98,17 @@ def lockstep_venue(lockstep_process: Venue, request: pytest.FixtureRequest) -> I
     is_shared = _control_urls(request.config)  # with other processes
     markers = reversed(list(request.node.iter_markers("lockstep")))
     with lockstep_process.turn() if is_shared else nullcontext():
-        lockstep_process.set_up(**{k: v for one in markers for k, v in one.kwargs.items()})
+        _set_up(lockstep_process, {k: v for one in markers for k, v in one.kwargs.items()})
         yield lockstep_process
+
+
+def _set_up(venue: Venue, setup: dict[str, Any]) -> None:
+    """A process that has ended is replaced, so that it fails only one test."""
+    try:
+        venue.set_up(**setup)
+    except ConnectionError:
+        if not (isinstance(venue, launch.StartedVenue) and (ending := venue.ending())):
+            raise
+        venue.start_again()
+        venue.set_up(**setup)
+        warnings.warn(f"before this test, {ending}. A new one was started", stacklevel=1)

@@ -119,6 +119,85 @@ def test_what_a_recording_has_before_the_start_is_its_past(lockstep_process, tmp
 
 
 @slow
+def test_only_the_bars_that_reach_an_order_are_played(lockstep_process, tmp_path):
+    venue, rows = (
+        lockstep_process,
+        [(3000 + n, 3010 + n, 2990 + n, 3001 + n, 40) for n in range(400)],
+    )
+    rows[100] = 3100, 3110, 2800, 3101, 40
+    bot = bot_at(venue, replay=bars(tmp_path, rows))
+    bot.order("BUY", "LIMIT", price=2900)
+    bot.order("SELL", "STOP_LOSS", stopPrice=2850)
+    bot.order("SELL", "LIMIT", price=3300)  # the high of bar 290 only touches it
+
+    venue.advance("400h")
+
+    assert bot.fills() == [(2900, 1), (2850, 1), (3300, 1)]
+    times = [row["time"] for row in bot.call("GET", "myTrades", symbol="ETHUSDT")]
+    assert [(ms - MARCH_4_MS) // HOUR_MS for ms in times] == [100, 100, 291]
+    assert [row[1:] for row in bot.candles()[:400]] == rows
+    assert len(bot.get("trades", symbol="ETHUSDT")) < 40
+    bot.order()
+    assert bot.fills()[-1] == (3400, 1)
+
+
+@slow
+def test_a_trailing_stop_sees_every_bar(lockstep_process, tmp_path):
+    rows = [(x, x, x, x, 40) for x in (3000, 3100, 3200, 3150, 3300, 3300)]
+    bot = bot_at(lockstep_process, replay=bars(tmp_path, rows))
+    bot.order("SELL", "STOP_LOSS", trailingDelta=100)
+
+    lockstep_process.advance("6h")
+
+    assert bot.fills() == [(3150, 1)]
+
+
+@slow
+def test_a_perpetual_is_played_bar_by_bar_only_while_it_is_held(lockstep_process, tmp_path):
+    (terms := tmp_path / "terms.toml").write_text('[instruments.ETHUSDT]\nkind = "perpetual"\n')
+    rows = [(3000, 3001, 2500 if n in {3, 50} else 2999, 3000, 9) for n in range(54)]
+    venue, setup = lockstep_process, {"funds": {"USDT": 1000}, "markets": ["ETH/USDT:USDT"]}
+    venue.set_up(edition="0.5", replay=[bars(tmp_path, rows), terms], **setup)
+    bot = Bot(venue, "/fapi/v1/")
+
+    venue.advance("48h")
+    assert len(bot.get("trades", symbol="ETHUSDT")) < 20
+    assert [float(x["fundingRate"]) for x in bot.get("fundingRate", symbol="ETHUSDT")] == [1e-4] * 6
+    bot.order(quantity=3)
+    assert len(venue.balances()) == 2
+    venue.advance("6h")
+
+    assert venue.balances() == {"USDT": 1000}  # liquidated in bar 50
+
+
+@slow
+def test_what_a_recording_lacks_is_refused(lockstep_process, tmp_path):
+    path = bars(tmp_path, BARS)
+    with pytest.raises(ValueError, match=r"start: .* leaves nothing to play"):
+        bot_at(lockstep_process, replay=path, start="2024-03-04 03:00")
+    bot = bot_at(lockstep_process, replay=path, start="2024-03-04 02:00")
+
+    refusal = bot.get("klines", symbol="ETHUSDT", interval="30m")
+
+    assert refusal["code"] == -1120
+    assert "30m is shorter than the recording's bars of 3600 seconds" in refusal["msg"]
+    assert len(bot.candles()) == 3
+
+
+def test_an_order_before_any_price_names_the_cause(lockstep_process):
+    venue = lockstep_process
+    spot = bot_at(venue, markets=["ETH-USDT", "ETH-PERP"])
+    futures = Bot(venue, "/fapi/v1/")
+
+    assert spot.order()["msg"].startswith("the instrument has no price")
+    assert all("set_book" in bot.order()["msg"] for bot in (spot, futures))
+    venue.set_book("ETH/USDT:USDT", [(2999, 9)], [(3001, 9)])
+    futures.order()
+    assert venue.balances()["ETH-PERP"] == 1
+    assert float(futures.get("premiumIndex", symbol="ETHUSDT")["indexPrice"]) == 3000
+
+
+@slow
 def test_a_perpetual_on_bars_is_liquidated_at_the_low(lockstep_process, tmp_path):
     (terms := tmp_path / "terms.toml").write_text('[instruments.ETHUSDT]\nkind = "perpetual"\n')
     rows = [*[(3000, 3001, 2999, 3000, 9)] * 9, (3000, 3001, 2500, 3000, 9)]

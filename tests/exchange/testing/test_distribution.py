@@ -40,6 +40,14 @@ def test_alone(lockstep_venue, number):
     lockstep_venue.advance("1s")
     assert lockstep_venue.transcript().count("add_candles") == 1
 """
+DEATH = """
+def test_dies(lockstep_venue):
+    lockstep_venue._process.kill()
+    lockstep_venue.orders()
+
+def test_next(lockstep_venue):
+    assert lockstep_venue.orders() == []
+"""
 
 
 def script(path, text):
@@ -155,6 +163,17 @@ def test_the_fixture_works_beside_a_bots_modules_and_explains_a_failure(
     assert output.count("- Lockstep venue -") == 1
     assert "FAULT GET /api/v3/time: not carried out, status 503" in output
     assert ("lockstep: edition 0.4" in output) == (len(plugins) == 2)
+
+
+@slow
+def test_a_venue_that_dies_fails_one_test_and_is_replaced(project, program):
+    (project / "test_bot.py").write_text(DEATH)
+    variables = {"LOCKSTEP_PROGRAM": str(program), "TMPDIR": str(project.parent)}
+
+    output = run_pytest(project, ["lockstep_testing.autoload"], **variables)
+
+    assert "1 failed, 1 passed" in output, output
+    assert "ConnectionError: the process of the test venue ended by signal 9" in output
 
 
 @slow

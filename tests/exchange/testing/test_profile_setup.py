@@ -66,6 +66,26 @@ def test_a_name_is_split(name, assets):
     assert [terms[x] for x in ("base_asset", "currency") if x in terms] == assets.split()
 
 
+def test_a_perpetual_has_the_names_of_ccxt_and_of_the_futures_manual():
+    eth = "ETH", "USDT", "perpetual"
+
+    assert listed(markets=["ETH/USDT:USDT"]) == [("ETH-USDT-PERP", *eth)]
+    for markets in (["eth-perp"], {"ETH-PERP": {"kind": "perpetual"}}):
+        assert listed(markets=markets) == [("ETH-PERP", *eth)]
+    assert listed(markets={"ETH-PERP": {"currency": "USDC"}})[0][2:] == ("USDC", "perpetual")
+    with pytest.raises(ValueError, match="BTC/USD:BTC is an inverse contract"):
+        listed(markets=["BTC/USD:BTC"])
+
+
+def test_a_mistyped_asset_in_funds_gets_a_suggestion():
+    funds = dict.fromkeys(("USDT", "EHT"), Decimal(1))
+    with pytest.raises(ValueError, match="no market uses EHT; did you mean ETH"):
+        listed(funds=funds)
+
+    assert listed(funds=funds, edition="0.4")
+    assert listed(funds=dict.fromkeys(("USDT", "USDC", "BNB"), Decimal(1)))
+
+
 def test_a_name_that_is_no_pair_and_no_stock_needs_terms():
     for name in ("FOO-BAR", "BTCXYZW", "BTC USDT"):
         with pytest.raises(ValueError, match=f"'{name}' cannot be split into base and quote"):

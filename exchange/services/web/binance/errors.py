@@ -7,6 +7,7 @@ from http import HTTPStatus
 
 from aiohttp import web
 
+from exchange.model.reject import TEXT, RejectReason
 from exchange.services.web.http.responses import json_response
 from exchange.services.web.problems import Problem, problem_of
 
@@ -155,6 +156,8 @@ def binance_error(problem: Problem, rejected: int = 0) -> tuple[int, dict[str, o
     """
     code, message = _code(problem, rejected)
     error = {"code": code, "msg": message or problem.detail, "reason": problem.code}
+    if NO_PRICE in problem.detail and not message:
+        error["msg"] = problem.detail.removeprefix(f"{TEXT[RejectReason.INSUFFICIENT_CASH]}: ")
     if message:
         error["detail"] = QUERY_FIRST if message == UNKNOWN_OUTCOME else problem.detail
     if isinstance(problem, Refusal):
