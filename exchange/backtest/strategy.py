@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from decimal import Decimal
 from functools import partial
 from importlib.util import find_spec
-from itertools import count
+from itertools import count, pairwise
 from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
@@ -109,10 +109,19 @@ class _Reading:
 
 
 def _assigned_names(kind: type) -> set[str]:
-    """The attributes that the methods of a class assign."""
-    codes = (x.__code__ for x in vars(kind).values() if isinstance(x, FunctionType))
-    steps = (step for code in codes for step in dis.get_instructions(code))
-    return {step.argval for step in steps if step.opname == "STORE_ATTR"}
+    """The attributes that the methods of a class assign on their first argument."""
+    names = set()
+    for code in (x.__code__ for x in vars(kind).values() if isinstance(x, FunctionType)):
+        steps = (step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG")
+        for load, store in pairwise(steps):
+            # From Python 3.13 on, one instruction may load two variables.
+            target = (
+                load.argval[-1] if isinstance(load.argval, tuple) and load.argval else load.argval
+            )
+            is_own = load.opname != "LOAD_ATTR" and (target,) == code.co_varnames[:1]
+            if store.opname == "STORE_ATTR" and is_own:
+                names.add(store.argval)
+    return names
 
 
 class Strategy:

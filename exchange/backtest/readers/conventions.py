@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from exchange.backtest.events.blocks import Column
@@ -34,6 +34,11 @@ class Conventions:
     decimal: str = ""
     bar_length: int = 0
     bad_bars: str = ""
+    has_multiplier: bool = False
+
+    def with_multiplier(self) -> Conventions:
+        """For contracts whose turnover is a multiple of price times volume."""
+        return replace(self, has_multiplier=True)
 
 
 def checked_conventions(**given: Any) -> Conventions:

@@ -129,12 +129,17 @@ class Table(ColumnReader):
         return b.where(block, ~is_dividend)
 
     def _bars_to_end(self, wanted: Wanted) -> list[Part]:
-        """A fault does not count if the rows before it are oldest first and pass the end."""
+        """A fault does not count if the rows before it are oldest first and pass the end.
+
+        With a symbol column it does, since the rows of another symbol may follow.
+        """
         faults: list[RowError] = []
         while len(faults) < _FAULTS_MAX:
             try:
                 parts = list(self._bar_parts(wanted, faults[-1].number if faults else b.INT_MAX))
             except RowError as error:
+                if any("symbol" in own for own in self._bars.values()):
+                    raise
                 faults.append(error)
                 continue
             if not faults:

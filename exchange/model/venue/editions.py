@@ -123,6 +123,9 @@ DEFAULTS: Final = {
     "binance_resends": Default(
         _FROM_04, "an exact copy of a signed Binance transfer or withdrawal moves nothing"
     ),
+    "binance_onboard_dates": Default(
+        _since("0.5"), "a Binance perpetual's `onboardDate` is its first trade's minute, not 0"
+    ),
     "tested_ccxt_venues": Default(
         _FROM_04, "the router refuses to start with a ccxt exchange that has no tested profile"
     ),

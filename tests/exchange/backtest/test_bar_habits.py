@@ -88,6 +88,33 @@ def test_a_previous_close_shows_a_split_unless_it_is_raw(read):
     assert "no split explains" in found.warnings[0]
 
 
+@pytest.mark.parametrize("missing", [None, 14, 16])
+def test_a_missing_row_is_no_ex_date(read, missing):
+    """The price falls on the missing day. With none missing, Monday the 15th is an ex-date."""
+    fall = 14 if missing is None else missing
+    closes = [100] * fall + [92] * (28 - fall)
+    stated = closes if missing is None else [100, *closes]
+    rows = days(*(f"{x},{x},{x},{x},{before}" for x, before in zip(closes, stated, strict=False)))
+    rows = [row for n, row in enumerate(rows) if n % 7 < 5 and n != missing]
+
+    found = read(rows, "date,open,high,low,close,prev_close")
+
+    assert any("1 ex-date" in x for x in found.assumptions) == (missing is None)
+    assert any("rows may be missing" in x for x in found.warnings) == (missing is not None)
+
+
+def test_the_turnover_of_a_contract_with_a_multiplier_shows_no_lots(read):
+    found = read(days(f"{BAR},90900"), f"{PLAIN},turnover", multiplier=100)
+    assert bars_of(found)[0].volume == 9
+
+
+def test_a_fault_after_the_end_hides_no_later_symbol(read):
+    first, second = days(*[BAR] * 5, "100,x,99,101,9"), days(*[BAR] * 5)
+    rows = [f"AAA,{row}" for row in first] + [f"BBB,{row}" for row in second]
+    with pytest.raises(DataError, match="line 7"):
+        read(rows, f"Symbol,{PLAIN}", end_ns=ns(2024, 1, 3))
+
+
 def test_a_split_column_shows_that_a_crash_is_real(read):
     assert not read(days(f"{BAR},1", "50,51,50,51,9,1"), f"{PLAIN},split").warnings
 

@@ -7,6 +7,7 @@ import statistics
 from decimal import Decimal
 from itertools import pairwise
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -478,7 +479,9 @@ def test_a_strategy_may_test_for_an_attribute_that_it_assigns():
         def on_bar(self, bar):
             if not hasattr(self, "history"):
                 self.history = []
-            self.history.append(self.cash)
+            row = SimpleNamespace(inner=SimpleNamespace())
+            row.cash = row.inner.cash = self.cash
+            self.history.append(row.cash)
 
     Backtest(open_recordings(days(1, 1)), capital=5).run(strategy := Lazy())
 

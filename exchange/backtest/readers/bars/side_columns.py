@@ -14,29 +14,36 @@ from exchange.backtest.readers.bars.numbers import matches
 from exchange.backtest.readers.cells import Cells
 from exchange.backtest.readers.conventions import Findings, counted
 from exchange.backtest.readers.headings import bare
+from exchange.model.units import DAY_NS
 
 _LOT, _LATEST, _NEAR = 100, 20, 0.3
 _ACTIONS_SHARE, _REVERSE_SPLIT, _FALLS_PER_RISE = 0.1, 1.5, 4
+_WEEK, _WORKDAYS, _THURSDAY = 7, 5, 3
 
 
-def adjusted_closes(cells: Cells, closes: Column, findings: Findings) -> Column | None:
+def adjusted_closes(cells: Cells, bars: tuple[Column, Column], findings: Findings) -> Column | None:
     """On an ex-date, some exchanges state the previous close after the action.
 
-    Missing rows make it differ too, but as often upwards as downwards.
+    A missing row makes it differ too, so it counts only between two trading days in a row.
+    `bars` has the starts and closes.
     """
+    starts, closes = bars
     stated, last = _numbers(cells, "prev_close")[1:], closes[:-1]
     differs = (stated > 0) & (np.abs(stated - last) > 1.1 * 10.0 ** -decimals_of(closes))
     if not differs.any():
         return None
     is_rise = differs & (stated > last) & (stated < _REVERSE_SPLIT * last)
-    is_action = differs & ~is_rise
+    is_action = differs & ~is_rise & _is_next_trading_day(starts)
     count = int(is_action.sum())
     if count <= _FALLS_PER_RISE * is_rise.sum() or count > max(1, _ACTIONS_SHARE * len(last)):
+        is_action[:] = False
+    if (doubtful := differs & ~is_action).any():
         findings.warnings.append(
-            f"the previous close of {counted(int(differs.sum()), 'bar')} is not the last close, "
-            f"first in line {cells.lines[differs.argmax() + 1]}; rows may be missing, so no split "
+            f"the previous close of {counted(int(doubtful.sum()), 'bar')} is not the last close, "
+            f"first in line {cells.lines[doubtful.argmax() + 1]}; rows may be missing, so no split "
             "or dividend is taken from it"
         )
+    if not is_action.any():
         return None
     findings.assumptions.append(
         f"the previous close shows {counted(count, 'ex-date')} (--column prev_close=none "
@@ -44,6 +51,16 @@ def adjusted_closes(cells: Cells, closes: Column, findings: Findings) -> Column 
     )
     factors = np.append(np.where(is_action, stated / last, 1), 1)
     return np.asarray(closes * np.cumprod(factors[::-1])[::-1])
+
+
+def _is_next_trading_day(starts: Column) -> Column:
+    """For each bar but the first. Weekdays on which the series never trades are passed over."""
+    days = (starts + DAY_NS // 2) // DAY_NS
+    weekdays = np.isin(np.arange(_WEEK), (days + _THURSDAY) % _WEEK)
+    if days[-1] - days[0] < 2 * _WEEK or weekdays.sum() < _WORKDAYS:
+        weekdays[:_WORKDAYS] = True
+    dates = days.astype("datetime64[D]")
+    return np.asarray(np.busday_count(dates[:-1], dates[1:], weekmask=weekdays.tolist()) == 1)
 
 
 def in_shares(
@@ -59,7 +76,10 @@ def in_shares(
     units = (1, 1_000) if is_tushare else (1,)  # its turnover is in thousands
     if all(abs(np.log(ratio * unit)) > _NEAR for unit in units):
         return volumes
-    findings.assumptions.append(f"the turnover shows volumes in lots, so they count {_LOT} times")
+    findings.assumptions.append(
+        f"the turnover shows volumes in lots, so they count {_LOT} times (--column turnover=none "
+        "leaves it out)"
+    )
     return volumes * _LOT
 
 

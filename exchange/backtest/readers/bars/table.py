@@ -117,7 +117,7 @@ class BarTable:
         volumes = self._volumes(cells, rows, prices[3], findings)
         if rows.size:
             self._note_adjustments(cells, rows, (starts, prices[3]), findings)
-            if cells.columns.keys() >= {"turnover", "volume"}:
+            if cells.columns.keys() >= {"turnover", "volume"} and not self._given.has_multiplier:
                 names = self._habits.headings
                 volumes = side_columns.in_shares(cells, (prices[3], volumes), names, findings)
             warn_of_oddities(cells.lines, starts, prices, volumes, findings)
@@ -139,7 +139,7 @@ class BarTable:
             _note_adjusted(starts, closes, self._values["adj_close"][rows], findings)
         elif "prev_close" in cells.columns and len(rows) > 1:
             is_daily = stamps.DAILY_NS <= np.diff(starts).min() < 2 * DAY_NS
-            found = side_columns.adjusted_closes(cells, closes, findings) if is_daily else None
+            found = side_columns.adjusted_closes(cells, bars, findings) if is_daily else None
             if found is not None:
                 _note_adjusted(starts, closes, found, findings)
 

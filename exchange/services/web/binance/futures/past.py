@@ -33,6 +33,8 @@ async def onboard_ns(call: Caller, pair: Pair) -> int:
 
     It is 0 while the market data service does not answer, since clients must still load markets.
     """
+    if not call.follows_binance("binance_onboard_dates"):
+        return 0
     known, number = call.gateway.first_trades, pair.instrument.instrument_id
     if number in known:
         return known[number]
