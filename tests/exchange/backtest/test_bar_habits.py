@@ -135,12 +135,32 @@ def test_the_volume_of_metatrader_counts_ticks(read):
     [
         (days(BAR, "100,102,1,101,9", BAR), "around it, first in line 3"),
         ([*days(BAR, BAR, BAR), f"2024-03-03,{BAR}"], "60 days between lines 4 and 5"),
+        (days(BAR, "160,160,160,160,0", BAR), "by over half, first in line 3"),
         (days(BAR, *["101,101,101,101,0"] * 5), "5 bars only repeat"),
     ],
 )
 def test_oddities_get_a_warning(read, rows, words):
     (warning,) = read(rows).warnings
     assert words in warning
+
+
+def test_the_latest_quote_above_the_bars_is_left_out(read):
+    found = read([f"16:00,{BAR}", *days(BAR, BAR, BAR)[::-1]])
+    assert [x.start_ns for x in bars_of(found)] == [ns(2024, 1, n) for n in (1, 2, 3)]
+
+
+@pytest.mark.parametrize("way", [1, -1])
+def test_of_two_bars_of_a_day_the_larger_is_kept(read, way):
+    rows = days(*[BAR] * 30)
+    small, far = "2024-01-01,103,103,103,103,1", "2024-01-01,50,50,50,50,1"
+
+    found = read([small, *rows][::way])
+
+    assert [(x.close, x.volume) for x in bars_of(found)] == [(101, 9)] * 30
+    assert "a second, different bar of 1 day" in found.warnings[0]
+    for second, options in ((far, {}), (small, {"bad_bars": "refuse"})):
+        with pytest.raises(DataError, match="another bar with other prices"):
+            read([second, *rows][::way], **options)
 
 
 def test_monthly_bars_are_calendar_months(read):

@@ -8,7 +8,7 @@ from exchange.backtest.events.blocks import Column
 from exchange.backtest.readers.conventions import Findings, counted
 from exchange.model.units import DAY_NS
 
-_WILD = 5
+_WILD, _STRAY = 5, 1.5
 _HOLE_NS, _HOLE_STEPS = 14 * DAY_NS, 5
 _FLAT_RUN = 5
 
@@ -16,7 +16,7 @@ _FLAT_RUN = 5
 def warn_of_oddities(
     lines: Column, starts: Column, prices: Column, volumes: Column, findings: Findings
 ) -> None:
-    """Wild highs and lows, holes in the dates, and runs of filler bars."""
+    """Wild highs and lows, stray bars, holes in the dates, and runs of filler bars."""
     if len(starts) <= 1:
         return
     first, high, low, last = prices
@@ -27,6 +27,14 @@ def warn_of_oddities(
             f"the high or low of {counted(int(is_wild.sum()), 'bar')} is over {_WILD} times away "
             f"from the prices around it, first in line {lines[is_wild.argmax()]}; orders fill "
             "there, so correct it if it is an error"
+        )
+    sides = np.stack(near[2:])
+    is_apart = (last > _STRAY * sides.max(axis=0)) | (last * _STRAY < sides.min(axis=0))
+    if (is_stray := is_apart & (high == low) & (volumes == 0)).any():
+        findings.warnings.append(
+            f"{counted(int(is_stray.sum()), 'bar')} without a volume left the prices around by "
+            f"over half, first in line {lines[is_stray.argmax()]}; orders fill there, so remove "
+            "it if it is an error"
         )
     steps = np.diff(starts)
     if holes := int((steps > max(_HOLE_NS, _HOLE_STEPS * np.median(steps))).sum()):

@@ -43,7 +43,8 @@ def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tu
     is_too_high = low > np.minimum(first, last) * (1 + _NOISE)
     is_bad = is_missing.any(axis=0) | is_too_low | is_too_high
     if len(is_bad) >= _SAMPLE_MIN and 2 * (is_too_low | is_too_high).sum() > len(is_bad):
-        cause = "and most others contradict their bars; map the columns, as in --column high=4"
+        cause = "and most others contradict their bars; map the columns by their numbers, as in "
+        cause += "--column open=2 --column high=3 --column low=4"
         cells.refuse(is_too_low | is_too_high, "high", cause)
     is_slight = not is_missing.any() and _are_slight(prices, is_bad)
     if is_bad.any() and is_slight and not way:

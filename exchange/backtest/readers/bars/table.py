@@ -15,7 +15,7 @@ from exchange.backtest.readers.actions import listed
 from exchange.backtest.readers.bars import prices as bar_prices
 from exchange.backtest.readers.bars import side_columns, stamps
 from exchange.backtest.readers.bars.columns import PRICES
-from exchange.backtest.readers.bars.numbers import read_numbers
+from exchange.backtest.readers.bars.numbers import matches, read_numbers
 from exchange.backtest.readers.bars.oddities import warn_of_oddities
 from exchange.backtest.readers.bars.prices import BAD_BARS
 from exchange.backtest.readers.bars.times import HOUR_NS, NONE, Times, read_times
@@ -30,6 +30,7 @@ _ZONES_OF_HEADINGS = {"eet": "Europe/Athens", "cet": "Europe/Berlin", "est": "Am
 _ZONES_OF_HEADINGS |= {"et": "America/New_York", "utc": "UTC", "gmt": "UTC"}
 _SAME_VALUE = 0.5
 _SATURDAY, _SATURDAYS_SHARE = 2, 0.1  # 1970 began with a Thursday
+_RIVALS_SHARE, _RIVALS_DISTANCE = 0.05, 0.25
 
 
 class Habits(NamedTuple):
@@ -72,6 +73,9 @@ class BarTable:
         self._prices = np.stack([self._values[name] for name in PRICES])
         self._is_timed = self._times.local != NONE
         is_priced = ~np.isnan(self._prices).all(axis=0)
+        if _starts_with_a_quote(cells, self._is_timed):
+            findings.assumptions.append("left out the first row, a quote with only a time of day")
+            is_priced[0] = False
         cells.refuse(is_priced & ~self._is_timed, "time", "is not a date such as 2024-03-05 14:30")
         self._actions = listed.beside_bars(cells, numbers, self._is_timed)
         self._is_row = self._is_timed & ~self._actions.is_own_row
@@ -157,15 +161,23 @@ class BarTable:
         if (np.diff(times) > 0).all():
             return rows, times
         is_empty = np.isnan(self._prices[:, rows]).all(axis=0)
-        order = np.lexsort((is_empty, times))
+        volumes = np.nan_to_num(self._values.get("volume", np.zeros(len(self._is_row)))[rows])
+        order = np.lexsort((rows, -volumes, is_empty, times))
         is_again = np.append([False], np.diff(times[order]) == 0)
         prices = np.nan_to_num(self._prices[:, rows[order]])
         is_same = np.append([False], (prices[:, 1:] == prices[:, :-1]).all(axis=0))
         is_back = np.append([False], np.diff(times[np.sort(order[~is_again])]) < 0)
+        is_rival = is_again & ~is_same & ~is_empty[order]
+        if not self._given.bad_bars and _are_second_rows(is_rival, times[order], prices[3]):
+            findings.warnings.append(
+                f"left out a second, different bar of {counted(int(is_rival.sum()), 'day')}, first "
+                f"in line {self._cells.lines[rows[order][is_rival]].min()}; the one with the "
+                "larger volume is kept"
+            )
+            is_rival[:] = False
         if self._given.bad_bars in {"", "refuse"}:
             cause = "is that of another bar with other prices; give each instrument a symbol "
-            cause += f"column, state the --zone, or keep the first with {BAD_BARS}"
-            is_rival = is_again & ~is_same & ~is_empty[order]
+            cause += f"column, state the --zone, or keep the larger volume with {BAD_BARS}"
             self._cells.take(rows[order]).refuse(is_rival, "time", cause)
             cause = f"is out of order; check the dates, or sort them with {BAD_BARS}"
             self._cells.take(rows[np.sort(order[~is_again])]).refuse(is_back, "time", cause)
@@ -263,6 +275,25 @@ def _note_adjusted(starts: Column, closes: Column, adjusted: Column, findings: F
             f"the adjusted close of {counted(unusable, 'bar')} is negative or too large, so it "
             "shows none of their splits and dividends"
         )
+
+
+def _starts_with_a_quote(cells: Cells, is_timed: Column) -> bool:
+    """Nasdaq.com has put the latest quote above the daily bars."""
+    if len(is_timed) <= 1 or is_timed[0] or not is_timed[1]:
+        return False
+    return bool(matches(cells.text("time")[:1], r"^\d{1,2}:\d\d$")[0])
+
+
+def _are_second_rows(is_rival: Column, times: Column, closes: Column) -> bool:
+    """Whether a few days have a second bar of the same instrument, such as that of a block deal.
+
+    Among shorter bars, a repeated time is more often an hour that the clocks repeat.
+    """
+    if not 0 < is_rival.sum() <= _RIVALS_SHARE * len(times):
+        return False
+    steps, others = np.diff(times), np.roll(closes, 1)[is_rival]
+    is_near = np.abs(closes[is_rival] - others) <= _RIVALS_DISTANCE * others
+    return bool(is_near.all() and np.median(steps) >= stamps.DAILY_NS)
 
 
 def _blocks(
