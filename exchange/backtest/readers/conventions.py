@@ -34,11 +34,11 @@ class Conventions:
     decimal: str = ""
     bar_length: int = 0
     bad_bars: str = ""
-    has_multiplier: bool = False
+    multiplied: frozenset[str] = frozenset()
 
-    def with_multiplier(self) -> Conventions:
-        """For contracts whose turnover is a multiple of price times volume."""
-        return replace(self, has_multiplier=True)
+    def with_multipliers(self, names: Iterable[str]) -> Conventions:
+        """Name the contracts whose turnover is a multiple of price times volume; "" is all."""
+        return replace(self, multiplied=frozenset(names))
 
 
 def checked_conventions(**given: Any) -> Conventions:

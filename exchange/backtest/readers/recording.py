@@ -378,8 +378,9 @@ def open_recordings(
     stated += [(name, checked_terms(given)) for name, given in (instruments or {}).items()]
     unnamed = symbols[0] if len(symbols) == 1 else terms.get("symbol", "")
     mapped |= columns or {}
-    if any(given.get("multiplier", 1) != 1 for given in (terms, *(x for _, x in stated))):
-        conventions = conventions.with_multiplier()
+    conventions = conventions.with_multipliers(
+        plain(name) for name, given in (("", terms), *stated) if given.get("multiplier", 1) != 1
+    )
     conversion = Conversion(symbols, end_ns)
     for symbol, source in sources.values():
         selection = Selection(symbol or unnamed, day, start_ns, end_ns, mapped, conventions)

@@ -173,7 +173,8 @@ class Table(ColumnReader):
                 findings = self.findings[key] = deepcopy(shared)
                 if not (self.selection.symbol or symbol or "symbol" in own):
                     findings.symbol = symbol_in_name(self.file.path.name, key.symbol)
-                bars = table.convert(rows, findings)
+                has_multiplier = not given.multiplied.isdisjoint(["", *key.names()])
+                bars = table.convert(rows, findings, has_multiplier=has_multiplier)
                 if bars.had_noise:  # orders may be as fine as the prices that the file has
                     self.guessed[key] = self.guessed[key] | {"tick": displayed(1)}
                 for block in bars.blocks:

@@ -113,9 +113,13 @@ class CsvSource:
             max(at for at, name in enumerate(self.first_row, 1) if name),
             len(self.names),
         )
+        # Stooq leaves the volume out of the rows from before it was recorded.
+        lacks_volume = is_whole and headings.bare(self.first_row[needed - 1]) == "volume"
         while some := list(islice(rows, max(_CELLS_MAX // width, 1))):
             for number, row in some:
-                if (len(row) < needed or any(row[width:])) and not (is_whole and _is_note(row)):
+                lacks_volume &= len(row) == needed - 1
+                is_odd = (len(row) < needed and not lacks_volume) or any(row[width:])
+                if is_odd and not (is_whole and _is_note(row)):
                     cause = f"it has {len(row)} of {width} columns: truncated or damaged"
                     raise row_error(self._file.path, self.unit, number, cause)
                 row.extend([""] * (width - len(row)))

@@ -104,8 +104,30 @@ def test_a_missing_row_is_no_ex_date(read, missing):
 
 
 def test_the_turnover_of_a_contract_with_a_multiplier_shows_no_lots(read):
-    found = read(days(f"{BAR},90900"), f"{PLAIN},turnover", multiplier=100)
-    assert bars_of(found)[0].volume == 9
+    rows, heading = days(f"{BAR},90900"), f"{PLAIN},turnover"
+    terms = {"ABC": {"multiplier": 100}}
+    assert bars_of(read(rows, heading, multiplier=100))[0].volume == 9
+    assert bars_of(read(rows, heading, instruments=terms))[0].volume == 9
+
+    rows = [f"{symbol},{rows[0]}" for symbol in ("AAA", "ABC")]
+    assert bars_of(read(rows, f"Symbol,{heading}", instruments=terms))[0].volume == 900
+
+
+def test_overlapping_downloads_keep_a_revised_volume_and_a_dividend(read):
+    first = days(f"{BAR},0", f"{BAR},2", f"{BAR},0", f"{BAR},0")
+    second = days(*[f"{BAR}0,0"] * 3, f"{BAR},0", f"{BAR},0")[1:]
+
+    found = read([*first, *second], f"{PLAIN},dividend")
+
+    assert [x.volume for x in bars_of(found)] == [9, 9, 90, 9, 9]
+    assert any("1 dividend" in x for x in found.assumptions)
+
+
+def test_only_the_first_rows_may_lack_a_volume(read):
+    short = "100,102,99,101"
+    assert len(bars_of(read(days(short, short, BAR)))) == 3
+    with pytest.raises(DataError, match="line 4: it has 5 of 6 columns"):
+        read(days(short, BAR, short))
 
 
 def test_a_fault_after_the_end_hides_no_later_symbol(read):
@@ -136,6 +158,7 @@ def test_the_volume_of_metatrader_counts_ticks(read):
         (days(BAR, "100,102,1,101,9", BAR), "around it, first in line 3"),
         ([*days(BAR, BAR, BAR), f"2024-03-03,{BAR}"], "60 days between lines 4 and 5"),
         (days(BAR, "160,160,160,160,0", BAR), "by over half, first in line 3"),
+        (days(BAR, ",,,101,9", "0,0,0,101,0"), "all prices of 2 bars with no other"),
         (days(BAR, *["101,101,101,101,0"] * 5), "5 bars only repeat"),
     ],
 )

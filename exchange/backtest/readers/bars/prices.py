@@ -37,6 +37,7 @@ def without_noise(prices: Column) -> Column | None:
 
 def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tuple[Column, Column]:
     """The four prices of each bar, and which bars to keep. `way` is the option `bad_bars`."""
+    prices = prices if way else _with_lone_closes(cells, prices, findings)
     first, high, low, last = prices
     is_missing = ~(prices > 0)
     is_too_low = high < np.maximum(first, last) * (1 - _NOISE)
@@ -83,6 +84,19 @@ def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tu
         prices = np.where(is_missing, last, prices)
     widened = np.stack([prices[0], prices.max(axis=0), prices.min(axis=0), prices[3]])
     return widened, np.asarray(~is_missing.all(axis=0) if way == "repair" else ~is_bad)
+
+
+def _with_lone_closes(cells: Cells, prices: Column, findings: Findings) -> Column:
+    """An index's first years and a halted day have only a close, which contradicts nothing."""
+    is_lone = (np.nan_to_num(prices[:3]) == 0).all(axis=0) & (prices[3] > 0)
+    if not is_lone.any():
+        return prices
+    findings.warnings.append(
+        f"took the close for all prices of {counted(int(is_lone.sum()), 'bar')} with no other, "
+        f"first in line {cells.lines[is_lone].min()}; orders fill on them, so for halted days pass "
+        + option("bad_bars", "skip")
+    )
+    return np.where(is_lone, prices[3], prices)
 
 
 def _misses(prices: Column) -> Column:

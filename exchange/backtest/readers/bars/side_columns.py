@@ -18,7 +18,7 @@ from exchange.model.units import DAY_NS
 
 _LOT, _LATEST, _NEAR = 100, 20, 0.3
 _ACTIONS_SHARE, _REVERSE_SPLIT, _FALLS_PER_RISE = 0.1, 1.5, 4
-_WEEK, _WORKDAYS, _THURSDAY = 7, 5, 3
+_WEEK, _WORKDAYS, _THURSDAY, _RARE_SHARE = 7, 5, 3, 0.05
 
 
 def adjusted_closes(cells: Cells, bars: tuple[Column, Column], findings: Findings) -> Column | None:
@@ -41,7 +41,7 @@ def adjusted_closes(cells: Cells, bars: tuple[Column, Column], findings: Finding
         findings.warnings.append(
             f"the previous close of {counted(int(doubtful.sum()), 'bar')} is not the last close, "
             f"first in line {cells.lines[doubtful.argmax() + 1]}; rows may be missing, so no split "
-            "or dividend is taken from it"
+            "or dividend is taken from it. If it is one, add a file that lists it"
         )
     if not is_action.any():
         return None
@@ -54,9 +54,9 @@ def adjusted_closes(cells: Cells, bars: tuple[Column, Column], findings: Finding
 
 
 def _is_next_trading_day(starts: Column) -> Column:
-    """For each bar but the first. Weekdays on which the series never trades are passed over."""
+    """For each bar but the first. Weekdays on which the series seldom trades are passed over."""
     days = (starts + DAY_NS // 2) // DAY_NS
-    weekdays = np.isin(np.arange(_WEEK), (days + _THURSDAY) % _WEEK)
+    weekdays = np.bincount((days + _THURSDAY) % _WEEK, minlength=_WEEK) > _RARE_SHARE * len(days)
     if days[-1] - days[0] < 2 * _WEEK or weekdays.sum() < _WORKDAYS:
         weekdays[:_WORKDAYS] = True
     dates = days.astype("datetime64[D]")

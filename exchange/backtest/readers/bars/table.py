@@ -91,7 +91,7 @@ class BarTable:
         zone = _ZONES_OF_HEADINGS[named[1]] if named else habits.zone
         self._zone = given.zone or self._times.zone or zone
 
-    def convert(self, rows: Column, findings: Findings) -> Bars:
+    def convert(self, rows: Column, findings: Findings, *, has_multiplier: bool) -> Bars:
         """The bars among the rows of one instrument. Raises DataError."""
         self._actions.note_own_rows(rows, self._times.local, findings)
         rows, times = self._in_order(rows[self._is_row[rows]], findings)
@@ -121,7 +121,7 @@ class BarTable:
         volumes = self._volumes(cells, rows, prices[3], findings)
         if rows.size:
             self._note_adjustments(cells, rows, (starts, prices[3]), findings)
-            if cells.columns.keys() >= {"turnover", "volume"} and not self._given.has_multiplier:
+            if cells.columns.keys() >= {"turnover", "volume"} and not has_multiplier:
                 names = self._habits.headings
                 volumes = side_columns.in_shares(cells, (prices[3], volumes), names, findings)
             warn_of_oddities(cells.lines, starts, prices, volumes, findings)
@@ -162,11 +162,13 @@ class BarTable:
             return rows, times
         is_empty = np.isnan(self._prices[:, rows]).all(axis=0)
         volumes = np.nan_to_num(self._values.get("volume", np.zeros(len(self._is_row)))[rows])
-        order = np.lexsort((rows, -volumes, is_empty, times))
+        is_plain = ~(self._actions.splits[rows] > 0) & ~(self._actions.dividends[rows] > 0)
+        order = np.lexsort((rows, -volumes, is_plain, is_empty, times))
         is_again = np.append([False], np.diff(times[order]) == 0)
         prices = np.nan_to_num(self._prices[:, rows[order]])
         is_same = np.append([False], (prices[:, 1:] == prices[:, :-1]).all(axis=0))
-        is_back = np.append([False], np.diff(times[np.sort(order[~is_again])]) < 0)
+        firsts = np.sort(np.unique(times, return_index=True)[1])
+        is_back = np.append([False], np.diff(times[firsts]) < 0)
         is_rival = is_again & ~is_same & ~is_empty[order]
         if not self._given.bad_bars and _are_second_rows(is_rival, times[order], prices[3]):
             findings.warnings.append(
@@ -180,7 +182,7 @@ class BarTable:
             cause += f"column, state the --zone, or keep the larger volume with {BAD_BARS}"
             self._cells.take(rows[order]).refuse(is_rival, "time", cause)
             cause = f"is out of order; check the dates, or sort them with {BAD_BARS}"
-            self._cells.take(rows[np.sort(order[~is_again])]).refuse(is_back, "time", cause)
+            self._cells.take(rows[firsts]).refuse(is_back, "time", cause)
         if repeated := int(is_again.sum()):
             findings.assumptions.append(f"left out {counted(repeated, 'row')} of a repeated time")
         findings.assumptions += ["sorted the bars by time"] * bool(is_back.any())
