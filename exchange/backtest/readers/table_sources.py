@@ -114,7 +114,7 @@ class CsvSource:
             len(self.names),
         )
         # Stooq leaves the volume out of the rows from before it was recorded.
-        lacks_volume = is_whole and headings.bare(self.first_row[needed - 1]) == "volume"
+        lacks_volume = is_whole and self._ends_with_close_and_volume(needed)
         while some := list(islice(rows, max(_CELLS_MAX // width, 1))):
             for number, row in some:
                 lacks_volume &= len(row) == needed - 1
@@ -125,6 +125,10 @@ class CsvSource:
                 row.extend([""] * (width - len(row)))
             columns = {k: pa.array([row[at] for _, row in some]) for k, at in places.items()}
             yield columns, np.array([number for number, _ in some])
+
+    def _ends_with_close_and_volume(self, width: int) -> bool:
+        own = bar_columns(self.names, {}).get("", {})
+        return (own.get("close"), own.get("volume")) == (width - 2, width - 1)
 
     def _plain_text(self, places: Mapping[str, int]) -> Piece | None:
         """None unless each line is one row of the heading's width, in UTF-8 without quotes."""

@@ -119,7 +119,7 @@ def test_overlapping_downloads_keep_a_revised_volume_and_a_dividend(read):
 
     found = read([*first, *second], f"{PLAIN},dividend")
 
-    assert [x.volume for x in bars_of(found)] == [9, 9, 90, 9, 9]
+    assert [x.volume for x in bars_of(found)] == [9, 90, 90, 9, 9]
     assert any("1 dividend" in x for x in found.assumptions)
 
 
@@ -128,6 +128,29 @@ def test_only_the_first_rows_may_lack_a_volume(read):
     assert len(bars_of(read(days(short, short, BAR)))) == 3
     with pytest.raises(DataError, match="line 4: it has 5 of 6 columns"):
         read(days(short, BAR, short))
+    with pytest.raises(DataError, match="line 2: it has 6 of 7 columns"):
+        read(days(BAR, BAR), "Date,Open,High,Low,Close,Adj Close,Volume")
+    assert read(days(short, BAR), "Data,Otwarcie,Najwyzszy,Najnizszy,Zamkniecie,Wolumen")
+
+
+def test_a_dividend_without_prices_joins_the_bar_of_its_day(read):
+    rows = days(*[f"{BAR},0"] * 4)
+    found = read([*rows[:2], "2024-01-02,0,0,0,0,0,0.5", *rows[2:]], f"{PLAIN},dividend")
+    assert len(bars_of(found)) == 4
+    assert any("1 dividend" in x for x in found.assumptions)
+
+
+@pytest.mark.parametrize(
+    ("step", "cut", "shift", "warns"), [(5, 56, 5, False), (5, 78, 0, True), (15, 0, 0, True)]
+)
+def test_sessions_show_end_stamps_also_where_the_download_cuts_one(read, step, cut, shift, warns):
+    session = [timedelta(minutes=x) for x in range(570 + step, 961, step)]
+    times = [datetime(2024, 1, day, tzinfo=UTC) + x for day in (2, 3) for x in session][cut:]
+
+    found = read([f"{x:%F %T},{BAR}" for x in times])
+
+    assert bars_of(found)[-1].start_ns == ns(2024, 1, 3, 16) - shift * 60 * 10**9
+    assert any("--stamp" in x for x in found.warnings) == warns
 
 
 def test_a_fault_after_the_end_hides_no_later_symbol(read):

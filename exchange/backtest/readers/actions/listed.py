@@ -38,6 +38,12 @@ class Listed(NamedTuple):
         findings.splits += self._actions(self.splits, rows, days, is_date=True)
         findings.dividends += self._actions(self.dividends, rows, days, is_date=True)
 
+    def gather(self, rows: Column, firsts: Column) -> None:
+        """Give the first row of each group the actions of the others, if it has none itself."""
+        for values in (self.splits, self.dividends):
+            own, largest = values[rows[firsts]], np.maximum.reduceat(values[rows], firsts)
+            values[rows[firsts]] = np.where(own, own, largest)
+
     def note_columns(self, rows: Column, starts: Column, findings: Findings) -> None:
         """Add the actions of bars. A column that is filled for most days lists none."""
         is_daily = len(rows) >= _ROWS_MIN and np.median(np.diff(starts)) < 2 * DAY_NS

@@ -15,7 +15,10 @@ DAILY_NS = 20 * HOUR_NS
 _WEEK_NS, _MONTH_NS = 6 * DAY_NS, 27 * DAY_NS
 _FRIDAY = 1  # in days after a Thursday, which 1970 began with
 _HALF_HOUR_NS, _TURN_NS, _STEP = HOUR_NS // 2, 4 * DAY_NS, 4
-_MOST, _SESSIONS_MIN = 0.75, 2
+_MOST, _ROWS_MIN, _BREAK_NS = 0.75, 2, 4 * HOUR_NS
+_UNCLEAR = "unclear whether a stamp is the bar's start, as assumed, or its end; state " + option(
+    "stamp", "start", "end"
+)
 
 
 def usual_lengths(stamps: Column) -> Column:
@@ -28,10 +31,10 @@ def usual_lengths(stamps: Column) -> Column:
     return np.minimum.accumulate([*usual, usual[-1]]).repeat(ROWS)[: len(stamps)]
 
 
-def sign_of_end(times: Times, length_ns: int) -> str:
+def sign_of_end(times: Times, length_ns: int, findings: Findings) -> str:
     """What shows that the stamps are the ends of their bars, or ""."""
     local, of_day = times.local, times.local % DAY_NS
-    if len(local) < _SESSIONS_MIN:
+    if len(local) < _ROWS_MIN:
         return ""
     if length_ns >= _MONTH_NS:
         is_last = (local + 4 * DAY_NS).astype("M8[ns]").astype("M8[M]") != local.astype(
@@ -45,12 +48,23 @@ def sign_of_end(times: Times, length_ns: int) -> str:
         if times.form not in {ISO, "timestamps"} and (times.offsets == NONE).all():
             is_late |= (of_day >= 15 * HOUR_NS) & (of_day <= 18 * HOUR_NS)
         return "they are closing times" * _mostly(is_late)
-    breaks = np.flatnonzero(np.diff(local) > 4 * HOUR_NS)
-    firsts, lasts = local[np.append(0, breaks + 1)], local[np.append(breaks, -1)]
-    if length_ns > 10 * MINUTE_NS or len(firsts) < _SESSIONS_MIN:
+    return _sign_in_sessions(times.in_utc(""), length_ns, findings)
+
+
+def _sign_in_sessions(stamps: Column, length_ns: int, findings: Findings) -> str:
+    """The breaks between sessions decide, since a download may cut its first and last session."""
+    breaks = np.flatnonzero(np.diff(stamps) > _BREAK_NS)
+    firsts, lasts = (
+        (stamps[breaks + 1], stamps[breaks]) if breaks.size else (stamps[:1], stamps[-1:])
+    )
+    is_shifted = (firsts % _HALF_HOUR_NS == length_ns) & (lasts % _HALF_HOUR_NS == 0)
+    if not _mostly(is_shifted):
         return ""
-    is_shifted = (firsts % (HOUR_NS // 2) == length_ns) & (lasts % (HOUR_NS // 2) == 0)
-    return "each session's first comes one bar after the open" * _mostly(is_shifted)
+    if breaks.size and length_ns <= 10 * MINUTE_NS:
+        return "each session's first comes one bar after the open"
+    if breaks.size or _BREAK_NS < stamps[-1] - stamps[0] < DAILY_NS:
+        findings.warnings.append(f"the first and last bar of a session leave {_UNCLEAR}")
+    return ""
 
 
 def sign_in_volumes(times: Times, volumes: Column, length_ns: int, findings: Findings) -> str:
@@ -78,10 +92,7 @@ def sign_in_volumes(times: Times, volumes: Column, length_ns: int, findings: Fin
         return ""
     if totals[first] > _STEP * totals[first - 1] and not last * length_ns % _HALF_HOUR_NS:
         return "the volume rises one bar after the open and falls after the close"
-    findings.warnings.append(
-        "the volumes at the open and the close leave unclear whether a stamp is the bar's start, "
-        f"as assumed, or its end; state {option('stamp', 'start', 'end')}"
-    )
+    findings.warnings.append(f"the volumes at the open and the close leave {_UNCLEAR}")
     return ""
 
 

@@ -160,10 +160,9 @@ class BarTable:
             rows, times = rows[::-1], times[::-1]
         if (np.diff(times) > 0).all():
             return rows, times
-        is_empty = np.isnan(self._prices[:, rows]).all(axis=0)
+        is_empty = ~np.nan_to_num(self._prices[:, rows]).any(axis=0)
         volumes = np.nan_to_num(self._values.get("volume", np.zeros(len(self._is_row)))[rows])
-        is_plain = ~(self._actions.splits[rows] > 0) & ~(self._actions.dividends[rows] > 0)
-        order = np.lexsort((rows, -volumes, is_plain, is_empty, times))
+        order = np.lexsort((rows, -volumes, is_empty, times))
         is_again = np.append([False], np.diff(times[order]) == 0)
         prices = np.nan_to_num(self._prices[:, rows[order]])
         is_same = np.append([False], (prices[:, 1:] == prices[:, :-1]).all(axis=0))
@@ -186,6 +185,7 @@ class BarTable:
         if repeated := int(is_again.sum()):
             findings.assumptions.append(f"left out {counted(repeated, 'row')} of a repeated time")
         findings.assumptions += ["sorted the bars by time"] * bool(is_back.any())
+        self._actions.gather(rows[order], np.flatnonzero(~is_again))
         return rows[order[~is_again]], times[order[~is_again]]
 
     def _spans(self, rows: Column, utc: Column, findings: Findings) -> tuple[Column, Column, int]:
@@ -229,7 +229,7 @@ class BarTable:
         if self._habits.is_ninjatrader and has_volume:  # HistData has the same form without one
             return "in NinjaTrader's files"
         times = self._times.take(rows)
-        if (sign := stamps.sign_of_end(times, length_ns)) or not has_volume:
+        if (sign := stamps.sign_of_end(times, length_ns, findings)) or not has_volume:
             return sign
         return stamps.sign_in_volumes(times, self._values["volume"][rows], length_ns, findings)
 
