@@ -133,6 +133,19 @@ def test_only_the_first_rows_may_lack_a_volume(read):
     assert read(days(short, BAR), "Data,Otwarcie,Najwyzszy,Najnizszy,Zamkniecie,Wolumen")
 
 
+def test_an_outage_shifts_no_stamps(read):
+    minutes = [x for x in range(0, 3 * 1440, 10) if not 1560 < x < 1990]
+    found = read([f"{ns(2024, 1, 1) + x * 60 * 10**9},{BAR}" for x in minutes])
+    assert bars_of(found)[0].start_ns == ns(2024, 1, 1)
+
+
+def test_a_close_time_before_the_start_can_be_repaired(read):
+    rows, heading = days(f"{BAR},2024-01-02", f"{BAR},2024-01-01"), f"{PLAIN},close_time"
+    with pytest.raises(DataError, match=r"line 3: .*--bad-bars"):
+        read(rows, heading)
+    assert bars_of(read(rows, heading, bad_bars="repair"))[1].end_ns == ns(2024, 1, 3)
+
+
 def test_a_dividend_without_prices_joins_the_bar_of_its_day(read):
     rows = days(*[f"{BAR},0"] * 4)
     found = read([*rows[:2], "2024-01-02,0,0,0,0,0,0.5", *rows[2:]], f"{PLAIN},dividend")

@@ -31,7 +31,7 @@ def usual_lengths(stamps: Column) -> Column:
     return np.minimum.accumulate([*usual, usual[-1]]).repeat(ROWS)[: len(stamps)]
 
 
-def sign_of_end(times: Times, length_ns: int, findings: Findings) -> str:
+def sign_of_end(times: Times, length_ns: int) -> str:
     """What shows that the stamps are the ends of their bars, or ""."""
     local, of_day = times.local, times.local % DAY_NS
     if len(local) < _ROWS_MIN:
@@ -48,23 +48,43 @@ def sign_of_end(times: Times, length_ns: int, findings: Findings) -> str:
         if times.form not in {ISO, "timestamps"} and (times.offsets == NONE).all():
             is_late |= (of_day >= 15 * HOUR_NS) & (of_day <= 18 * HOUR_NS)
         return "they are closing times" * _mostly(is_late)
-    return _sign_in_sessions(times.in_utc(""), length_ns, findings)
+    is_shifted = length_ns <= 10 * MINUTE_NS and _sessions_are_shifted(times.in_utc(""), length_ns)
+    return "each session's first comes one bar after the open" * is_shifted
 
 
-def _sign_in_sessions(stamps: Column, length_ns: int, findings: Findings) -> str:
-    """The breaks between sessions decide, since a download may cut its first and last session."""
+def _sessions(stamps: Column) -> tuple[Column, Column]:
+    """The first and last stamp of each session."""
     breaks = np.flatnonzero(np.diff(stamps) > _BREAK_NS)
-    firsts, lasts = (
-        (stamps[breaks + 1], stamps[breaks]) if breaks.size else (stamps[:1], stamps[-1:])
-    )
-    is_shifted = (firsts % _HALF_HOUR_NS == length_ns) & (lasts % _HALF_HOUR_NS == 0)
-    if not _mostly(is_shifted):
-        return ""
-    if breaks.size and length_ns <= 10 * MINUTE_NS:
-        return "each session's first comes one bar after the open"
-    if breaks.size or _BREAK_NS < stamps[-1] - stamps[0] < DAILY_NS:
+    return stamps[np.append(0, breaks + 1)], stamps[np.append(breaks, -1)]
+
+
+def _mostly_shifted(firsts: Column, lasts: Column, length_ns: int) -> bool:
+    return _mostly((firsts % _HALF_HOUR_NS == length_ns) & (lasts % _HALF_HOUR_NS == 0))
+
+
+def _sessions_are_shifted(stamps: Column, length_ns: int) -> bool:
+    """A download may cut its first or last session, so the breaks between sessions count too.
+
+    An outage is a break as well, but the file does not start or end at its times of day.
+    """
+    firsts, lasts = _sessions(stamps)
+    if len(firsts) == 1:
+        return False
+    recurs = not (firsts[1] - firsts[0]) % DAY_NS or not (lasts[-1] - lasts[-2]) % DAY_NS
+    in_breaks = recurs and _mostly_shifted(firsts[1:], lasts[:-1], length_ns)
+    return in_breaks or _mostly_shifted(firsts, lasts, length_ns)
+
+
+def warn_of_shifted_sessions(times: Times, length_ns: int, findings: Findings) -> None:
+    """For stamps that are taken as starts, though their sessions hint at ends."""
+    firsts, lasts = _sessions(times.in_utc(""))
+    if len(firsts) > 1:
+        is_unclear = _mostly_shifted(firsts[1:], lasts[:-1], length_ns)
+    else:
+        is_whole = _BREAK_NS < lasts[0] - firsts[0] < DAILY_NS
+        is_unclear = is_whole and _mostly_shifted(firsts, lasts, length_ns)
+    if is_unclear and not any(_UNCLEAR in one for one in findings.warnings):
         findings.warnings.append(f"the first and last bar of a session leave {_UNCLEAR}")
-    return ""
 
 
 def sign_in_volumes(times: Times, volumes: Column, length_ns: int, findings: Findings) -> str:

@@ -195,8 +195,11 @@ class BarTable:
             lengths = np.full(len(utc), given.bar_length)
         elif self._ends is not None:
             closes = self._ends.take(rows)
-            lengths = np.where(closes.local == NONE, lengths, closes.in_utc(self._zone) - utc)
-            self._cells.take(rows).refuse(lengths < 0, "close_time", "is before the bar's start")
+            stated = np.where(closes.local == NONE, lengths, closes.in_utc(self._zone) - utc)
+            if given.bad_bars in {"", "refuse"}:
+                cause = f"is before the bar's start; for the usual length, pass {BAD_BARS}"
+                self._cells.take(rows).refuse(stated < 0, "close_time", cause)
+            lengths = np.where(stated < 0, lengths, stated)
         length_ns = int(lengths[0])
         is_stated = given.stamp or self._ends is not None
         reason = "" if is_stated else self._sign_of_end(rows, length_ns, findings)
@@ -229,9 +232,12 @@ class BarTable:
         if self._habits.is_ninjatrader and has_volume:  # HistData has the same form without one
             return "in NinjaTrader's files"
         times = self._times.take(rows)
-        if (sign := stamps.sign_of_end(times, length_ns, findings)) or not has_volume:
-            return sign
-        return stamps.sign_in_volumes(times, self._values["volume"][rows], length_ns, findings)
+        sign = stamps.sign_of_end(times, length_ns)
+        if has_volume and not sign:
+            sign = stamps.sign_in_volumes(times, self._values["volume"][rows], length_ns, findings)
+        if not sign:
+            stamps.warn_of_shifted_sessions(times, length_ns, findings)
+        return sign
 
     def _zone_in_words(self, times: Times) -> str:
         if (times.offsets != NONE).all():
