@@ -12,6 +12,7 @@ import msgspec
 from exchange.api.v1.market_product_service_pb2 import CANDLE_BASIS_MARK, CANDLE_BASIS_UNSPECIFIED
 from exchange.client import ClientError
 from exchange.model.notation.decimals import decimal_text
+from exchange.model.venue.editions import default_of
 from exchange.services.web.binance import klines
 from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.intervals import Interval
@@ -33,7 +34,7 @@ async def onboard_ns(call: Caller, pair: Pair) -> int:
 
     It is 0 while the market data service does not answer, since clients must still load markets.
     """
-    if not call.follows_binance("binance_onboard_dates"):
+    if not default_of(call.ctx.home.directory.edition, "binance_onboard_dates"):
         return 0
     known, number = call.gateway.first_trades, pair.instrument.instrument_id
     if number in known:
