@@ -94,9 +94,12 @@ test-slow: $(STAMP) ## long repetitions and multi-process runs
 check-all: ## every check, for hours; lists what failed or could not run
 	@tests/check-all
 
+# Between the first and the latest release, SHORT=1 starts only the venues that were killed.
+BETWEEN = (test_venues or test_rolling_upgrade or test_paper_listings) and (0.2.0 or 0.3.0)
 test-releases: releases ## the slow compatibility tests, rolling upgrades and tutorials; needs PostgreSQL
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m "slow or conformance" tests/compatibility \
-	  tests/chaos/test_rolling_upgrade.py tests/e2e/test_tutorials.py $(ARGS)
+	  tests/chaos/test_rolling_upgrade.py tests/e2e/test_tutorials.py \
+	  $(if $(SHORT),-k "killed or not ($(BETWEEN))") $(ARGS)
 
 test-root: $(STAMP) ## the tests that need root, ip and nft
 	$(BIN)/python -m pytest -m "root and (long or not long)" $(ARGS)
