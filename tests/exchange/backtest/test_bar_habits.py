@@ -133,6 +133,13 @@ def test_only_the_first_rows_may_lack_a_volume(read):
     assert read(days(short, BAR), "Data,Otwarcie,Najwyzszy,Najnizszy,Zamkniecie,Wolumen")
 
 
+def test_sessions_show_end_stamps_in_a_download_that_is_cut_at_both_ends(read):
+    session = [timedelta(minutes=x) for x in range(575, 961, 5)]
+    times = [datetime(2024, 1, day, tzinfo=UTC) + x for day in range(1, 6) for x in session]
+    found = read([f"{x:%F %T},{BAR}" for x in times[21:-22]])
+    assert bars_of(found)[-1].end_ns == ns(2024, 1, 5, 14, 10)
+
+
 def test_an_outage_shifts_no_stamps(read):
     minutes = [x for x in range(0, 3 * 1440, 10) if not 1560 < x < 1990]
     found = read([f"{ns(2024, 1, 1) + x * 60 * 10**9},{BAR}" for x in minutes])

@@ -65,12 +65,12 @@ def _mostly_shifted(firsts: Column, lasts: Column, length_ns: int) -> bool:
 def _sessions_are_shifted(stamps: Column, length_ns: int) -> bool:
     """A download may cut its first or last session, so the breaks between sessions count too.
 
-    An outage is a break as well, but the file does not start or end at its times of day.
+    An outage is a break as well, but no other session starts or ends at its times of day.
     """
     firsts, lasts = _sessions(stamps)
     if len(firsts) == 1:
         return False
-    recurs = not (firsts[1] - firsts[0]) % DAY_NS or not (lasts[-1] - lasts[-2]) % DAY_NS
+    recurs = any(len(np.unique(ends % DAY_NS)) < len(ends) for ends in (firsts, lasts))
     in_breaks = recurs and _mostly_shifted(firsts[1:], lasts[:-1], length_ns)
     return in_breaks or _mostly_shifted(firsts, lasts, length_ns)
 

@@ -20,7 +20,7 @@ from exchange.backtest.readers.bars.oddities import warn_of_oddities
 from exchange.backtest.readers.bars.prices import BAD_BARS
 from exchange.backtest.readers.bars.times import HOUR_NS, NONE, Times, read_times
 from exchange.backtest.readers.cells import AMOUNT_MAX, Cells
-from exchange.backtest.readers.conventions import Conventions, Findings, counted
+from exchange.backtest.readers.conventions import Conventions, Findings, counted, option
 from exchange.backtest.readers.headings import bare
 from exchange.model.units import DAY_NS
 from exchange.schedule.moments import show_length
@@ -196,9 +196,14 @@ class BarTable:
         elif self._ends is not None:
             closes = self._ends.take(rows)
             stated = np.where(closes.local == NONE, lengths, closes.in_utc(self._zone) - utc)
-            if given.bad_bars in {"", "refuse"}:
-                cause = f"is before the bar's start; for the usual length, pass {BAD_BARS}"
+            if given.bad_bars != "repair":
+                cause = "is before the bar's start; for the usual length, pass "
+                cause += option("bad_bars", "repair")
                 self._cells.take(rows).refuse(stated < 0, "close_time", cause)
+            elif early := int((stated < 0).sum()):
+                findings.assumptions.append(
+                    f"gave the usual length to {counted(early, 'bar')} with an early close time"
+                )
             lengths = np.where(stated < 0, lengths, stated)
         length_ns = int(lengths[0])
         is_stated = given.stamp or self._ends is not None
