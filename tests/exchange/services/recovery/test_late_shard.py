@@ -75,7 +75,11 @@ async def test_an_expiry_counts_a_trade_that_is_read_late(tmp_path):
         await miss_a_trade(desk, "alice mm1 1 C 3", 20)
         assert (await desk.call("GetClearingStatus")).business_date < "2040-01-20"
         hasty = Clearing(desk.venue.operator(timeout=1))
-        assert await refusal(hasty.call("RunSettlement")) == "SHARD_UNAVAILABLE"
+        # The client retries until its deadline, which can cut off the last attempt's answer.
+        for _ in range(20):
+            if (reason := await refusal(hasty.call("RunSettlement"))) != "OUTCOME_UNKNOWN":
+                break
+        assert reason == "SHARD_UNAVAILABLE"
         await bring_back(desk, 20)
         assert await holds(desk.shards[1], "alice") == {"XYZ": 100, "USD": 700}
 
