@@ -124,7 +124,7 @@ class Site:
 
 @contextmanager
 def issuing_again(keys: Mapping[str, Mapping[str, str]]) -> Iterator[None]:
-    """The next API keys are these, so that clients outlast a venue that is built anew."""
+    """Issue these API keys next, so that clients stay valid when the venue is rebuilt."""
     ids = (one["key"].removeprefix(KEY_PREFIX) for one in keys.values())
     secrets = (one["secret"] for one in keys.values())
     with patch.multiple(

@@ -61,7 +61,7 @@ class Window:
         self.count = self.refusals = 0
 
     def roll(self) -> Window:
-        """Start anew if the window has ended."""
+        """Reset the count if the window has ended."""
         if self.span.is_over():
             now_ns, seconds = time.time_ns(), self.limit.seconds
             self.span = Span(now_ns - now_ns % (seconds * NS_PER_S), seconds)
