@@ -210,7 +210,7 @@ warnings: $(STAMP) ## fail where g++ warns of the native sources, as strict as i
 	include=$$($(BIN)/python -c 'import sysconfig; print(sysconfig.get_paths()["include"])'); \
 	find exchange -name '*.cpp' | sort | xargs -P 2 -n 1 g++ -std=c++20 -fsyntax-only \
 	  -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -isystem "$$include" \
-	  -Iexchange/include -Iexchange/engine/native/src -Iexchange/native/src -Iexchange/native/loop_src
+	  -Iexchange/native/include -Iexchange/engine/native/src -Iexchange/native/auxiliary -Iexchange/native/loop
 
 ##@ Generate
 .PHONY: proto

@@ -261,8 +261,8 @@ class BuildWithProtos(build_py):
             self.copy_tree("proto", str(Path(self.build_lib, "exchange/api/proto")))
 
 
-ENGINE = NativeModule("exchange.engine.native._core", "engine/native/src", "include")
-AUXILIARY = NativeModule("exchange.native._auxiliary", "native/src", "include")
+ENGINE = NativeModule("exchange.engine.native._core", "engine/native/src", "native/include")
+AUXILIARY = NativeModule("exchange.native._auxiliary", "native/auxiliary", "native/include")
 LOOP = NativeModule("exchange.native._loop", *LOOP_SOURCES)
 LOOP.libraries = ["ssl", "crypto"]
 

@@ -1,5 +1,4 @@
 """The native loop and its sockets, as replication uses them. The node supplies both."""
-# ruff: noqa: D102
 
 from __future__ import annotations
 

@@ -1,18 +1,15 @@
-"""In-memory journal and metadata stores, for tests and nodes without persistence.
+"""An in-memory journal, with the methods, limits and errors of the LMDB journal.
 
-They have the same methods, limits and errors as the LMDB stores (see tests/contracts).
-`truncate_suffix` still writes a quarantine file as evidence. The in-memory snapshot and event
-stores are in `storage.memory_index`.
+tests/contracts checks both. `truncate_suffix` still writes a quarantine file as evidence.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from storage.errors import EntryNotFoundError
 from storage.format import ENTRY_BYTES_MAX, GENESIS_DIGEST, encode_log_record, next_chain_digest
-from storage.meta import encode_key, encode_values
 from storage.segment import QUARANTINE, SegmentHeader, check_removable, write_segment
 
 
@@ -126,18 +123,3 @@ class MemoryJournal:
             last = self.last_index if self._entries else 0
             raise EntryNotFoundError("log index", index, first=first, last=last)
         return self._entries[index - self.first_index]
-
-
-class MemoryMeta:
-    """In-memory equivalent of `LmdbMeta`."""
-
-    def __init__(self) -> None:
-        self._values: dict[bytes, bytes] = {}
-
-    def get(self, key: str) -> bytes | None:
-        """Return the value, or None when it was never put."""
-        return self._values.get(encode_key(key))
-
-    def put_many(self, values: Mapping[str, bytes]) -> None:
-        """Put all values, or none. Raises ValueError."""
-        self._values.update(encode_values(values))

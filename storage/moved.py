@@ -10,18 +10,17 @@
     "module:A B": "other.module"         names that left a module, whether or not it still exists
     "module:Old": "other.module:New"     a name that changed
 
-`MEMBERS` has the methods, properties and attributes that left a class:
-
-    "module:Class.old": "new"            a member that was renamed
-    "module:Class.old": "other:function" a method that is now a function of the instance
-
-An alias serves callers. A subclass that overrides the old name is not called under the new one.
+`renamed.py` has the names and class members that changed in place.
 
 In `MOVED`, a place that starts with a dot is in the old module's package.
 Rows chain, so a second move needs one more row and no edit.
 """
 
 from __future__ import annotations
+
+from storage.renamed import MEMBERS, RENAMED
+
+__all__ = ["MEMBERS", "MOVED"]
 
 GROUPED = {
     "chaos.checks": "checker facts fold history journal_reader",
@@ -74,6 +73,21 @@ GROUPED = {
     "exchange.engine.reference.risk": (
         "day_trades exposure killswitch limits margin rate restrict risk_books sweep valuation"
     ),
+    "exchange.engine.reference.risk.account_limits": (
+        "day_trades family_limits limits limits_in_force rate restrict"
+    ),
+    "exchange.engine.reference.risk.account_value": "collateral stale_positions stress valuation",
+    "exchange.engine.reference.risk.kill_switches": (
+        "killswitch reduce_only_accounts runaway runaway_counters"
+    ),
+    "exchange.engine.reference.risk.margin_calls": "forced_orders hedges liquidation margin sweep",
+    "exchange.engine.reference.risk.margin_requirements": (
+        "margin_terms offsets portfolio_margin requirements"
+    ),
+    "exchange.engine.reference.risk.order_checks": (
+        "exposure order_holds pair_funds pre_trade price_protection shortfall"
+    ),
+    "exchange.engine.reference.risk.prices": "asset_rates marks price_guard settlement_price",
     "exchange.engine.reference.snapshot": (
         "canonical dark_sections risk_sections rows section sections session_sections snapshot_rows"
     ),
@@ -102,7 +116,7 @@ GROUPED = {
     ),
     "exchange.gateway.services.orders": "order_queries order_scan order_servicer position_scan",
     "exchange.gateway.services.runtime": "event_servicer record_servicer runtime_servicer",
-    "exchange.gateway.services.shards": ("shard_servicer shard_transfer_servicer transfer_totals"),
+    "exchange.gateway.services.shards": "shard_servicer shard_transfer_servicer transfer_totals",
     "exchange.model.batches": (
         "batch event_columns event_scan excerpt level_notes order_marks packed_batch"
     ),
@@ -121,6 +135,8 @@ GROUPED = {
     "exchange.model.versions": "engine_version rules_version stored_format",
     "exchange.model.wire": "codec margin_records perpetual_records records risk_records",
     "exchange.node": "cluster market",
+    "exchange.node_api": "older_rules",
+    "exchange.protocols": "fix",
     "exchange.services.runtime.access": (
         "access_events approvals authentication grpc_host listeners revoked_certificates"
     ),
@@ -140,22 +156,25 @@ GROUPED = {
     ),
 }
 
-MEMBERS = {
-    "exchange.backtest.simulated:SimulatedVenue.follow_bar": (
-        "exchange.backtest.released_names:follow_bar"
-    ),
-    "exchange.engine.reference.state:State.begin_trading_day": (
-        "exchange.engine.reference.retirement.retire:begin_trading_day"
-    ),
-    "exchange.services.fix.store:SessionStore.keep_checkpointing": "maintain",
-    "exchange.services.web.binance.selection:Symbols.markets": "pairs",
-    "exchange.services.web.market.generated:Amendable.term_units": (
-        "exchange.services.web.market.order_requests:amendable_term_units"
-    ),
-}
-
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
+    "exchange.client.channel.link": ".gateway_link",
+    "exchange.feeds.readers.soupbintcp": "exchange.protocols.soupbintcp",
+    "exchange.gateway": ".node_api",
+    "exchange.gateway.native": ".session",
+    "exchange.gateway.native.codec": "exchange.gateway.session.native_codec",
+    "exchange.gateway.ouch.messages": "exchange.protocols.ouch",
+    "exchange.link": "exchange.protocols.gateway_link",
+    "exchange.node_api.link": ".gateway_link",
+    "exchange.node_api.services": ".servicers",
+    "exchange.older_rules.exit_limits": "exchange.services.web.trading.older_rules.exit_limits",
+    "exchange.older_rules.new_sub_accounts": "exchange.services.identity.accounts.older_rules",
+    "exchange.older_rules.order_lists": "exchange.services.web.trading.older_rules.order_lists",
+    "exchange.services.itch.decode": "exchange.protocols.itch",
+    "exchange.services.itch.mold": "exchange.protocols.moldudp64",
+    "exchange.services.runtime.link": ".cluster",
+    "storage.memory:MemoryMeta": "chaos.sim.memory_stores",
+    "storage.memory_index": "chaos.sim.memory_stores",
     "cli.local.paper_venue:CASH COINS": "exchange.backtest.live.traders",
     "exchange.backtest.mirror:BAR_LOTS": ".released_names",
     "exchange.backtest.readers.recording:JUMP_MAX": "exchange.backtest.events.track",
@@ -474,4 +493,9 @@ MOVED |= {
     f"{package.rpartition('.')[0]}.{module}": f"{package}.{module}"
     for package, modules in GROUPED.items()
     for module in modules.split()
+}
+MOVED |= {
+    f"{module}:{old}": f"{module}:{new}"
+    for module, pairs in RENAMED.items()
+    for old, new in (pair.split(":") for pair in pairs.split())
 }

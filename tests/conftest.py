@@ -105,8 +105,8 @@ def lease_clock() -> Iterator[Clock]:
     """The clock of the service registry and of both ends of a service's lease in this process."""
     clock = Clock(longest_step_s=2.5)
     with (
-        mock.patch("exchange.gateway.services.runtime.runtime_servicer.time", clock),
-        mock.patch("exchange.services.runtime.link.lease.time", clock),
+        mock.patch("exchange.node_api.servicers.runtime.runtime_servicer.time", clock),
+        mock.patch("exchange.services.runtime.cluster.lease.time", clock),
     ):
         yield clock
 

@@ -29,11 +29,11 @@ extern "C" [[gnu::visibility("default")]] int value() { return VALUE; }
 SOURCES = {
     "__init__.py": "",
     "native/__init__.py": "",
-    "include/value.hpp": "#define VALUE 1\n",
-    "native/src/shared.hpp": '#include "value.hpp"\n',
+    "native/include/value.hpp": "#define VALUE 1\n",
+    "native/auxiliary/shared.hpp": '#include "value.hpp"\n',
     "engine/native/src/module.cpp": f'#include "value.hpp"{BODY}',
-    "native/src/module.cpp": f'#include "shared.hpp"{BODY}',
-    "native/loop_src/module.cpp": f'#include "shared.hpp"{BODY}',
+    "native/auxiliary/module.cpp": f'#include "shared.hpp"{BODY}',
+    "native/loop/module.cpp": f'#include "shared.hpp"{BODY}',
 }
 
 
@@ -86,17 +86,17 @@ def test_a_second_clone_compiles_only_a_damaged_entry_and_a_third_nothing(tree, 
 
 
 def test_an_edit_rebuilds_only_the_modules_that_include_it(tree):
-    edit(tree, "native/src/module.cpp")
+    edit(tree, "native/auxiliary/module.cpp")
     assert build(tree) == {"_auxiliary"}
-    edit(tree, "native/src/shared.hpp")
+    edit(tree, "native/auxiliary/shared.hpp")
     assert build(tree) == {"_auxiliary", "_loop"}
-    edit(tree, "include/value.hpp", "#undef VALUE\n#define VALUE 2\n")
+    edit(tree, "native/include/value.hpp", "#undef VALUE\n#define VALUE 2\n")
     assert build(tree) == ALL
     assert values(tree) == [2, 2, 2]
 
 
 def test_a_module_that_no_longer_compiles_fails_the_build(tree):
-    edit(tree, "native/src/module.cpp", "a typo")
+    edit(tree, "native/auxiliary/module.cpp", "a typo")
 
     with pytest.raises(subprocess.CalledProcessError):
         build(tree)

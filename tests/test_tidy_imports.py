@@ -21,15 +21,15 @@ from tests.tidy_source import PACKAGES, ROOT, Source, parse, sources
 LIBRARIES: dict[str, str] = {
     "pysyncobj": r"replication\.raft\.\w+",
     "lmdb": r"storage(\.\w+)*",
-    "grpc": r"exchange\.(services|rpc|gateway|client|api|node)(\.\w+)*|replication(\.\w+)+"
+    "grpc": r"exchange\.(services|rpc|node_api|client|api|node)(\.\w+)*|replication(\.\w+)+"
     r"|chaos\.outages\.virtual\.\w+",
-    "grpc_health": r"exchange\.(services|rpc|gateway|client|node)(\.\w+)*",
-    "grpc_reflection": r"exchange\.(services|rpc|gateway|node)(\.\w+)*",
-    "grpc_status": r"exchange\.(services|rpc|gateway|client)(\.\w+)*",
-    "google.protobuf": r"exchange\.(codegen|venue|services|rpc|gateway|client|link|api)(\.\w+)*"
-    r"|exchange\.older_rules\.\w+"
+    "grpc_health": r"exchange\.(services|rpc|node_api|client|node)(\.\w+)*",
+    "grpc_reflection": r"exchange\.(services|rpc|node_api|node)(\.\w+)*",
+    "grpc_status": r"exchange\.(services|rpc|node_api|client)(\.\w+)*",
+    "google.protobuf": r"exchange\.(codegen|venue|services|rpc|node_api|client|api)(\.\w+)*"
+    r"|exchange\.protocols\.gateway_link\.\w+"
     r"|replication(\.\w+)+",
-    "google.rpc": r"exchange\.(services|rpc|gateway|client)(\.\w+)*",
+    "google.rpc": r"exchange\.(services|rpc|node_api|client)(\.\w+)*",
     "click": r"cli(\.\w+)*",
     "cryptography": r"storage\.encryption\.\w+|"
     r"exchange\.services\..*|cli\.security\.(pki|revocation_list)"
@@ -83,20 +83,20 @@ FORBIDDEN = {
     "exchange.model.units": "exchange.engine.port",
     "exchange.engine.port": "exchange.sequencer.sequencer",
     "exchange.engine.reference.book.order_book": "exchange.node.composition",
-    "exchange.engine": "exchange.gateway.server",
+    "exchange.engine": "exchange.node_api.server",
     "exchange.sequencer.sequencer": "exchange.feeds.market.order_books",
     "exchange.scenario.runner": "storage.journal",
-    "exchange.gateway.server": "storage.journal",
+    "exchange.node_api.server": "storage.journal",
     "exchange.client.aio": "exchange.rpc.translate.status",
     "storage.journal": "exchange.errors",
     "replication.register": "exchange",
-    "cli.exctl": "exchange.gateway.server",
+    "cli.exctl": "exchange.node_api.server",
     "exchange.node.backup.create": "exchange.services.backup.stores",
     "exchange.services.web.app": "storage.journal",
     "exchange.services.web.routes.order_lists": "exchange.services.web.binance.pairs",
-    "exchange.services.audit.service": "exchange.gateway.admission",
+    "exchange.services.audit.service": "exchange.node_api.admission",
     "exchange.services.itch.service": "exchange.services.marketdata.tape",
-    "exchange.services.runtime.link.lease": "exchange.services.history.writer",
+    "exchange.services.runtime.cluster.lease": "exchange.services.history.writer",
 }
 
 
@@ -123,7 +123,7 @@ def test_forbidden_imports_cycles_and_packages_without_a_layer_are_caught(tmp_pa
     [
         ("exchange/node/composition.py", "import lmdb", 1),
         ("exchange/engine/port.py", "import grpc.aio", 1),
-        ("exchange/gateway/server.py", "def f():\n    import click", 1),
+        ("exchange/node_api/server.py", "def f():\n    import click", 1),
         ("exchange/feeds/x.py", "from google.protobuf import timestamp_pb2", 1),
         ("exchange/venue/x.py", "from google import rpc", 1),
         ("replication/protocol/log_stream.py", "from pysyncobj import SyncObj", 1),

@@ -175,7 +175,7 @@ USE_NEW_RPC = """\
 import asyncio, pathlib
 from exchange.api.v1.latency_service_pb2 import SetMottoResponse
 from exchange.client import Client
-from exchange.gateway.services.cluster.latency_servicer import LatencyServicer
+from exchange.node_api.servicers.cluster.latency_servicer import LatencyServicer
 from exchange.services.web.app import application
 from tests.service_rig import refusal
 from tests.shard_rig import sharded

@@ -16,11 +16,11 @@ from chaos.day.venue import Venue
 from chaos.day.waiting import RETRY_S
 from chaos.faults.fault import Broken
 from exchange.api.v1.access_service_pb2 import CreateApiKeyResponse
-from exchange.fix.codec import FIX44, Field, Message, fields, timestamp, timestamp_ns
-from exchange.fix.initiator import connect
-from exchange.fix.journal import MemoryJournal
-from exchange.fix.session import Session, SessionId, State
 from exchange.model.store.shards import id_base, shard_number
+from exchange.protocols.fix.codec import FIX44, Field, Message, fields, timestamp, timestamp_ns
+from exchange.protocols.fix.initiator import connect
+from exchange.protocols.fix.journal import MemoryJournal
+from exchange.protocols.fix.session import Session, SessionId, State
 
 KINDS = {"F": TRADE, "H": BUST, "G": CORRECTION}
 SIDES = {BUY: "1", SELL: "2"}

@@ -13,8 +13,8 @@ from chaos.day.traders import Order, Trader
 from chaos.day.venue import Shard, Venue
 from chaos.day.waiting import RETRY_S
 from exchange.api.v1.access_service_pb2 import CreateApiKeyResponse
-from exchange.feeds.readers import soupbintcp as soup
-from exchange.gateway.ouch.messages import CANCEL, ENTER, IMMEDIATE, MARKET_HOURS, REPORTS
+from exchange.protocols import soupbintcp as soup
+from exchange.protocols.ouch import CANCEL, ENTER, IMMEDIATE, MARKET_HOURS, REPORTS
 
 PRICE_UNITS = 10_000
 SILENCE_S = 5.0

@@ -27,10 +27,10 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import CancelReason, ExecType, Side
 from exchange.model.event import Accepted, Canceled, OrderState, Restated, Trade
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.protocols.itch import decode
 from exchange.services.audit.heads import KeyList
 from exchange.services.audit.proofs import verify_trail
 from exchange.services.history.sql import Selection, database
-from exchange.services.itch.decode import decode
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
 from exchange.services.runtime.history.files import ServedFiles, history_api
 from exchange.services.runtime.lookups import member_name

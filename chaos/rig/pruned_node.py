@@ -5,8 +5,8 @@ from __future__ import annotations
 import sys
 
 from cli.exchange import main
-from exchange.gateway.ouch import stream
 from exchange.node.market import pruner
+from exchange.node_api.ouch import stream
 
 PRUNED_NODE = (sys.executable, "-m", "chaos.rig.pruned_node")
 PERIOD_S = 0.2

@@ -18,6 +18,7 @@ from unittest.mock import patch
 
 from chaos.sim.checks import Checks, Violation
 from chaos.sim.files import CLUSTER_ID, FILES, Files, store_snapshot
+from chaos.sim.memory_stores import MemorySnapshotStore
 from chaos.sim.network import Network
 from chaos.sim.node import SimNode
 from chaos.sim.register_model import RegisterModel
@@ -29,7 +30,6 @@ from replication.repair.copies import Ask, Have, Want, answer, repair_from
 from replication.repair.directory import DirectoryRepair
 from storage import wal
 from storage.encryption.master_key import master_key
-from storage.memory_index import MemorySnapshotStore
 from storage.tail_doubt import read_doubt
 
 REPAIR_PERIOD_NS: Final = 250 * MS

@@ -15,13 +15,13 @@ from unittest.mock import patch
 from chaos.block_damage import KINDS, damaged, used_blocks
 from chaos.sim.checks import Checks, Violation
 from chaos.sim.disk import Facts, SimDisk, StoredSnapshot
+from chaos.sim.memory_stores import MemorySnapshotStore
 from storage import journal, wal
 from storage.data_directory import DataDirectory, environment_paths
 from storage.errors import CorruptionError
 from storage.event_layout import EventBatchRecord
 from storage.format import encode_log_record, key_u64
 from storage.log_records import HOLE, LogRecord
-from storage.memory_index import MemorySnapshotStore
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.salvage.raw_lmdb import RawLmdb
 from storage.salvage.replacement import has_sound_pages

@@ -1,4 +1,4 @@
-"""Drive the real native log machine for one grant, as `loop_src/io/loop.hpp` does.
+"""Drive the real native log machine for one grant, as `native/loop/io/loop.hpp` does.
 
 The loop's thread wakes late, reads no link during a flush, and may run in the middle of one of the
 replica's inputs.

@@ -6,7 +6,7 @@ import asyncio
 from enum import Enum, auto
 from typing import NamedTuple, Protocol
 
-from exchange.feeds.readers import soupbintcp as soup
+from exchange.protocols import soupbintcp as soup
 
 HEARTBEAT_GRACE_S = 10.0
 _FIX_BEGIN, _FIX_TRAILER = b"8=FIX", b"\x0110="

@@ -2,7 +2,7 @@
 
 The mirror keeps the book as it was recorded and never reads the venue. A recorded execution
 becomes an immediate-or-cancel order, so the engine decides whether a strategy's order is ahead.
-native/src/replay/mirror.hpp does the same for a backtest.
+native/auxiliary/replay/mirror.hpp does the same for a backtest.
 """
 
 from __future__ import annotations

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby, pairwise
 from keyword import iskeyword
 
-from exchange.fix.tags import Tag
 from exchange.model.orders.term_table import (
     ALL_TERMS,
     FLAGS,
@@ -22,6 +21,7 @@ from exchange.model.orders.term_table import (
     Unit,
 )
 from exchange.model.versions.rules_version import RULES_8, RULES_11
+from exchange.protocols.fix.tags import Tag
 
 _PROTO_PART = re.compile(r"(?<=do not edit\.\n).*(?=// End of the generated part)", re.DOTALL)
 _OTHER_OPTIONS = """account cacert capacity cert cl_ord_id context endpoints expire expire_ns flags

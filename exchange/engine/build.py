@@ -13,7 +13,7 @@ from exchange.native.built_from import load_fresh, why_absent
 
 AUTO = "auto"
 EXTENSION = "exchange.engine.native._core"
-NATIVE_SOURCES = ("engine/native/src", "include")
+NATIVE_SOURCES = ("engine/native/src", "native/include")
 BUILT_ENGINES: tuple[str, ...] = tuple(
     name for name in ENGINE_NAMES if name == REFERENCE or not why_absent(EXTENSION)
 )

@@ -1,1 +1,5 @@
-"""All native code but the engine: the C++ sources of one optional extension, and its loader."""
+"""All C++ but the engine's, and its loaders.
+
+`loop` is the node's native path, `auxiliary` has codecs, scans and folds, and `include` has the
+headers that these share with the engine.
+"""

@@ -1,4 +1,4 @@
-# Each object is usable after `open`. The headers in loop_src/ explain the methods.
+# Each object is usable after `open`. The headers in loop/ explain the methods.
 from typing import Any, TypeAlias
 
 SOURCES_ID: str
@@ -55,7 +55,7 @@ class Market:  # orders/machine.hpp; as a context manager, the engine's lock
 
 Posted: TypeAlias = tuple[int, int, list[int]]  # a permit's key, first command, request numbers
 
-class Gateways:  # io/gateways.hpp and link/machine.hpp
+class Gateways:  # io/gateways.hpp and gateway_link/machine.hpp
     def open(self, settings: Any, /) -> None: ...
     def reason(self, number: int, text: str, /) -> None: ...
     def instrument(self, instrument_id: int, symbol: str, is_scaled: bool, /) -> None: ...

@@ -20,7 +20,7 @@ ROOT = Path(__file__).parent.parent
 OLD = "before identities"
 """Identity of an extension that has none: it was built before there were any."""
 
-LOOP_SOURCES = ("native/loop_src", "native/src", "include")
+LOOP_SOURCES = ("native/loop", "native/auxiliary", "native/include")
 _INCLUDE = re.compile(rb'#\s*include\s*"([^"]+)"')
 
 

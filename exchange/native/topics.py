@@ -12,7 +12,7 @@ from exchange.native.built_from import load_fresh
 __all__ = ["CODEC", "EXTENSION", "FEEDS", "FIX", "FOLD", "REPLAY", "SCAN", "SIM", "SOURCES"]
 
 EXTENSION = "exchange.native._auxiliary"
-SOURCES = ("native/src", "include")
+SOURCES = ("native/auxiliary", "native/include")
 _FRESH = load_fresh(EXTENSION, SOURCES)
 
 FEEDS: Any = _FRESH and _FRESH.feeds

@@ -9,8 +9,8 @@ from pathlib import Path
 from exchange.config.node_config import NodeConfig, load_config
 from exchange.engine.build import build_engine
 from exchange.errors import OperatorFault
-from exchange.gateway.session.codec_choice import build_codec
 from exchange.node.cluster.link_certificates import LinkCertificates
+from exchange.node_api.session.codec_choice import build_codec
 from exchange.rpc.access.auth import read_token_file
 from exchange.rpc.access.credentials import Credentials
 from replication.links.port import LinkError

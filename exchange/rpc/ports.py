@@ -179,7 +179,7 @@ class Orders(NamedTuple):
 
 
 class LentSession(Protocol):
-    """An OUCH connection as the native path sees it; see `gateway/ouch/loan.py`."""
+    """An OUCH connection as the native path sees it; see `node_api/ouch/loan.py`."""
 
     session_id: int
     session: Any
@@ -197,7 +197,7 @@ class LentSession(Protocol):
 
 
 class Links(Protocol):
-    """The gateway links as the native path sees them; see `gateway/link/hub.py`."""
+    """The gateway links as the native path sees them; see `node_api/gateway_link/hub.py`."""
 
     @property
     def count(self) -> int:

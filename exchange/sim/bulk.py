@@ -27,7 +27,7 @@ from exchange.sim.results import REASONS, SIDE_NAMES, outcome_of
 ENTRY_ROWS = 256
 """Rows per log entry: few enough for their events to stay in the processor's cache."""
 
-_TRADE_FIELDS = (  # in the order of native/src/sim/rows.hpp
+_TRADE_FIELDS = (  # in the order of native/auxiliary/sim/rows.hpp
     *("trade_id", "ts_ns", "instrument_id", "price", "qty", "aggressor"),
     *("buy.member_id", "sell.member_id", "buy.order_id", "sell.order_id"),
 )

@@ -56,7 +56,7 @@ class Log:
         self.context: tuple[Any, ...] | None = None
         if native.CALLS is not None:
             apply = getattr(engine, "apply_directly", engine.apply)
-            self.context = (  # in the order of native/src/sim/context.hpp
+            self.context = (  # in the order of native/auxiliary/sim/context.hpp
                 *(apply, memoryview(self._position), self.recorded, names),
                 *(names.members, names.member_names, names.by_symbol, names.by_id),
                 *(SIDES, TIFS, FLAGS, SIDE_NAMES, REASONS, Result, Trade, fee_of),

@@ -181,7 +181,7 @@ def outcome_of(event: e.Event) -> tuple[int, int]:
 
 
 def read_result(directory: Directory, raw: tuple[bytes, ...]) -> Result:
-    """The result of some event batches; native/src/sim/results.hpp does the same."""
+    """The result of some event batches; native/auxiliary/sim/results.hpp does the same."""
     outcomes, trades = [], []
     for batch in map(EventBatch, raw):
         for command_no, records in batch.by_command.items():

@@ -15,9 +15,9 @@ from types import SimpleNamespace
 from typing import Any
 from weakref import WeakSet
 
-from exchange.fix import acceptor, session
-from exchange.fix.codec import Message, timestamp_ns
 from exchange.model.units import DAY_NS, NS_PER_MS, NS_PER_S
+from exchange.protocols.fix import acceptor, session
+from exchange.protocols.fix.codec import Message, timestamp_ns
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import is_date, parse_bound, parse_moment
 from exchange.sequencer.clock import SystemClock

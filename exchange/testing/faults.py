@@ -18,9 +18,9 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from exchange.api.v1.order_service_pb2 import NewOrder
-from exchange.link.commands import PlainOrder
 from exchange.model.enums import OrderFlag
 from exchange.model.reject import TEXT, RejectReason
+from exchange.protocols.gateway_link.commands import PlainOrder
 from exchange.services.fix.application.lane import Entry, Lane
 from exchange.services.web import app
 from exchange.services.web.binance.errors import NO_PRICE, binance_error

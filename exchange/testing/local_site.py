@@ -17,10 +17,10 @@ from msgspec.structs import replace
 from exchange.backtest.mirror import MAKER
 from exchange.client import AsyncClient
 from exchange.config.node_config import NodeConfig
-from exchange.gateway.services.access import access_servicer
 from exchange.model.venue.editions import LIBRARY_EDITION
 from exchange.node.composition import Node
 from exchange.node.market import host
+from exchange.node_api.servicers.access import access_servicer
 from exchange.rpc.access.identities import KEY_PREFIX
 from exchange.services.marketdata import service as marketdata
 from exchange.services.orders import follower as orders_follower

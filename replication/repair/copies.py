@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Annotated, Final
+from collections.abc import Callable, Sequence
+from typing import Annotated, Final, Protocol
 
 import msgspec
 
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.log_records import LogRecord, PatchableLog, RecordSource, patch_verified
-from storage.memory_index import MemorySnapshotStore
-from storage.snapshot_layout import decode_manifest, encode_manifest
+from storage.snapshot_layout import SnapshotInfo, decode_manifest, encode_manifest
 from storage.snapshots import LmdbSnapshotStore
 
 WANTED_MAX: Final = 256
@@ -43,7 +42,15 @@ class Have(msgspec.Struct, frozen=True, tag=2):
     chunk: bytes = b""
 
 
-SnapshotSource = LmdbSnapshotStore | MemorySnapshotStore
+class SnapshotSource(Protocol):
+    """The read side of a snapshot store, from which a peer's request is answered."""
+
+    def list(self) -> Sequence[SnapshotInfo]:
+        """All snapshots, newest first."""
+
+    def read_chunk(self, log_index: int, number: int) -> bytes:
+        """One verified chunk of the snapshot at `log_index`."""
+
 
 Ask = Callable[[Want], Have | None]
 """Asks one peer and waits; None if it does not answer."""

@@ -8,10 +8,10 @@ from typing import NamedTuple
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.engine.build import AUTO, build_engine
 from exchange.feeds.refdata.directory import Directory
-from exchange.gateway.session.codec_choice import BUILT_CODECS, build_codec
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.command import Command, CreateInstrument, CreateMember, OpenSession
 from exchange.model.wire.codec import encode_command, encode_entry
+from exchange.node_api.session.codec_choice import BUILT_CODECS, build_codec
 from exchange.rpc.translate.order_codec import PYTHON, OrderCodec
 from tests.bench.figures import Report
 from tests.bench.served_node import MEMBERS, SYMBOL, OrderFlow

@@ -10,7 +10,7 @@ import uvloop
 
 from cli.local.ports import free_port
 from exchange.client import AsyncClient, decimal_price
-from exchange.fix.codec import FIX44, fields, frame, timestamp, to_wire
+from exchange.protocols.fix.codec import FIX44, fields, frame, timestamp, to_wire
 from tests.bench.served_node import MEMBERS, SYMBOL, OrderFlow, served_node
 from tests.exchange.services.fix.rig import Trader, gateway_process
 

@@ -20,8 +20,8 @@ import aiohttp
 from cli.local.demo_setup import MEMBERS
 from cli.local.local_exchange import read_endpoint
 from exchange.client import AsyncClient
-from exchange.services.itch.decode import decode
-from exchange.services.itch.mold import HEADER, split_messages
+from exchange.protocols.itch import decode
+from exchange.protocols.moldudp64 import HEADER, split_messages
 from tests.bench.figures import percentile
 from tests.bench.whole.programs import Load
 from tests.bench.whole.venue import RECOMMENDED, Setup, credentials, running

@@ -18,7 +18,7 @@ from cli.exctl import SECTIONS, TABLE, main
 from exchange import __version__
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE
-from exchange.gateway.session.codec_choice import BUILT_CODECS
+from exchange.node_api.session.codec_choice import BUILT_CODECS
 from tests.cli.conftest import Exctl, Up, run
 from tests.tidy_source import ROOT
 

@@ -24,11 +24,14 @@ from exchange.services.clearing.assets.bonds import accrued_amount
 from tests.conformance.browser import check_accessible, console
 from tests.conformance.judges import judge_python, program, public_data
 from tests.conformance.postgres import postgres
+from tests.exchange.services.clearing.accounting.test_accounting import (
+    check_lost_commits,
+    earn_fees,
+)
+from tests.exchange.services.clearing.defaults.test_defaults import debts, exposed, set_type
 from tests.exchange.services.clearing.fortnight import calm_books, fortnight, stormy_books
 from tests.exchange.services.clearing.quarter import reconcile_quarter
 from tests.exchange.services.clearing.rig import confirmation, january, open_desk, status_advice
-from tests.exchange.services.clearing.test_accounting import check_lost_commits, earn_fees
-from tests.exchange.services.clearing.test_defaults import debts, exposed, set_type
 from tests.exchange.services.funding.rig import call
 from tests.recorder import ABC
 from tests.web_rig import web_venue

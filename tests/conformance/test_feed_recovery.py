@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from cli.local.ports import free_port
-from exchange.services.itch.mold import Arbiter
+from exchange.protocols.moldudp64 import Arbiter
 from tests.exchange.services.consolidator.rig import (
     ccxt_access,
     fix_feed,

@@ -23,13 +23,13 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CloseSession, SetPhase
 from exchange.model.enums import OrderFlag, Phase
 from exchange.model.market.matching_rules import SetIpo
+from exchange.protocols.moldudp64 import join_messages
 from exchange.services.history.dbn import DbnOptions
 from exchange.services.history.export import export, export_definitions
 from exchange.services.history.sql import Selection, database
 from exchange.services.history.writer import HistoryWriter
 from exchange.services.itch.config import Content
 from exchange.services.itch.full_feed import FullFeed
-from exchange.services.itch.mold import join_messages
 from exchange.services.itch.receiver import Line, Receiver
 from exchange.services.runtime.history.archive import Archive
 from exchange.services.runtime.history.files import LocalFiles, S3Files

@@ -15,10 +15,10 @@ import time
 
 import pytest
 
-from exchange.fix.acceptor import Acceptor, LogonRefusedError
-from exchange.fix.codec import fields
-from exchange.fix.journal import MemoryJournal
-from exchange.fix.validation import HEADER, TRAILER
+from exchange.protocols.fix.acceptor import Acceptor, LogonRefusedError
+from exchange.protocols.fix.codec import fields
+from exchange.protocols.fix.journal import MemoryJournal
+from exchange.protocols.fix.validation import HEADER, TRAILER
 from tests.conformance.judges import public_data
 
 pytestmark = pytest.mark.conformance

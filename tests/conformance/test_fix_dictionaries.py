@@ -17,11 +17,11 @@ import pytest
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.feeds.refdata.directory import Directory
-from exchange.fix.codec import FIX42, FIX44, FIXT11, fields, frame, parse
-from exchange.fix.validation import HEADER
-from exchange.link.conversions import order_message
 from exchange.model.enums import AssetClass
 from exchange.model.market.instrument import Instrument, OptionTerms
+from exchange.protocols.fix.codec import FIX42, FIX44, FIXT11, fields, frame, parse
+from exchange.protocols.fix.validation import HEADER
+from exchange.protocols.gateway_link.conversions import order_message
 from exchange.services.fix.application import commands, parties, staleness
 from exchange.services.fix.application.executions import live_order
 from exchange.services.fix.application.field_policy import FieldPolicy

@@ -19,7 +19,7 @@ from cli.local.demo_setup import set_up
 from cli.local.ports import free_port
 from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
 from exchange.client import AsyncClient
-from exchange.fix.codec import FIX42, FIX44, FIXT11, frame, parse, timestamp
+from exchange.protocols.fix.codec import FIX42, FIX44, FIXT11, frame, parse, timestamp
 from tests.conformance.judges import JUDGES, missing, program, public_data
 from tests.conformance.postgres import postgres
 from tests.exchange.services.fix.dialogues import (

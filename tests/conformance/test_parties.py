@@ -21,9 +21,9 @@ from tests.conformance.judges import public_data
 from tests.conformance.postgres import postgres
 from tests.conformance.test_clearing import pdf_text
 from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.clearing.accounts.test_statements import LATER, two_periods
 from tests.exchange.services.clearing.rig import confirmation, january, open_desk
-from tests.exchange.services.clearing.test_depository import RPC, with_details
-from tests.exchange.services.clearing.test_statements import LATER, two_periods
+from tests.exchange.services.clearing.settlement.test_depository import RPC, with_details
 from tests.exchange.services.reporting.test_regulatory import CONFIG
 from tests.exchange.services.reporting.test_reports import ALICE, BOB, CLIENT
 from tests.shard_rig import sharded

@@ -6,7 +6,7 @@ import pytest
 from playwright.async_api import expect
 
 from tests.conformance.browser import check_accessible, console
-from tests.exchange.gateway.test_risk_report import leveraged
+from tests.exchange.node_api.servicers.money.test_risk_report import leveraged
 from tests.web_rig import web_venue
 
 pytestmark = pytest.mark.conformance

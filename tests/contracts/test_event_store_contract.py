@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from chaos.sim.memory_stores import MemoryEventStore
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.event_layout import INDEX_KEY_BYTES_MAX, INDEX_VALUE_BYTES_MAX, EventBatchRecord
 from storage.events import LmdbEventStore
-from storage.memory_index import MemoryEventStore
 
 Store = LmdbEventStore | MemoryEventStore
 

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from chaos.sim.memory_stores import MemoryMeta
 from replication.raft.register import RaftRegister
 from replication.register import ConsensusRegister, RegisterValue, SingleRegister
 from storage.data_directory import DataDirectory
-from storage.memory import MemoryMeta
 from tests.replication.register_trio import Trio
 
 Reopen = Callable[[], ConsensusRegister]

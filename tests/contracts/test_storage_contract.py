@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 import xxhash
 
+from chaos.sim.memory_stores import MemoryMeta, MemorySnapshotStore
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.format import GENESIS_DIGEST
 from storage.journal import LmdbJournal
-from storage.memory import MemoryJournal, MemoryMeta
-from storage.memory_index import MemorySnapshotStore
+from storage.memory import MemoryJournal
 from storage.meta import KEY_BYTES_MAX, VALUE_BYTES_MAX, LmdbMeta
 from storage.segment import read_segment
 from storage.snapshot_layout import CHUNK_BYTES, SnapshotInfo, encode_manifest

@@ -11,7 +11,7 @@ import pytest
 from chaos.rig.process import NodeProcess
 from cli.local.ports import LOOPBACK
 from cli.security import pki
-from tests.exchange.gateway.raw_call import GET_ORDER, raw_call, raw_message
+from tests.exchange.node_api.raw_call import GET_ORDER, raw_call, raw_message
 
 CALLS = 20
 NO_MESSAGE = raw_message(b"\xff\xff")

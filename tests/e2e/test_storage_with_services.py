@@ -8,9 +8,9 @@ from unittest import mock
 import msgspec
 
 from exchange.config.node_config import RetentionConfig
-from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
 from exchange.model.store.histories import distance
 from exchange.node.market import pruner
+from exchange.node_api.servicers.runtime.runtime_servicer import consumer_positions
 from exchange.services.runtime import Service
 from storage.data_directory import DataDirectory
 from tests.e2e.checked_load import exctl

@@ -31,7 +31,7 @@ from storage.marker import MARKER_FILE
 from tests.cli.conftest import Exctl, Up, exchange, run
 from tests.e2e.test_backup import holding, offline, settings
 from tests.exchange.services.fix.rig import Trader
-from tests.exchange.test_shard_repair import funded_book, send
+from tests.exchange.services.shards.test_shard_repair import funded_book, send
 from tests.node_rig import STOCK, running, trade
 from tests.node_rig import send as send_commands
 from tests.service_rig import venue

@@ -27,7 +27,7 @@ import psutil
 from cli.local.local_exchange import read_endpoint
 from exchange.client import Client
 from exchange.config.node_config import OuchConfig
-from exchange.fix.codec import FIX44, frame, timestamp
+from exchange.protocols.fix.codec import FIX44, frame, timestamp
 from tests.manual.shell import Shell
 from tests.manual.transcripts import agrees, shown
 from tests.tidy_source import ROOT

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 import pytest
 
+from chaos.sim.memory_stores import MemoryMeta
 from replication.register import (
     REGISTER_KEY,
     RegisterError,
@@ -13,7 +14,6 @@ from replication.register import (
     RegisterValue,
     SingleRegister,
 )
-from storage.memory import MemoryMeta
 
 FIRST = RegisterValue("c1", version=1, epoch=1, primary="n1", in_sync={"n1": 1})
 

@@ -11,11 +11,11 @@ from pathlib import Path
 
 COPIED = ("chaos", "cli", "docs", "exchange", "replication", "storage", "tests")
 SINGLE = ("pyproject.toml", "setup.py", "README.md", "LICENSE")
-OUCH = "tests/exchange/gateway/ouch"
+OUCH = "tests/exchange/node_api/ouch"
 LINKS = (
-    "tests/replication/test_tls_link.py",
-    "tests/replication/test_tls_link_breaks.py",
-    "tests/exchange/client/test_gateway_link.py",
+    "tests/replication/links/test_tls_link.py",
+    "tests/replication/links/test_tls_link_breaks.py",
+    "tests/exchange/client/channel/test_gateway_link.py",
 )
 NEEDS_LOOP = "from exchange.native.loop import why_unavailable as why; raise SystemExit(why() or 0)"
 

@@ -9,6 +9,7 @@ from unittest import mock
 
 import pytest
 
+from chaos.sim.memory_stores import MemorySnapshotStore
 from storage import archive, log_table
 from storage.archive import (
     ArchiveChild,
@@ -25,7 +26,6 @@ from storage.events import LmdbEventStore
 from storage.journal import LmdbJournal
 from storage.log_table import LogTable
 from storage.memory import MemoryJournal
-from storage.memory_index import MemorySnapshotStore
 from storage.segment import ARCHIVE, read_segment
 from storage.verify import verify
 

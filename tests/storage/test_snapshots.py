@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from chaos.sim.memory_stores import MemorySnapshotStore
 from storage.data_directory import DataDirectory
 from storage.errors import EntryNotFoundError
-from storage.memory_index import MemorySnapshotStore
 from storage.snapshot_layout import CHUNK_BYTES, SnapshotInfo, describe
 from storage.snapshots import LmdbSnapshotStore
 

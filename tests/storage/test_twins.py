@@ -10,12 +10,12 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
+from chaos.sim.memory_stores import MemoryEventStore
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.event_layout import EventBatchRecord
 from storage.journal import LmdbJournal
 from storage.memory import MemoryJournal
-from storage.memory_index import MemoryEventStore
 from tests.effort import often
 
 small = st.integers(0, 14)

@@ -19,7 +19,7 @@ SET_MEMBERS = (
     "chaos.outages.virtual.loop.Task",
     "exchange.client.transport.route.Line",
     "exchange.feeds.readers.event_feed.EventReader",
-    "exchange.services.runtime.link.shared_stream.Reader",
+    "exchange.services.runtime.cluster.shared_stream.Reader",
 )
 """These are woken or cancelled in the order of a set, which must not depend on their addresses."""
 
@@ -46,7 +46,7 @@ def virtual_environment(clock: VirtualClock, rules: int) -> Iterator[None]:
         "exchange.client.transport.route.open_channel": network.open_channel,
         "exchange.client.transport.caller.random": jitter,
         "exchange.client.transport.streams.random": jitter,
-        "exchange.gateway.server.build_server": network.build_server,
+        "exchange.node_api.server.build_server": network.build_server,
         "exchange.services.runtime.access.grpc_host.build_server": network.build_server,
         "exchange.node.composition.refuse_busy_port": lambda *_: None,
         "exchange.node.market.active_rules.ActiveRules.for_new_market": lambda _: rules,

@@ -67,8 +67,8 @@ def listen(
       exctl itch listen
       exctl itch listen --start 1 --out session.itch
     """
-    from exchange.services.itch.decode import decode
-    from exchange.services.itch.mold import join_messages
+    from exchange.protocols.itch import decode
+    from exchange.protocols.moldudp64 import join_messages
     from exchange.services.itch.receiver import Line, Receiver
 
     source = click.get_current_context().get_parameter_source("interface")

@@ -129,7 +129,7 @@ def forget(app: App, name: str, yes: bool) -> None:
     Examples:
       exctl service forget kafka --yes
     """
-    from exchange.services.runtime.link.consumer import forget_consumer
+    from exchange.services.runtime.cluster.consumer import forget_consumer
 
     confirm(f"retention may then drop events that {name} has not stored", name, yes=yes)
     app.run(lambda client: forget_consumer(client, name))

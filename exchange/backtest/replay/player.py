@@ -17,7 +17,7 @@ from exchange.native.topics import REPLAY
 
 
 class Player:
-    """The specification of native/src/replay. Instruments are given by their number."""
+    """The specification of native/auxiliary/replay. Instruments are given by their number."""
 
     def __init__(self, venue: SimulatedVenue, instruments: Sequence[RecordedOrders]) -> None:
         self._venue, self._instruments = venue, instruments

@@ -21,7 +21,7 @@ from exchange.client.channel.order_channel import (
     error_in,
     rpc_error,
 )
-from exchange.link.commands import message_of
+from exchange.protocols.gateway_link.commands import message_of
 
 IDLE_S = 2.0
 """Idle timeout. The stream is not read between commands, so it could otherwise go stale."""

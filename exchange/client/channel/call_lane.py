@@ -18,8 +18,8 @@ from exchange.client.channel.order_channel import (
     in_doubt,
     rpc_error,
 )
-from exchange.link.commands import AnyCommand, PlainOrder
-from exchange.link.reports import read_results
+from exchange.protocols.gateway_link.commands import AnyCommand, PlainOrder
+from exchange.protocols.gateway_link.reports import read_results
 
 CALLS: dict[type, tuple[str, str, Any]] = {
     pb.SubmitOrderRequest: ("order", "submit", pb.SubmitOrderResponse),

@@ -17,7 +17,13 @@ from typing import Any, Generic, TypeVar
 import msgspec
 
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.link.commands import AnyCommand, PlainCommand, message_of, put_command, read_commands
+from exchange.protocols.gateway_link.commands import (
+    AnyCommand,
+    PlainCommand,
+    message_of,
+    put_command,
+    read_commands,
+)
 
 MESSAGE_BYTES_SPARE = 1024
 COMMAND_BYTES_SPARE = 24

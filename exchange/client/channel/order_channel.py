@@ -18,12 +18,12 @@ import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
-from exchange.client.channel.link import Link, OnFrame
+from exchange.client.channel.gateway_link import Link, OnFrame
 from exchange.client.channel.machine import Message
 from exchange.client.errors import DETAILS_KEY, read_fault
-from exchange.link import frames
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY
 from exchange.model.store.shards import ROUTING_KEY
+from exchange.protocols.gateway_link import frames
 
 Metadata = tuple[tuple[str, str], ...]
 RpcError = grpc.aio.AioRpcError

@@ -23,7 +23,7 @@ from exchange.client.transport.caller import CLIENT_CLOSED, Caller
 from exchange.client.transport.retry import Attempts
 from exchange.client.transport.route import SILENT, Line, is_cancelled
 from exchange.client.transport.streams import CallEndedError, read_message
-from exchange.link.reports import read_results
+from exchange.protocols.gateway_link.reports import read_results
 
 LOGON_S = 2.0
 """Timeout of the first logon attempt in seconds; it doubles after each timeout."""

@@ -20,7 +20,7 @@ from exchange.client.errors import DOMAIN
 from exchange.client.orders.shared_stream import SharedStream, StreamLane
 from exchange.client.transport.caller import Caller
 from exchange.client.transport.streams import SILENCE_S, SLOW_READER, Call, messages_of
-from exchange.link.reports import PlainReport, read_reports
+from exchange.protocols.gateway_link.reports import PlainReport, read_reports
 
 UNREAD_BYTES_MAX = 4 << 20
 """A reader that is further behind loses its tail, and catches up on the stream."""

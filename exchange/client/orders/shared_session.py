@@ -16,7 +16,7 @@ from exchange.client.errors import Fault, OverloadedError, UnavailableError
 from exchange.client.orders.carriers import Carrier, OnEnd, Session
 from exchange.client.orders.commands import Command
 from exchange.client.transport.caller import Caller
-from exchange.link.commands import put_command
+from exchange.protocols.gateway_link.commands import put_command
 
 UNANSWERED_MAX = 4096
 """In-flight command limit per session; cancels get twice the limit."""

@@ -7,8 +7,8 @@ from typing import Any, TypeVar
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import CommandResult
-from exchange.link.reports import AnyReport
 from exchange.model.store.shards import WRONG_SHARD
+from exchange.protocols.gateway_link.reports import AnyReport
 
 Report = TypeVar("Report", bound=AnyReport)
 

@@ -21,7 +21,7 @@ from exchange.api.v1.order_service_pb2 import (
     SubmitOrderRequest,
 )
 from exchange.client.channel.call_lane import CallLane, fits_lane
-from exchange.client.channel.link import Dialer
+from exchange.client.channel.gateway_link import Dialer
 from exchange.client.channel.order_channel import LaneKey, OrderChannel, lane_key
 from exchange.client.errors import Fault, read_fault
 from exchange.client.transport.endpoints import (
@@ -44,11 +44,11 @@ from exchange.client.transport.route import (
 from exchange.client.transport.shard_directory import ShardDirectory
 from exchange.client.transport.unreached import why_unreached
 from exchange.client.units_warning import UnitsCheck
-from exchange.link.commands import PlainOrder
-from exchange.link.reports import AnyReport
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY, PriceScale
 from exchange.model.store.shards import PINNED, ROUTING_KEY
+from exchange.protocols.gateway_link.commands import PlainOrder
+from exchange.protocols.gateway_link.reports import AnyReport
 
 if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is one class
     from exchange.api.v1.admin_service_pb2_grpc import AdminServiceAsyncStub

@@ -26,7 +26,7 @@ import grpc
 
 from exchange.api.v1.order_service_pb2 import OrderChannelResponse
 from exchange.cancellation import cancel_until_done
-from exchange.client.channel.link import Dialer
+from exchange.client.channel.gateway_link import Dialer
 from exchange.client.channel.order_channel import (
     ORDER_CHANNEL,
     Metadata,

@@ -1,4 +1,4 @@
-"""Generate `exchange/include/records.gen.hpp` from the model's byte layouts.
+"""Generate `exchange/native/include/records.gen.hpp` from the model's byte layouts.
 
 `make layouts` writes the file, and a test checks that it is current.
 """

@@ -88,16 +88,16 @@ from exchange.engine.reference.perpetuals.margin_requests import MARGIN_REQUEST_
 from exchange.engine.reference.perpetuals.views import fund_covers, perpetual, perpetual_account
 from exchange.engine.reference.retirement.commands import WINDOW_RULES, recall_order, recall_trade
 from exchange.engine.reference.retirement.retire import after_entry, before_entry, usage
-from exchange.engine.reference.risk.killswitch import KILL_SWITCH_RULES
-from exchange.engine.reference.risk.lending_price import far_lending_price
-from exchange.engine.reference.risk.limits import LIMIT_RULES
-from exchange.engine.reference.risk.margin_terms import MARGIN_RULES
-from exchange.engine.reference.risk.price_guard import GUARD_RULES
-from exchange.engine.reference.risk.reduce_only_accounts import fit_accounts
-from exchange.engine.reference.risk.restrict import RESTRICT_RULES
+from exchange.engine.reference.risk.account_limits.limits import LIMIT_RULES
+from exchange.engine.reference.risk.account_limits.restrict import RESTRICT_RULES
+from exchange.engine.reference.risk.account_value.stress import stress
+from exchange.engine.reference.risk.kill_switches.killswitch import KILL_SWITCH_RULES
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import fit_accounts
+from exchange.engine.reference.risk.kill_switches.runaway import RUNAWAY_RULES
+from exchange.engine.reference.risk.margin_requirements.margin_terms import MARGIN_RULES
+from exchange.engine.reference.risk.prices.lending_price import far_lending_price
+from exchange.engine.reference.risk.prices.price_guard import GUARD_RULES
 from exchange.engine.reference.risk.risk_books import VENUE
-from exchange.engine.reference.risk.runaway import RUNAWAY_RULES
-from exchange.engine.reference.risk.stress import stress
 from exchange.engine.reference.shards.export_symbol import EXPORT_RULES
 from exchange.engine.reference.shards.funds import FUNDS_RULES
 from exchange.engine.reference.shards.import_symbol import IMPORT_RULES

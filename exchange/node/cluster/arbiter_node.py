@@ -16,7 +16,6 @@ from exchange.config.cluster_config import REGISTER_FILE
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import OperatorFault
 from exchange.files.disk_forecast import DiskForecast
-from exchange.gateway.server import GatewayServer
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.clock_watch import ClockWatch
@@ -27,6 +26,7 @@ from exchange.node.market.alarms import Alarms
 from exchange.node.market.host import clock_of
 from exchange.node.market.telemetry import VoterCollector, serve_node_metrics
 from exchange.node.process.fail_stop import fail_stop
+from exchange.node_api.server import GatewayServer
 from exchange.rpc.access.credentials import Credentials
 from exchange.rpc.ports import NodeStatus
 from replication.links.port import LinkError

@@ -8,11 +8,11 @@ from concurrent.futures import Future
 
 from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault, NotLeader, NotServing
-from exchange.gateway.cluster_ports import DrCheck, DrStatus, RegisterView
 from exchange.model.units import NEVER_MS, NS_PER_MS
 from exchange.node.cluster.links import cluster_of
 from exchange.node.data.forking import halt_fact
 from exchange.node.market.core import MarketCore
+from exchange.node_api.cluster_ports import DrCheck, DrStatus, RegisterView
 from replication.log_view import PRIMARY
 from replication.protocol.remote_copy import PROMOTION_EPOCHS
 from replication.protocol.replica_status import PeerStatus
@@ -29,7 +29,7 @@ REGISTER_LOOKS = 200
 
 
 class ClusterSteering:
-    """Fulfils `exchange.gateway.cluster_ports.ClusterControl`.
+    """Fulfils `exchange.node_api.cluster_ports.ClusterControl`.
 
     Args:
         config: of this node.

@@ -33,8 +33,6 @@ from exchange.feeds.projections import Projections
 from exchange.feeds.readers.subscription import HistoryGone
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.feeds.statistics import Statistics
-from exchange.gateway.ouch.connection import RUN
-from exchange.gateway.services.cluster.latency_servicer import fairness_of
 from exchange.ledger.ledger import Ledger
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.batches.event_scan import kinds_of
@@ -63,6 +61,8 @@ from exchange.node.market.session_ends import SessionEnds
 from exchange.node.market.snapshot_pace import SnapshotPace
 from exchange.node.market.snapshot_taker import SnapshotTaker
 from exchange.node.market.unanswered import fail_all, failure_of, nothing, success_of
+from exchange.node_api.ouch.connection import RUN
+from exchange.node_api.servicers.cluster.latency_servicer import fairness_of
 from exchange.rpc.access.access_log import with_origin, with_origins
 from exchange.rpc.ports import DigestResult, EventRange, NodeStatus, Orders, SnapshotResult
 from exchange.sequencer.applier import Applied

@@ -30,10 +30,6 @@ from exchange.errors import InvariantViolation, NotServing
 from exchange.feeds.index.history import History
 from exchange.feeds.refdata.records import alarm_text
 from exchange.files.disk_forecast import DiskForecast
-from exchange.gateway.cluster_ports import ClusterControl
-from exchange.gateway.ouch.connection import commands_per_turn
-from exchange.gateway.server import GatewayServer
-from exchange.gateway.services.runtime.runtime_servicer import consumer_positions
 from exchange.model.layout import CodecError
 from exchange.model.store.namespaces import BACKUPS, POLICIES
 from exchange.model.venue.editions import edition_notice
@@ -58,6 +54,10 @@ from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
 from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
 from exchange.node.repair.scrub import Scrub
+from exchange.node_api.cluster_ports import ClusterControl
+from exchange.node_api.ouch.connection import commands_per_turn
+from exchange.node_api.server import GatewayServer
+from exchange.node_api.servicers.runtime.runtime_servicer import consumer_positions
 from exchange.rpc.access.access_gaps import GapMarker
 from exchange.rpc.access.access_log import Origin
 from exchange.rpc.access.credentials import Credentials

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from exchange.engine.port import Engine
 from exchange.errors import ExchangeError
-from exchange.gateway.ouch import reports
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.native.loop import LOOP, new_loop
 from exchange.node.market.inbox import Inbox
 from exchange.node.market.member_rates import BURST_S
+from exchange.node_api.ouch import reports
 from exchange.rpc.access.access_log import Origin, record_rows
 from exchange.rpc.ports import LentSession, Links
 from exchange.sequencer.applier import Applied
@@ -36,7 +36,7 @@ REVIEW_S = 0.25
 
 
 class MarketSettings(NamedTuple):
-    """The fields of `Market` in exchange/native/loop_src/orders/machine.hpp."""
+    """The fields of `Market` in exchange/native/loop/orders/machine.hpp."""
 
     entry_commands: int
     entry_bytes: int

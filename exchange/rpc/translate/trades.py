@@ -1,6 +1,6 @@
 """A trade as the public sees it.
 
-`native/src/codec/streams.hpp` writes the same bytes for streams.
+`native/auxiliary/codec/streams.hpp` writes the same bytes for streams.
 """
 
 from __future__ import annotations

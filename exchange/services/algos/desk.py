@@ -36,7 +36,7 @@ from exchange.services.algos.venues.holds import Account
 from exchange.services.algos.venues.markets import Markets
 from exchange.services.algos.venues.retries import persist
 from exchange.services.runtime import Context, Principal, Shard
-from exchange.services.runtime.link.venue_directory import local_id
+from exchange.services.runtime.cluster.venue_directory import local_id
 
 FINISHED_KEPT = 2000
 STEPS_AT_ONCE = 24

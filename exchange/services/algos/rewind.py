@@ -8,7 +8,7 @@ from exchange.model.store.namespaces import PARENTS
 from exchange.services.algos.archive import Archive
 from exchange.services.algos.desk import Ticket
 from exchange.services.runtime import Context
-from exchange.services.runtime.link.venue_directory import local_id
+from exchange.services.runtime.cluster.venue_directory import local_id
 
 
 async def set_lost_documents_aside(ctx: Context[Any], archive: Archive) -> None:

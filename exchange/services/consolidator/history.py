@@ -9,7 +9,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
-from exchange.services.runtime.link.lease import Lease
+from exchange.services.runtime.cluster.lease import Lease
 from exchange.services.runtime.state.store import Store
 
 PRUNED_AT_ONCE = 50_000

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 import msgspec
 
-from exchange.fix.acceptor import COMP_ID
+from exchange.protocols.fix.acceptor import COMP_ID
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import zone_of
 from exchange.services.fix.field_tables import check_settings

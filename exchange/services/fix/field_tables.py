@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from exchange.fix.tags import NAMES, TERM_TAGS, named
-from exchange.fix.validation import HEADER, TRAILER, USER_DEFINED
+from exchange.protocols.fix.tags import NAMES, TERM_TAGS, named
+from exchange.protocols.fix.validation import HEADER, TRAILER, USER_DEFINED
 
 
 def _tags(*texts: str) -> frozenset[int]:

@@ -10,12 +10,12 @@ from prometheus_client import Counter, Gauge
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault, Overloaded
-from exchange.fix.acceptor import Acceptor, LogonRefusedError
-from exchange.fix.codec import Message, whole_number
-from exchange.fix.connection import Connection
-from exchange.fix.session import Session
-from exchange.fix.validation import Tolerance
 from exchange.model.units import DAY_NS
+from exchange.protocols.fix.acceptor import Acceptor, LogonRefusedError
+from exchange.protocols.fix.codec import Message, whole_number
+from exchange.protocols.fix.connection import Connection
+from exchange.protocols.fix.session import Session
+from exchange.protocols.fix.validation import Tolerance
 from exchange.services.fix.application.dispatcher import Dispatcher
 from exchange.services.fix.application.listings import Listings
 from exchange.services.fix.application.member_reports import MemberReports

@@ -7,8 +7,8 @@ from typing import Any
 
 from exchange.api.v1 import fix_service_pb2 as pb
 from exchange.errors import ClientFault
-from exchange.fix.acceptor import COMP_ID
-from exchange.fix.codec import SOH
+from exchange.protocols.fix.acceptor import COMP_ID
+from exchange.protocols.fix.codec import SOH
 from exchange.rpc.call import Call
 from exchange.services.fix.gateway import Gateway
 

@@ -47,8 +47,8 @@ from exchange.services.funding.replay import ENTRIES, KINDS, forget_lost, steps_
 from exchange.services.funding.schema import MIGRATIONS, PAYMENTS, TABLES
 from exchange.services.funding.stops import stop_account
 from exchange.services.runtime import Context, Position
-from exchange.services.runtime.link.cluster_link import PRIMARY
-from exchange.services.runtime.link.consumer import STEP_EVENTS
+from exchange.services.runtime.cluster.cluster_link import PRIMARY
+from exchange.services.runtime.cluster.consumer import STEP_EVENTS
 from exchange.services.runtime.personal_data import protect
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import StoreWentBack

@@ -7,7 +7,7 @@ from struct import Struct
 
 from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
-from exchange.services.itch.mold import HEADER, PAYLOAD_MAX
+from exchange.protocols.moldudp64 import HEADER, PAYLOAD_MAX
 
 GROUP, PARITY = 16, 4
 SHARD_BYTES = 2 + HEADER.size + PAYLOAD_MAX

@@ -27,8 +27,8 @@ from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_
 from exchange.model.venue.venue_settings import PAPER_MIC, PERPETUAL_SUFFIX, SPOT_SUFFIX
 from exchange.model.wire.codec import EventRecord
 from exchange.native.topics import SCAN
+from exchange.protocols.moldudp64 import split_messages
 from exchange.services.itch.config import Content
-from exchange.services.itch.mold import split_messages
 
 CROSSES: dict[int, bytes] = {
     Phase.PRE_OPEN: b"O",

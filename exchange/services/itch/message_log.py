@@ -7,7 +7,7 @@ import sqlite3
 from itertools import chain
 
 from exchange.native.topics import SCAN
-from exchange.services.itch.mold import HEADER, PAYLOAD_MAX, join_messages, split_messages
+from exchange.protocols.moldudp64 import HEADER, PAYLOAD_MAX, join_messages, split_messages
 
 SCHEMA = "CREATE TABLE IF NOT EXISTS packets (last INTEGER PRIMARY KEY, first, payload)"
 _ROW_BYTES = 16_000

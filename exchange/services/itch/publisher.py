@@ -13,8 +13,8 @@ from prometheus_client import Counter, Gauge
 
 from exchange.errors import ClientFault, OperatorFault
 from exchange.feeds.market.public_market import MarketImage, PublicMarket
-from exchange.feeds.readers import soupbintcp as soup
 from exchange.model.venue.editions import default_of
+from exchange.protocols import soupbintcp as soup
 from exchange.services.itch.config import OLD_SESSION, Config, Content
 from exchange.services.itch.fec import GROUP, Fec
 from exchange.services.itch.feed import ItchFeed

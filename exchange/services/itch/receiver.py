@@ -16,9 +16,9 @@ from typing import NamedTuple
 
 from exchange.config.address import is_loopback
 from exchange.errors import OperatorFault
-from exchange.feeds.readers import soupbintcp as soup
+from exchange.protocols import soupbintcp as soup
+from exchange.protocols.moldudp64 import HEADER, Arbiter, Packet
 from exchange.services.itch.fec import Fec
-from exchange.services.itch.mold import HEADER, Arbiter, Packet
 from exchange.services.itch.recovery import END_OF_SNAPSHOT
 
 GRACE_S = 0.002

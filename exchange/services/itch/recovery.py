@@ -12,8 +12,8 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from exchange.cancellation import TaskGroup, cancel_until_done
-from exchange.feeds.readers import soupbintcp as soup
-from exchange.services.itch.mold import split_messages
+from exchange.protocols import soupbintcp as soup
+from exchange.protocols.moldudp64 import split_messages
 
 if TYPE_CHECKING:
     from exchange.services.itch.message_log import MessageLog

@@ -14,7 +14,7 @@ from exchange.model.enums import InstrumentStatus
 from exchange.model.market.instrument import Account, Instrument, Member
 from exchange.model.store.shards import shard_number
 from exchange.services.orders.schema import REFERENCE, insert
-from exchange.services.runtime.link.venue_directory import local_id, venue_id
+from exchange.services.runtime.cluster.venue_directory import local_id, venue_id
 
 INSTRUMENT, MEMBER, ACCOUNT = 1, 2, 3
 

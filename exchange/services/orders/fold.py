@@ -31,7 +31,7 @@ from exchange.services.orders.names import Name
 from exchange.services.orders.paging import Entry
 from exchange.services.orders.records import Record
 from exchange.services.orders.schema import ALIASES, PAGES, REFERENCE, insert
-from exchange.services.runtime.link.venue_directory import venue_id
+from exchange.services.runtime.cluster.venue_directory import venue_id
 from exchange.services.runtime.state.bulk import expect_many_rows
 
 PART_BYTES = 1 << 19

@@ -23,8 +23,8 @@ from exchange.services.orders.records import Row
 from exchange.services.orders.retention import EXECUTED, UNFILLED, OldPlaces, horizon, in_shard
 from exchange.services.orders.runs import NEIGHBOUR_BITS, Index, List
 from exchange.services.orders.schema import LINKS, PAGES
+from exchange.services.runtime.cluster.venue_directory import local_id
 from exchange.services.runtime.cold.lists import cold_of
-from exchange.services.runtime.link.venue_directory import local_id
 
 Fill = tuple[trades.Row, int]
 """An event, and the id of one of its sides."""

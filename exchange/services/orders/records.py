@@ -25,8 +25,8 @@ from exchange.services.orders.blocks import HEAD, Blocks, document, load_documen
 from exchange.services.orders.names import Name
 from exchange.services.orders.runs import Index, Listed
 from exchange.services.orders.schema import ALIASES, KEYS_AT_ONCE, LINKS, ORDERS, insert, select_in
+from exchange.services.runtime.cluster.venue_directory import venue_id
 from exchange.services.runtime.cold.lists import Ranked, Span
-from exchange.services.runtime.link.venue_directory import venue_id
 
 LIVE = frozenset(status.value for status in OrdStatus if status.is_live)
 

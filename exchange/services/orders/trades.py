@@ -22,8 +22,8 @@ from exchange.services.orders.blocks import HEAD, Blocks, document, documents, l
 from exchange.services.orders.paging import Entry
 from exchange.services.orders.runs import NEIGHBOUR_BITS, Index, List
 from exchange.services.orders.schema import REVISIONS, TRADES, insert
+from exchange.services.runtime.cluster.venue_directory import venue_id
 from exchange.services.runtime.cold.lists import Ranked, Span
-from exchange.services.runtime.link.venue_directory import venue_id
 
 Revision = TradeBusted | TradeCorrected
 Execution = Trade | Revision

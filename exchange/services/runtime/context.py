@@ -34,14 +34,14 @@ from exchange.services.runtime.access.access_events import (
 )
 from exchange.services.runtime.access.authentication import Authentication, Verifier
 from exchange.services.runtime.access.certificates import Certificates
+from exchange.services.runtime.cluster.cluster_link import ClusterLink
+from exchange.services.runtime.cluster.dependency_watch import DependencyWatch
+from exchange.services.runtime.cluster.lease import Lease
+from exchange.services.runtime.cluster.reference_data import ReferenceData
+from exchange.services.runtime.cluster.shard_logs import ShardLogs
+from exchange.services.runtime.cluster.venue_directory import VenueDirectory
 from exchange.services.runtime.edition_defaults import config_under
 from exchange.services.runtime.ipc.directory_lock import place_id
-from exchange.services.runtime.link.cluster_link import ClusterLink
-from exchange.services.runtime.link.dependency_watch import DependencyWatch
-from exchange.services.runtime.link.lease import Lease
-from exchange.services.runtime.link.reference_data import ReferenceData
-from exchange.services.runtime.link.shard_logs import ShardLogs
-from exchange.services.runtime.link.venue_directory import VenueDirectory
 from exchange.services.runtime.settings import Plan
 from exchange.services.runtime.shard import Clients, Diverged, Shard
 from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint

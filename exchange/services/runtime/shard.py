@@ -27,12 +27,12 @@ from exchange.model.store.histories import Fork, fork_of
 from exchange.model.store.shards import id_base
 from exchange.rpc.access.key_auth import Delegation
 from exchange.rpc.access.principal import Principal
+from exchange.services.runtime.cluster.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink
+from exchange.services.runtime.cluster.consumer import Consumer
+from exchange.services.runtime.cluster.lease import Lease
+from exchange.services.runtime.cluster.reference_data import take_snapshot
+from exchange.services.runtime.cluster.shard_logs import Log
 from exchange.services.runtime.history.backfill import stored_pages
-from exchange.services.runtime.link.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink
-from exchange.services.runtime.link.consumer import Consumer
-from exchange.services.runtime.link.lease import Lease
-from exchange.services.runtime.link.reference_data import take_snapshot
-from exchange.services.runtime.link.shard_logs import Log
 
 T = TypeVar("T")
 

@@ -14,7 +14,7 @@ from exchange.model.enums import Side
 from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import CASE_STEPS as NAMESPACE
 from exchange.services.runtime import Context, lookups
-from exchange.services.runtime.link.venue_directory import local_id, venue_id
+from exchange.services.runtime.cluster.venue_directory import local_id, venue_id
 from exchange.services.surveillance.detection.state import Alert
 
 LOST = "These events were lost in a restore or DR promotion."

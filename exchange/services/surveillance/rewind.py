@@ -13,7 +13,7 @@ import sqlalchemy as sa
 from exchange.model.store.namespaces import CASE_STEPS as NAMESPACE
 from exchange.model.versions.stored_format import decode_stored
 from exchange.services.runtime import Context, Position
-from exchange.services.runtime.link.venue_directory import local_id
+from exchange.services.runtime.cluster.venue_directory import local_id
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_rewind import Rewound, copy_aside

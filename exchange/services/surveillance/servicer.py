@@ -16,7 +16,7 @@ from exchange.model.versions.stored_format import decode_stored
 from exchange.rpc.call import Call
 from exchange.schedule.dates import ORDERS
 from exchange.services.runtime import Context, lookups
-from exchange.services.runtime.link.venue_directory import local_id, venue_id
+from exchange.services.runtime.cluster.venue_directory import local_id, venue_id
 from exchange.services.runtime.peers.history_reading import with_archive
 from exchange.services.surveillance import watch_lists
 from exchange.services.surveillance.cases import (

@@ -26,7 +26,7 @@ from exchange.model.money.risk_event import EmergencyClosed
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
 from exchange.services.runtime import Context, Position, Shard
-from exchange.services.runtime.link.venue_directory import venue_id
+from exchange.services.runtime.cluster.venue_directory import venue_id
 from exchange.services.runtime.peers.history_reading import with_archive
 from exchange.services.runtime.shard import LONG_PAGE_MS
 from exchange.services.runtime.state.store import Store

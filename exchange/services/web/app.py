@@ -8,7 +8,6 @@ from types import ModuleType
 
 from aiohttp import web
 
-from exchange.older_rules.order_lists import finish_abandoned
 from exchange.services.runtime import Context
 from exchange.services.web import channels, guard, routes, websocket
 from exchange.services.web.binance import server as binance
@@ -18,6 +17,7 @@ from exchange.services.web.decoding import BODY_BYTES_MAX
 from exchange.services.web.gateway import GATEWAY
 from exchange.services.web.http import console_files, openapi, routing
 from exchange.services.web.http.listener import listening
+from exchange.services.web.trading.older_rules.order_lists import finish_abandoned
 
 USUAL_PORT = 8080
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 from exchange.feeds.refdata.directory_parts import Part
-from exchange.services.runtime.link.reference_data import ReferenceData
+from exchange.services.runtime.cluster.reference_data import ReferenceData
 
 
 async def loaded(download):

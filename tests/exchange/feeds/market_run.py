@@ -9,6 +9,7 @@ from typing import Any
 
 from hypothesis import strategies as st
 
+from chaos.sim.memory_stores import MemoryEventStore
 from exchange.engine.port import Engine
 from exchange.feeds.index.history import History
 from exchange.model import event as e
@@ -18,7 +19,6 @@ from exchange.model.enums import Side
 from exchange.model.event import Event
 from exchange.model.wire.codec import EventRecord
 from storage.event_layout import EventBatchRecord
-from storage.memory_index import MemoryEventStore
 from tests.recorder import Recorder, order
 from tests.strategies import SMALL_WORLD, commands, new_orders
 

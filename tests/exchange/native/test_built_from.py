@@ -69,7 +69,7 @@ import exchange.native._auxiliary
 exchange.native._auxiliary.SOURCES_ID = "other sources"
 from exchange.native import topics as t
 assert {t.CODEC, t.FEEDS, t.FIX, t.FOLD, t.SCAN, t.SIM} == {None}
-from exchange.gateway.session.codec_choice import build_codec
+from exchange.node_api.session.codec_choice import build_codec
 print(build_codec("python").name)
 build_codec("auto")
 """

@@ -16,7 +16,7 @@ from cli.security import pki
 from exchange.client import AsyncClient, Tls
 from exchange.config.node_config import NodeConfig, OuchConfig, TlsConfig
 from exchange.node.market import host as market_host
-from tests.exchange.client.test_order_channel import on_channel
+from tests.exchange.client.channel.test_order_channel import on_channel
 from tests.node_rig import STOCK, running, send
 from tests.waiting import eventually
 

@@ -9,8 +9,8 @@ import pytest
 
 from exchange.model.batches.event_scan import NATIVE_SCAN
 from exchange.model.enums import ExecType
+from exchange.protocols.moldudp64 import join_messages
 from exchange.services.itch import message_log
-from exchange.services.itch.mold import join_messages
 from exchange.services.marketdata import tape
 from exchange.services.marketdata.products import Products, ProductState
 from exchange.services.runtime.folding.local_cache import LocalCache

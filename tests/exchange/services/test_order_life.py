@@ -17,7 +17,7 @@ from exchange.services.history.sql import Selection, database
 from exchange.services.runtime.history.files import LocalFiles
 from tests.e2e.cluster_rig import clustered
 from tests.exchange.services.test_sharded import ABC, XYZ, both, trader
-from tests.exchange.services.web.test_binance import signed
+from tests.exchange.services.web.binance.test_binance import signed
 from tests.service_rig import Venue, refusal
 from tests.shard_rig import ShardedVenue
 from tests.waiting import eventually

@@ -24,8 +24,8 @@ from exchange.node.data.forking import Forking
 from exchange.node.market import host, pruner
 from exchange.node.market.active_rules import ActiveRules
 from exchange.services.surveillance.watch_lists import unreadable_row
-from tests.exchange.gateway.test_unreadable_records import alarms_of, is_rejected
 from tests.exchange.node.market.test_risk_reducing import is_killed
+from tests.exchange.node_api.test_unreadable_records import alarms_of, is_rejected
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.rig import Trader

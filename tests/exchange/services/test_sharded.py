@@ -21,7 +21,7 @@ from exchange.client.messages import AccountLimits
 from exchange.config.node_config import ChaosConfig
 from exchange.errors import OperatorFault
 from exchange.services.clearing.agent import Agent
-from exchange.services.runtime.link import cluster_link
+from exchange.services.runtime.cluster import cluster_link
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.clearing.rig import Desk, january, lines, open_desk, set_clock
 from tests.exchange.services.fix.rig import Trader

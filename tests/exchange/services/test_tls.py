@@ -15,7 +15,7 @@ from cli.local.ports import free_ports
 from cli.security import pki
 from exchange.client import AsyncClient, Tls
 from exchange.config.node_config import NodeConfig, TlsConfig
-from exchange.feeds.readers import soupbintcp as soup
+from exchange.protocols import soupbintcp as soup
 from exchange.rpc import scrape
 from exchange.services.runtime.definition import load_service, service_names
 from tests.exchange.services.fix.rig import Trader

@@ -19,7 +19,7 @@ from exchange.services.runtime import Position, Service
 from exchange.services.runtime.folding.local_cache import open_cache
 from exchange.services.runtime.history.tables import from_parquet, to_parquet
 from exchange.services.surveillance.cases import Case
-from tests.exchange.gateway.test_unreadable_records import alarms_of
+from tests.exchange.node_api.test_unreadable_records import alarms_of
 from tests.service_rig import venue
 from tests.waiting import eventually
 

@@ -25,10 +25,10 @@ from msgspec import msgpack
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.engine.build import build_engine
 from exchange.engine.port import REFERENCE
-from exchange.fix.codec import FIX44, SOH, to_wire
-from exchange.fix.codec import frame as frame_fix
 from exchange.model.wire.codec import ENTRY_HEAD_SIZE, decode_entry_head
 from exchange.native.built_from import LOOP_SOURCES
+from exchange.protocols.fix.codec import FIX44, SOH, to_wire
+from exchange.protocols.fix.codec import frame as frame_fix
 from replication.protocol.messages import Ack, Append
 from tests.golden.golden_file import read_log
 from tests.ouch_rig import cancel, enter, replace
@@ -45,7 +45,7 @@ SOURCE = {
     "link": "link",
     "ouch": "ouch",
 }
-ROOMS = ("engine/native/src", "native/src", "include")
+ROOMS = ("engine/native/src", "native/auxiliary", "native/include")
 FLAGS = (
     "-std=c++20",
     "-O1",

@@ -4,7 +4,7 @@
 
 #include "engine.hpp"
 #include "perpetuals/views.hpp"
-#include "risk/stress.hpp"
+#include "risk/account_value/stress.hpp"
 
 namespace lockstep {
 

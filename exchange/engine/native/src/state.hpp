@@ -11,8 +11,8 @@
 
 #include "fences/fence_book.hpp"
 #include "orders/earlier_ids.hpp"
-#include "risk/runaway_book.hpp"
-#include "risk/valuation_cache.hpp"
+#include "risk/kill_switches/runaway_book.hpp"
+#include "risk/account_value/valuation_cache.hpp"
 #include "control/timers.hpp"
 #include "control/record_table.hpp"
 #include "orders/bracket_book.hpp"

@@ -29,10 +29,14 @@ from exchange.engine.reference.perpetuals.revisions import (
     revising,
     unbook_perpetual,
 )
-from exchange.engine.reference.risk.day_trades import give_back, take_again, uncount_day_trades
-from exchange.engine.reference.risk.runaway_counters import count_pnl
-from exchange.engine.reference.risk.sweep import schedule_sweep
-from exchange.engine.reference.risk.valuation import held_qty
+from exchange.engine.reference.risk.account_limits.day_trades import (
+    give_back,
+    take_again,
+    uncount_day_trades,
+)
+from exchange.engine.reference.risk.account_value.valuation import held_qty
+from exchange.engine.reference.risk.kill_switches.runaway_counters import count_pnl
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import OrdStatus

@@ -15,15 +15,20 @@ from exchange.engine.reference.accounts.uncleared import refuse_uncleared, refus
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.asset_rates import asset_links, rate_of, to_root
-from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
-from exchange.engine.reference.risk.doubtful_collateral import withdrawal_detail
-from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.order_holds import is_frozen
-from exchange.engine.reference.risk.requirements import has_own_margin
-from exchange.engine.reference.risk.stale_positions import free_margin
-from exchange.engine.reference.risk.sweep import schedule_sweep
-from exchange.engine.reference.risk.valuation import appraise, position_value, supposing, uncovered
+from exchange.engine.reference.risk.account_value.collateral import collateral, owes_elsewhere
+from exchange.engine.reference.risk.account_value.stale_positions import free_margin
+from exchange.engine.reference.risk.account_value.valuation import (
+    appraise,
+    position_value,
+    supposing,
+    uncovered,
+)
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_requirements.requirements import has_own_margin
+from exchange.engine.reference.risk.order_checks.doubtful_collateral import withdrawal_detail
+from exchange.engine.reference.risk.order_checks.order_holds import is_frozen
+from exchange.engine.reference.risk.prices.asset_rates import asset_links, rate_of, to_root
+from exchange.engine.reference.risk.prices.marks import quoted_mark
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, InstrumentStatus, is_number_of
 from exchange.model.market.instrument import is_currency

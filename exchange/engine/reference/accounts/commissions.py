@@ -4,7 +4,12 @@ from __future__ import annotations
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.valuation import NO_CHANGE, Change, exposure_with, involved
+from exchange.engine.reference.risk.account_value.valuation import (
+    NO_CHANGE,
+    Change,
+    exposure_with,
+    involved,
+)
 from exchange.engine.reference.state import State
 from exchange.model.enums import Side
 from exchange.model.market.instrument import Instrument

@@ -19,11 +19,11 @@ from exchange.engine.reference.control.price_bands import convert_session, resta
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.lending_price import far_lending_price
-from exchange.engine.reference.risk.price_guard import convert_guard
-from exchange.engine.reference.risk.price_protection import reach_of
-from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
-from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.kill_switches.runaway_counters import set_aside, take_back
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.order_checks.price_protection import reach_of
+from exchange.engine.reference.risk.prices.lending_price import far_lending_price
+from exchange.engine.reference.risk.prices.price_guard import convert_guard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Side, TimeInForce, TrailUnit
 from exchange.model.event import InstrumentChanged, Restated, TermsChanged

@@ -13,29 +13,32 @@ from exchange.engine.reference.control.instrument_changes import note_change
 from exchange.engine.reference.control.record_store import write_record
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
-from exchange.engine.reference.risk.asset_rates import root_of
-from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.family_limits import above_family_position, family_credit
-from exchange.engine.reference.risk.lagging_positions import credit_used, lag_of
-from exchange.engine.reference.risk.limits_in_force import position_limit
-from exchange.engine.reference.risk.marks import intrinsic, spot_of, strike_of
-from exchange.engine.reference.risk.offsets import weight_of
-from exchange.engine.reference.risk.order_holds import FROZEN_DETAIL, is_frozen
-from exchange.engine.reference.risk.reduce_only_accounts import would_open
-from exchange.engine.reference.risk.shortfall import (
-    cash_shortfall,
-    cover_shortfall,
-    credit_shortfall,
-    qty_shortfall,
+from exchange.engine.reference.risk.account_limits.family_limits import (
+    above_family_position,
+    family_credit,
 )
-from exchange.engine.reference.risk.sweep import schedule_sweep
-from exchange.engine.reference.risk.valuation import (
+from exchange.engine.reference.risk.account_limits.limits_in_force import position_limit
+from exchange.engine.reference.risk.account_value.collateral import collateral
+from exchange.engine.reference.risk.account_value.lagging_positions import credit_used, lag_of
+from exchange.engine.reference.risk.account_value.valuation import (
     NO_CHANGE,
     appraise,
     held_qty,
     supposing,
     uncovered,
 )
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import would_open
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_requirements.offsets import weight_of
+from exchange.engine.reference.risk.order_checks.order_holds import FROZEN_DETAIL, is_frozen
+from exchange.engine.reference.risk.order_checks.shortfall import (
+    cash_shortfall,
+    cover_shortfall,
+    credit_shortfall,
+    qty_shortfall,
+)
+from exchange.engine.reference.risk.prices.asset_rates import root_of
+from exchange.engine.reference.risk.prices.marks import intrinsic, spot_of, strike_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import ExerciseStyle
 from exchange.model.market.corporate_action import ExerciseOption, OptionExercised

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.offsets import weight_in, weight_of
-from exchange.engine.reference.risk.valuation import appraise, held_qty
+from exchange.engine.reference.risk.account_value.valuation import appraise, held_qty
+from exchange.engine.reference.risk.margin_requirements.offsets import weight_in, weight_of
+from exchange.engine.reference.risk.prices.marks import quoted_mark
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import POSITION_MAX, AccountType
 from exchange.model.versions.rules_version import RULES_12

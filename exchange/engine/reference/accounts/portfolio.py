@@ -12,14 +12,14 @@ from collections.abc import Callable
 from typing import Any
 
 from exchange.engine.reference.accounts.withdrawable import free_cash
-from exchange.engine.reference.risk.asset_rates import from_root, rate_of, root_of
-from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.lagging_positions import lag_of
-from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
-from exchange.engine.reference.risk.requirements import Level, margin_of
+from exchange.engine.reference.risk.account_value.collateral import collateral
+from exchange.engine.reference.risk.account_value.lagging_positions import lag_of
+from exchange.engine.reference.risk.account_value.valuation import appraise, leg_of, unrealised_of
+from exchange.engine.reference.risk.kill_switches.runaway_counters import measures
+from exchange.engine.reference.risk.margin_requirements.requirements import Level, margin_of
+from exchange.engine.reference.risk.prices.asset_rates import from_root, rate_of, root_of
+from exchange.engine.reference.risk.prices.marks import protection_price, quoted_mark, source_of
 from exchange.engine.reference.risk.risk_books import Holding
-from exchange.engine.reference.risk.runaway_counters import measures
-from exchange.engine.reference.risk.valuation import appraise, leg_of, unrealised_of
 from exchange.engine.reference.snapshot.margin_sections import guards
 from exchange.engine.reference.snapshot.risk_sections import (
     account_limits,

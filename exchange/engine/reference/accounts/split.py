@@ -38,11 +38,11 @@ from exchange.engine.reference.control.record_store import write_record
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.limits_in_force import position_limit
-from exchange.engine.reference.risk.price_guard import convert_guard
-from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
-from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
-from exchange.engine.reference.risk.valuation import open_quantities
+from exchange.engine.reference.risk.account_limits.limits_in_force import position_limit
+from exchange.engine.reference.risk.account_value.valuation import open_quantities
+from exchange.engine.reference.risk.kill_switches.runaway_counters import set_aside, take_back
+from exchange.engine.reference.risk.margin_calls.sweep import expire_supplied, schedule_sweep
+from exchange.engine.reference.risk.prices.price_guard import convert_guard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, CancelReason, HaltScope, Phase
 from exchange.model.event import InstrumentChanged

@@ -25,10 +25,10 @@ from exchange.engine.reference.perpetuals.booking import (
     trade_position,
 )
 from exchange.engine.reference.perpetuals.pools import position_of
-from exchange.engine.reference.risk.day_trades import count_day_trades
+from exchange.engine.reference.risk.account_limits.day_trades import count_day_trades
+from exchange.engine.reference.risk.kill_switches.runaway_counters import count_execution
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
 from exchange.engine.reference.risk.risk_books import VENUE
-from exchange.engine.reference.risk.runaway_counters import count_execution
-from exchange.engine.reference.risk.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import AssetClass

@@ -19,8 +19,12 @@ from exchange.engine.reference.perpetuals.transfers import (
     fits_side,
     settle_flat_pools,
 )
-from exchange.engine.reference.risk.order_holds import held_order, held_order_id, is_held
-from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.order_checks.order_holds import (
+    held_order,
+    held_order_id,
+    is_held,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason
 from exchange.model.market.instrument import CURRENCY_PATTERN

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from exchange.engine.reference.accounts.commissions import commission_reserve
-from exchange.engine.reference.risk.asset_rates import asset_links, from_root, rate_of
-from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
-from exchange.engine.reference.risk.lagging_positions import lag_of
-from exchange.engine.reference.risk.lending_price import RateRange
-from exchange.engine.reference.risk.order_holds import is_frozen
-from exchange.engine.reference.risk.stale_positions import stale_margin
-from exchange.engine.reference.risk.valuation import Worth, appraise
+from exchange.engine.reference.risk.account_value.collateral import collateral, owes_elsewhere
+from exchange.engine.reference.risk.account_value.lagging_positions import lag_of
+from exchange.engine.reference.risk.account_value.stale_positions import stale_margin
+from exchange.engine.reference.risk.account_value.valuation import Worth, appraise
+from exchange.engine.reference.risk.order_checks.order_holds import is_frozen
+from exchange.engine.reference.risk.prices.asset_rates import asset_links, from_root, rate_of
+from exchange.engine.reference.risk.prices.lending_price import RateRange
 from exchange.engine.reference.state import State
 from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.versions.rules_version import RULES_12

@@ -16,11 +16,11 @@ from exchange.engine.reference.control.trading_reference import call_collar, has
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.further_reach import FurtherReach
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.marks import anchor_of, quoted_mark, width_at
-from exchange.engine.reference.risk.price_protection import Reach, beyond
-from exchange.engine.reference.risk.stale_positions import is_exit
-from exchange.engine.reference.risk.valuation import Change, priced_at
+from exchange.engine.reference.risk.account_value.collateral import collateral
+from exchange.engine.reference.risk.account_value.stale_positions import is_exit
+from exchange.engine.reference.risk.account_value.valuation import Change, priced_at
+from exchange.engine.reference.risk.order_checks.price_protection import Reach, beyond
+from exchange.engine.reference.risk.prices.marks import anchor_of, quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason
 from exchange.model.market.band import Band

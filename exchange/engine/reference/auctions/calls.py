@@ -27,8 +27,8 @@ from exchange.engine.reference.control.trading_reference import (
     trading_reference,
 )
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.confirming_volume import is_broad, is_confirming
-from exchange.engine.reference.risk.marks import mark_of, width_around
+from exchange.engine.reference.risk.prices.confirming_volume import is_broad, is_confirming
+from exchange.engine.reference.risk.prices.marks import mark_of, width_around
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 from exchange.model.market.auction_event import AuctionExtended, Indicative

@@ -41,7 +41,7 @@ from exchange.engine.reference.book.self_trade import is_prevented, prevent_self
 from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.price_guard import take_auction
+from exchange.engine.reference.risk.prices.price_guard import take_auction
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.model.enums import CancelReason, OrdType, Phase, Side, StpMode, TimeInForce
 from exchange.model.event import Restated

@@ -14,7 +14,7 @@ from exchange.engine.reference.book.late_trades import revise_late_trade
 from exchange.engine.reference.book.trade import NO_AGGRESSOR
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.stops import take_back_print
-from exchange.engine.reference.risk.latest_prices import take_back_far_trade
+from exchange.engine.reference.risk.prices.latest_prices import take_back_far_trade
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import Phase

@@ -27,7 +27,7 @@ from exchange.engine.reference.control.bands import interrupt, interrupts
 from exchange.engine.reference.control.breaker import watch_decline
 from exchange.engine.reference.control.trading_reference import call_edge
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.marks import protection_price, quoted_mark
+from exchange.engine.reference.risk.prices.marks import protection_price, quoted_mark
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Allocation, OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.versions.rules_version import RULES_12

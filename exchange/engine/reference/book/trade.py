@@ -17,7 +17,7 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.latest_prices import weigh_trade
+from exchange.engine.reference.risk.prices.latest_prices import weigh_trade
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus
 from exchange.model.event import Restated

@@ -11,9 +11,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.raising import follow_fences
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
 from exchange.engine.reference.retirement.retire import start_retiring
-from exchange.engine.reference.risk.limits_in_force import derive_all_limits
-from exchange.engine.reference.risk.price_guard import follow_edition
-from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.account_limits.limits_in_force import derive_all_limits
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.prices.price_guard import follow_edition
 from exchange.engine.reference.state import State
 from exchange.model.reject import RejectReason
 from exchange.model.versions.rules_version import (

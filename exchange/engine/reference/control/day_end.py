@@ -15,8 +15,8 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import expire
 from exchange.engine.reference.retirement.retire import begin_trading_day
-from exchange.engine.reference.risk.margin import settle_variation
-from exchange.engine.reference.risk.settlement_price import close_valuation
+from exchange.engine.reference.risk.margin_calls.margin import settle_variation
+from exchange.engine.reference.risk.prices.settlement_price import close_valuation
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, InstrumentStatus, TimeInForce
 from exchange.model.event import InstrumentChanged, TradingDayChanged

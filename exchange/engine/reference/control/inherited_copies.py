@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from exchange.engine.reference.control.sub_accounts import link_account
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.killswitch import release
-from exchange.engine.reference.risk.limits import set_account_limits
-from exchange.engine.reference.risk.restrict import unrestrict
-from exchange.engine.reference.risk.runaway import set_runaway_limits
+from exchange.engine.reference.risk.account_limits.limits import set_account_limits
+from exchange.engine.reference.risk.account_limits.restrict import unrestrict
+from exchange.engine.reference.risk.kill_switches.killswitch import release
+from exchange.engine.reference.risk.kill_switches.runaway import set_runaway_limits
 from exchange.engine.reference.state import State
 from exchange.model.command import ReleaseKillSwitch
 from exchange.model.enums import KillScope, Standing

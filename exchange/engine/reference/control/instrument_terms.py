@@ -14,9 +14,9 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.raising import note_expiry
 from exchange.engine.reference.orders.removal import cancel, expire
-from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.price_guard import restart_guard
-from exchange.engine.reference.risk.sweep import expire_supplied
+from exchange.engine.reference.risk.margin_calls.sweep import expire_supplied
+from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.prices.price_guard import restart_guard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, CancelReason, OrderFlag, PegType, Phase, TrailUnit
 from exchange.model.market.auction_event import ScheduleChanged

@@ -12,8 +12,8 @@ from exchange.engine.reference.control.phase_change import stop_call_timers
 from exchange.engine.reference.control.price_bands import restart_band
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.price_guard import restart_guard
+from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.prices.price_guard import restart_guard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Allocation, Phase
 from exchange.model.event import InstrumentChanged

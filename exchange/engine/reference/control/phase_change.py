@@ -14,8 +14,8 @@ from exchange.engine.reference.control.session_state import BREAKERS, NOTHING_IN
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.dark.dark_agenda import begin_crossings
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.latest_prices import time_former_price
-from exchange.engine.reference.risk.marks import keep_quote
+from exchange.engine.reference.risk.prices.latest_prices import time_former_price
+from exchange.engine.reference.risk.prices.marks import keep_quote
 from exchange.engine.reference.state import Listing, State, is_in_closing_call, is_parked
 from exchange.model.enums import Phase, TimeInForce
 from exchange.model.event import PhaseChanged

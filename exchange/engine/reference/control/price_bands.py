@@ -11,7 +11,7 @@ from exchange.engine.reference.control.matching_state import BandSample
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.control.trading_reference import follows_luld_plan, limit_band_width
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.marks import mark_of
+from exchange.engine.reference.risk.prices.marks import mark_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase, Side
 from exchange.model.market.matching_rules import LIMIT_STATE_NS, LIMIT_WINDOW_NS, PriceBandChanged

@@ -17,9 +17,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.default_fence import follow_default_record
 from exchange.engine.reference.fences.raising import follow_due_record, follow_fence
 from exchange.engine.reference.origin import Origin
-from exchange.engine.reference.risk.limits_in_force import derive_all_limits
-from exchange.engine.reference.risk.price_guard import follow_edition
-from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.account_limits.limits_in_force import derive_all_limits
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.prices.price_guard import follow_edition
 from exchange.engine.reference.state import State
 from exchange.model.event import AdminAccepted, AdminRejected, InstrumentChanged
 from exchange.model.market.default_fence import DEFAULT_DUE

@@ -39,14 +39,17 @@ from exchange.engine.reference.perpetuals.contracts import (
     judge_update,
     settle_perpetual,
 )
-from exchange.engine.reference.risk.lending_price import far_lending_price
-from exchange.engine.reference.risk.limits_in_force import derive_limits, put_account_limits
-from exchange.engine.reference.risk.margin import settle_variation
-from exchange.engine.reference.risk.price_guard import restart_guard, take_edition
-from exchange.engine.reference.risk.runaway_counters import set_aside, take_back
-from exchange.engine.reference.risk.settlement_price import settlement_of
-from exchange.engine.reference.risk.shortfall import price_text
-from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.account_limits.limits_in_force import (
+    derive_limits,
+    put_account_limits,
+)
+from exchange.engine.reference.risk.kill_switches.runaway_counters import set_aside, take_back
+from exchange.engine.reference.risk.margin_calls.margin import settle_variation
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.order_checks.shortfall import price_text
+from exchange.engine.reference.risk.prices.lending_price import far_lending_price
+from exchange.engine.reference.risk.prices.price_guard import restart_guard, take_edition
+from exchange.engine.reference.risk.prices.settlement_price import settlement_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import (
     UNKNOWN_ID,

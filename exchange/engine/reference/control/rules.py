@@ -12,8 +12,8 @@ from exchange.engine.reference.control.breaker import is_off_hours, watch_declin
 from exchange.engine.reference.control.phase_table import OPEN_PHASES
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.price_guard import follow_price
+from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.prices.price_guard import follow_price
 from exchange.engine.reference.state import State
 from exchange.model.enums import BreakerScope, Phase
 from exchange.model.market.auction_command import SetIndex, SetTradingRules

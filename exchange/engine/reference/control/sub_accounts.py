@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.limits_in_force import derive_limits
-from exchange.engine.reference.risk.reduce_only_accounts import fit_account
-from exchange.engine.reference.risk.runaway_counters import hold_positions
+from exchange.engine.reference.risk.account_limits.limits_in_force import derive_limits
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import fit_account
+from exchange.engine.reference.risk.kill_switches.runaway_counters import hold_positions
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, KillScope
 from exchange.model.event import AccountChanged

@@ -22,8 +22,8 @@ from exchange.engine.reference.perpetuals.funding import fix_funding
 from exchange.engine.reference.perpetuals.liquidation import run_slice
 from exchange.engine.reference.perpetuals.margin_warnings import warning_is_due
 from exchange.engine.reference.perpetuals.review import backstop_is_due
-from exchange.engine.reference.risk.margin import liquidate, sweep
-from exchange.engine.reference.risk.price_guard import lapse_supplied, review_guard
+from exchange.engine.reference.risk.margin_calls.margin import liquidate, sweep
+from exchange.engine.reference.risk.prices.price_guard import lapse_supplied, review_guard
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason
 

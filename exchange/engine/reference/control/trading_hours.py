@@ -8,8 +8,8 @@ from exchange.engine.reference.control.breaker import BREAK_MAX_NS
 from exchange.engine.reference.control.phase_change import BY_SCHEDULE
 from exchange.engine.reference.control.price_bands import move_inside
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.latest_prices import time_former_price
-from exchange.engine.reference.risk.price_guard import revisit_orders
+from exchange.engine.reference.risk.prices.latest_prices import time_former_price
+from exchange.engine.reference.risk.prices.price_guard import revisit_orders
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.model.enums import Phase
 from exchange.model.event import Requeued

@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.book.followers import on_passive_tick
 from exchange.engine.reference.control.session_state import SessionState
 from exchange.engine.reference.risk.edition import trades_by_edition
-from exchange.engine.reference.risk.marks import (
+from exchange.engine.reference.risk.prices.marks import (
     anchor_of,
     protection_price,
     quoted_mark,

@@ -12,7 +12,7 @@ protection (R19.3), or on a stale price. Dark orders then wait; nothing is inter
 from __future__ import annotations
 
 from exchange.engine.reference.control.bands import dynamic_band
-from exchange.engine.reference.risk.marks import quoted_mark, width_at
+from exchange.engine.reference.risk.prices.marks import quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 

@@ -7,7 +7,7 @@ from typing import Any
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.fences.orders import event_of
 from exchange.engine.reference.fences.paused_pools import has_paused_position, is_paused
-from exchange.engine.reference.risk.settlement_price import settlement_of
+from exchange.engine.reference.risk.prices.settlement_price import settlement_of
 from exchange.engine.reference.state import State
 from exchange.model.command import CreateInstrument, Resume, UpdateInstrument
 from exchange.model.enums import HaltScope

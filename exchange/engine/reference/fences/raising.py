@@ -5,10 +5,10 @@ from __future__ import annotations
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
-from exchange.engine.reference.risk.marks import intrinsic, spot_of
-from exchange.engine.reference.risk.offsets import weight_in, weight_of
-from exchange.engine.reference.risk.sweep import schedule_sweep
-from exchange.engine.reference.risk.valuation import held_qty
+from exchange.engine.reference.risk.account_value.valuation import held_qty
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_requirements.offsets import weight_in, weight_of
+from exchange.engine.reference.risk.prices.marks import intrinsic, spot_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.market.fences import EXPIRY_DELAY, PAYOFF_PREFIX, due_event, due_times
 from exchange.model.money.clearing_holds import number_in

@@ -20,9 +20,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.further_reach import FurtherReach
 from exchange.engine.reference.orders.incoming import enter
 from exchange.engine.reference.perpetuals.order_checks import furthest_price
-from exchange.engine.reference.risk.marks import anchor_of, protection_price
-from exchange.engine.reference.risk.price_guard import next_step
-from exchange.engine.reference.risk.price_protection import beyond, tighter
+from exchange.engine.reference.risk.order_checks.price_protection import beyond, tighter
+from exchange.engine.reference.risk.prices.marks import anchor_of, protection_price
+from exchange.engine.reference.risk.prices.price_guard import next_step
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.model.enums import Phase, Side
 from exchange.model.money.risk import MARKET_COLLAR_BP

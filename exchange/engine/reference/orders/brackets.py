@@ -12,9 +12,13 @@ from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.stops import STOPS, keep_in_band, place_stop
 from exchange.engine.reference.orders.unfunded import shrink
-from exchange.engine.reference.risk.pre_trade import added_exposure, refuse_more, within_position
-from exchange.engine.reference.risk.price_protection import reach_of
-from exchange.engine.reference.risk.valuation import Change
+from exchange.engine.reference.risk.account_value.valuation import Change
+from exchange.engine.reference.risk.order_checks.pre_trade import (
+    added_exposure,
+    refuse_more,
+    within_position,
+)
+from exchange.engine.reference.risk.order_checks.price_protection import reach_of
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus, Phase

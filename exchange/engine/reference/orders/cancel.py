@@ -18,8 +18,8 @@ from exchange.engine.reference.orders.missed_cancels import note_mass_cancel
 from exchange.engine.reference.orders.removal import cancel, cancel_all
 from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.origin import Origin
-from exchange.engine.reference.risk.runaway_counters import count_rejection
-from exchange.engine.reference.risk.shortfall import explain
+from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
+from exchange.engine.reference.risk.order_checks.shortfall import explain
 from exchange.engine.reference.state import State
 from exchange.model.command import CancelOrder, MassCancel, ReplaceOrder
 from exchange.model.enums import CancelReason, OrderFlag, Side, is_number_of

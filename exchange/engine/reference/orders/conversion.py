@@ -21,8 +21,8 @@ from exchange.engine.reference.orders.reduce_only import (
 from exchange.engine.reference.orders.stops import STOPS, TRAILING
 from exchange.engine.reference.orders.terms_validation import is_excluded, refuse_dark
 from exchange.engine.reference.orders.validation import PRICED, is_notional_too_large, valued_at
-from exchange.engine.reference.risk.entry_bands import breaks_static_band
-from exchange.engine.reference.risk.pre_trade import (
+from exchange.engine.reference.risk.order_checks.entry_bands import breaks_static_band
+from exchange.engine.reference.risk.order_checks.pre_trade import (
     is_outside_collar,
     is_over_account_notional,
     is_over_account_qty,

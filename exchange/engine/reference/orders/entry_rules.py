@@ -6,8 +6,8 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.stop_index import TRIGGER_FLAGS
 from exchange.engine.reference.orders.identity import linked_order
 from exchange.engine.reference.orders.incoming import POST_ONLY
-from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.valuation import open_quantities, opened_by
+from exchange.engine.reference.risk.account_value.valuation import open_quantities, opened_by
+from exchange.engine.reference.risk.prices.marks import mark_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrderFlag, OrdType, ShortSaleRule, Side, TimeInForce

@@ -6,9 +6,9 @@ from exchange.engine.reference.book.availability import is_in_reach
 from exchange.engine.reference.book.followers import is_follower
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.orders.stale_orders import closable, covers_loss
-from exchange.engine.reference.risk.marks import quoted_mark, width_at
-from exchange.engine.reference.risk.pre_trade import refuse_more
-from exchange.engine.reference.risk.valuation import Change
+from exchange.engine.reference.risk.account_value.valuation import Change
+from exchange.engine.reference.risk.order_checks.pre_trade import refuse_more
+from exchange.engine.reference.risk.prices.marks import quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Side
 

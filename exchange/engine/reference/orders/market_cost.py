@@ -12,9 +12,13 @@ from exchange.engine.reference.accounts.commissions import commission_on, commis
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
 from exchange.engine.reference.book.availability import is_in_reach
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.risk.pre_trade import refuse_more
-from exchange.engine.reference.risk.price_protection import Reach, reach_at_release, reach_of
-from exchange.engine.reference.risk.valuation import held_qty
+from exchange.engine.reference.risk.account_value.valuation import held_qty
+from exchange.engine.reference.risk.order_checks.pre_trade import refuse_more
+from exchange.engine.reference.risk.order_checks.price_protection import (
+    Reach,
+    reach_at_release,
+    reach_of,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrdType, Phase, Side, TimeInForce, is_number_of

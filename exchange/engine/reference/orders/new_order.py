@@ -29,11 +29,11 @@ from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.orders.stops import STOPS, first_terms, place_stop
 from exchange.engine.reference.orders.validation import refuse_new_order
 from exchange.engine.reference.origin import Origin
-from exchange.engine.reference.risk.pre_trade import admit
-from exchange.engine.reference.risk.price_protection import reach_of
-from exchange.engine.reference.risk.rate import take_token
-from exchange.engine.reference.risk.runaway_counters import count_rejection
-from exchange.engine.reference.risk.shortfall import explain
+from exchange.engine.reference.risk.account_limits.rate import take_token
+from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
+from exchange.engine.reference.risk.order_checks.pre_trade import admit
+from exchange.engine.reference.risk.order_checks.price_protection import reach_of
+from exchange.engine.reference.risk.order_checks.shortfall import explain
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder, NewOrderWithTerms
 from exchange.model.enums import OrderFlag, OrdStatus, Side

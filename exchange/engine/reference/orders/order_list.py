@@ -16,9 +16,9 @@ from exchange.engine.reference.orders.new_order import acknowledge, judge, regis
 from exchange.engine.reference.orders.retries import NEVER_REMEMBERED, answer_repeat, remember
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.order_checks import Ticket, refuse_ticket
-from exchange.engine.reference.risk.rate import is_rate_exceeded
-from exchange.engine.reference.risk.runaway_counters import count_rejection
-from exchange.engine.reference.risk.shortfall import explain
+from exchange.engine.reference.risk.account_limits.rate import is_rate_exceeded
+from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
+from exchange.engine.reference.risk.order_checks.shortfall import explain
 from exchange.engine.reference.state import State
 from exchange.model.command import CommandKind, ListedOrder, NewOrder, NewOrderList
 from exchange.model.enums import OrderFlag, OrdStatus, OrdType

@@ -12,7 +12,7 @@ from exchange.engine.reference.orders.identity import key_of
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.risk.edition import trades_by_edition
-from exchange.engine.reference.risk.runaway_counters import count_rejection
+from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
 from exchange.engine.reference.state import State
 from exchange.model.command import ReplaceOrder
 from exchange.model.enums import CancelReason

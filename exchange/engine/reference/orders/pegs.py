@@ -33,8 +33,8 @@ from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.stale_orders import drop_unsafe_orders
-from exchange.engine.reference.risk.marks import protection_price
-from exchange.engine.reference.risk.price_protection import tighter
+from exchange.engine.reference.risk.order_checks.price_protection import tighter
+from exchange.engine.reference.risk.prices.marks import protection_price
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours
 from exchange.model.enums import CancelReason, PegType, Phase, Side
 from exchange.model.event import Restated

@@ -12,10 +12,10 @@ from exchange.engine.reference.control.trading_reference import call_edge
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.stale_orders import closable, covers_loss, is_on_credit
-from exchange.engine.reference.risk.marks import protection_price, quoted_mark, source_of
-from exchange.engine.reference.risk.price_protection import tighter
-from exchange.engine.reference.risk.shortfall import price_text
-from exchange.engine.reference.risk.valuation import Change
+from exchange.engine.reference.risk.account_value.valuation import Change
+from exchange.engine.reference.risk.order_checks.price_protection import tighter
+from exchange.engine.reference.risk.order_checks.shortfall import price_text
+from exchange.engine.reference.risk.prices.marks import protection_price, quoted_mark, source_of
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side, TimeInForce

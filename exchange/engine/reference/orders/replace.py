@@ -68,10 +68,10 @@ from exchange.engine.reference.orders.validation import (
 )
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.order_checks import Ticket, refuse_ticket
-from exchange.engine.reference.risk.entry_bands import breaks_static_band
-from exchange.engine.reference.risk.pre_trade import Asked, refuse_replace
-from exchange.engine.reference.risk.price_protection import reach_of
-from exchange.engine.reference.risk.rate import is_rate_exceeded, take_token
+from exchange.engine.reference.risk.account_limits.rate import is_rate_exceeded, take_token
+from exchange.engine.reference.risk.order_checks.entry_bands import breaks_static_band
+from exchange.engine.reference.risk.order_checks.pre_trade import Asked, refuse_replace
+from exchange.engine.reference.risk.order_checks.price_protection import reach_of
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours, is_parked
 from exchange.model.command import NewOrder, ReplaceOrder, ReplaceOrderWithTerms
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, OrdType, Standing, TimeInForce

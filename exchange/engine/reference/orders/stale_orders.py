@@ -15,16 +15,16 @@ from exchange.engine.reference.book.order_book import BookSide
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import shrink
-from exchange.engine.reference.risk.asset_rates import in_root
-from exchange.engine.reference.risk.collateral import collateral, owes_elsewhere
-from exchange.engine.reference.risk.lagging_positions import lag_of
-from exchange.engine.reference.risk.latest_prices import latest_prices
-from exchange.engine.reference.risk.lending_price import RateRange, far_lending_price
-from exchange.engine.reference.risk.marks import protection_price, quoted_mark, width_at
-from exchange.engine.reference.risk.price_protection import tighter
-from exchange.engine.reference.risk.requirements import Level, outright
-from exchange.engine.reference.risk.stale_positions import is_exit, stale_margin
-from exchange.engine.reference.risk.valuation import Change, opened_by, priced_at
+from exchange.engine.reference.risk.account_value.collateral import collateral, owes_elsewhere
+from exchange.engine.reference.risk.account_value.lagging_positions import lag_of
+from exchange.engine.reference.risk.account_value.stale_positions import is_exit, stale_margin
+from exchange.engine.reference.risk.account_value.valuation import Change, opened_by, priced_at
+from exchange.engine.reference.risk.margin_requirements.requirements import Level, outright
+from exchange.engine.reference.risk.order_checks.price_protection import tighter
+from exchange.engine.reference.risk.prices.asset_rates import in_root
+from exchange.engine.reference.risk.prices.latest_prices import latest_prices
+from exchange.engine.reference.risk.prices.lending_price import RateRange, far_lending_price
+from exchange.engine.reference.risk.prices.marks import protection_price, quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.risk import AccountLimits, AccountType

@@ -47,8 +47,8 @@ from exchange.engine.reference.orders.incoming import enter
 from exchange.engine.reference.orders.market_cost import release_reach
 from exchange.engine.reference.orders.reduce_only import note_position
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.order_holds import is_held
+from exchange.engine.reference.risk.order_checks.order_holds import is_held
+from exchange.engine.reference.risk.prices.marks import mark_of
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours
 from exchange.model.enums import CancelReason, OrdType, Phase, Side
 from exchange.model.event import Restated, TermsChanged, Triggered

@@ -27,7 +27,7 @@ from exchange.engine.reference.orders.reduce_only import (
     reducible,
 )
 from exchange.engine.reference.orders.stops import STOPS, TRAILING, first_stop_price
-from exchange.engine.reference.risk.order_holds import is_held
+from exchange.engine.reference.risk.order_checks.order_holds import is_held
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import (

@@ -29,9 +29,9 @@ from exchange.engine.reference.orders.quotes import pull_tripped_quotes
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.stops import release_stops, take_prints
 from exchange.engine.reference.perpetuals.review import review_pools
-from exchange.engine.reference.risk.reduce_only_accounts import fit_account
-from exchange.engine.reference.risk.runaway import review_touched
-from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import fit_account
+from exchange.engine.reference.risk.kill_switches.runaway import review_touched
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 from exchange.model.versions.rules_version import RULES_10

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.valuation import (
+from exchange.engine.reference.risk.account_value.valuation import (
     appraise,
     leg_of,
     open_quantities,

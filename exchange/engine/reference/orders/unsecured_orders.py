@@ -8,13 +8,13 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import shrink_by
-from exchange.engine.reference.risk.asset_rates import is_valued_by
-from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.family_limits import family_credit
-from exchange.engine.reference.risk.lagging_positions import credit_used, lag_of
-from exchange.engine.reference.risk.lending_price import far_lending_price
-from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.pool_losses import opening_qty
+from exchange.engine.reference.risk.account_limits.family_limits import family_credit
+from exchange.engine.reference.risk.account_value.collateral import collateral
+from exchange.engine.reference.risk.account_value.lagging_positions import credit_used, lag_of
+from exchange.engine.reference.risk.account_value.pool_losses import opening_qty
+from exchange.engine.reference.risk.prices.asset_rates import is_valued_by
+from exchange.engine.reference.risk.prices.lending_price import far_lending_price
+from exchange.engine.reference.risk.prices.marks import quoted_mark
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.risk import AccountType

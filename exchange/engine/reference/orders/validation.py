@@ -29,16 +29,16 @@ from exchange.engine.reference.orders.terms_validation import (
     refuse_terms,
 )
 from exchange.engine.reference.perpetuals.order_checks import refuse_perpetual_order
-from exchange.engine.reference.risk.entry_bands import breaks_static_band
-from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.pre_trade import (
+from exchange.engine.reference.risk.account_limits.rate import is_rate_exceeded
+from exchange.engine.reference.risk.order_checks.entry_bands import breaks_static_band
+from exchange.engine.reference.risk.order_checks.pre_trade import (
     is_order_restricted,
     is_outside_collar,
     is_over_account_notional,
     is_over_account_qty,
     refuse_new,
 )
-from exchange.engine.reference.risk.rate import is_rate_exceeded
+from exchange.engine.reference.risk.prices.marks import mark_of
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours
 from exchange.model.command import NewOrder
 from exchange.model.enums import (

@@ -45,8 +45,12 @@ from exchange.engine.reference.perpetuals.pools import (
     worth_of,
 )
 from exchange.engine.reference.perpetuals.review import review_pools
-from exchange.engine.reference.risk.forced_orders import Forced, accept_forced, forced_qty
-from exchange.engine.reference.risk.reduce_only_accounts import fit_account
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import fit_account
+from exchange.engine.reference.risk.margin_calls.forced_orders import (
+    Forced,
+    accept_forced,
+    forced_qty,
+)
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, Phase, Side
 from exchange.model.event import Restated, TermsChanged

@@ -27,7 +27,7 @@ from exchange.engine.reference.perpetuals.pools import (
     worth_of,
 )
 from exchange.engine.reference.risk.edition import trades_by_edition
-from exchange.engine.reference.risk.shortfall import cash_text, needs_text, price_text
+from exchange.engine.reference.risk.order_checks.shortfall import cash_text, needs_text, price_text
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, TimeInForce

@@ -27,8 +27,8 @@ from exchange.engine.reference.perpetuals.pools import (
     qty_of,
     worth_of,
 )
+from exchange.engine.reference.risk.order_checks.shortfall import needs_text
 from exchange.engine.reference.risk.risk_books import VENUE
-from exchange.engine.reference.risk.shortfall import needs_text
 from exchange.engine.reference.state import State
 from exchange.model.money.risk_event import VariationSettled
 from exchange.model.orders.position_side import side_holding

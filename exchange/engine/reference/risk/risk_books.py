@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from exchange.engine.reference.risk.exposure import Exposures
+from exchange.engine.reference.risk.order_checks.exposure import Exposures
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.market.runaway import RunawayLimits
 from exchange.model.money.risk import (

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from exchange.engine.reference.accounts.withdrawable import free_cash
-from exchange.engine.reference.risk.asset_rates import asset_links, in_root
-from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.requirements import share
-from exchange.engine.reference.risk.stale_positions import free_margin
-from exchange.engine.reference.risk.valuation import Worth, appraise
+from exchange.engine.reference.risk.account_value.collateral import collateral
+from exchange.engine.reference.risk.account_value.stale_positions import free_margin
+from exchange.engine.reference.risk.account_value.valuation import Worth, appraise
+from exchange.engine.reference.risk.margin_requirements.requirements import share
+from exchange.engine.reference.risk.prices.asset_rates import asset_links, in_root
 from exchange.engine.reference.state import State
 from exchange.model.money.risk import BASIS_POINTS, AccountLimits, AccountType
 from exchange.model.versions.rules_version import RULES_11

@@ -24,16 +24,16 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.idempotency import NAMING
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.asset_rates import is_valued_by
-from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.lending_price import far_lending_price
-from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.order_holds import has_holds_in
-from exchange.engine.reference.risk.price_guard import lapsed, restart_guard
+from exchange.engine.reference.risk.account_value.collateral import collateral
+from exchange.engine.reference.risk.account_value.valuation import Worth, appraise
+from exchange.engine.reference.risk.kill_switches.runaway_counters import set_aside
+from exchange.engine.reference.risk.margin_calls.sweep import expire_supplied, schedule_sweep
+from exchange.engine.reference.risk.order_checks.order_holds import has_holds_in
+from exchange.engine.reference.risk.prices.asset_rates import is_valued_by
+from exchange.engine.reference.risk.prices.lending_price import far_lending_price
+from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.prices.price_guard import lapsed, restart_guard
 from exchange.engine.reference.risk.risk_books import Holding
-from exchange.engine.reference.risk.runaway_counters import set_aside
-from exchange.engine.reference.risk.sweep import expire_supplied, schedule_sweep
-from exchange.engine.reference.risk.valuation import Worth, appraise
 from exchange.engine.reference.shards import parcel as p
 from exchange.engine.reference.shards.backing import backing
 from exchange.engine.reference.shards.moved_credit import moved_credit

@@ -31,9 +31,9 @@ from exchange.engine.reference.orders.removal import cancel, cancel_all, expire
 from exchange.engine.reference.orders.stops import STOPS
 from exchange.engine.reference.orders.validation import PRICED, is_killed
 from exchange.engine.reference.retirement.retire import retire_recent
-from exchange.engine.reference.risk.marks import mark_of
-from exchange.engine.reference.risk.price_guard import publish, take_edition
-from exchange.engine.reference.risk.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.prices.price_guard import publish, take_edition
 from exchange.engine.reference.shards.export_symbol import active_listings
 from exchange.engine.reference.shards.moved_credit import above_credit_share
 from exchange.engine.reference.shards.parcel import (

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from exchange.engine.reference.risk.asset_rates import in_root, to_root, whole_price
-from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.lagging_positions import lag_of
-from exchange.engine.reference.risk.shortfall import cash_text
-from exchange.engine.reference.risk.valuation import Worth, appraise
+from exchange.engine.reference.risk.account_value.collateral import collateral
+from exchange.engine.reference.risk.account_value.lagging_positions import lag_of
+from exchange.engine.reference.risk.account_value.valuation import Worth, appraise
+from exchange.engine.reference.risk.order_checks.shortfall import cash_text
+from exchange.engine.reference.risk.prices.asset_rates import in_root, to_root, whole_price
 from exchange.engine.reference.shards.parcel import MovedAccount
 from exchange.engine.reference.state import Listing, State
 from exchange.model.market.instrument import Instrument

@@ -21,7 +21,7 @@ from __future__ import annotations
 import struct
 
 from exchange.engine.reference.control.deliverables import link_extras
-from exchange.engine.reference.risk.limits_in_force import derive_all_limits
+from exchange.engine.reference.risk.account_limits.limits_in_force import derive_all_limits
 from exchange.engine.reference.snapshot.sections import index_open_orders, sections_of
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation

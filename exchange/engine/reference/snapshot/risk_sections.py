@@ -10,8 +10,8 @@ from collections.abc import Iterable
 
 import msgspec
 
-from exchange.engine.reference.risk.day_trades import load_day_trades
-from exchange.engine.reference.risk.limits_in_force import put_account_limits
+from exchange.engine.reference.risk.account_limits.day_trades import load_day_trades
+from exchange.engine.reference.risk.account_limits.limits_in_force import put_account_limits
 from exchange.engine.reference.risk.risk_books import Bucket, Call, Holding
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.section import Section

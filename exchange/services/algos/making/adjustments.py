@@ -19,8 +19,8 @@ from exchange.model.money.risk_event import (
 from exchange.services.algos.making.quoter import Quoter
 from exchange.services.algos.venues.retries import POLL_S
 from exchange.services.runtime import Shard
-from exchange.services.runtime.link.cluster_link import PRIMARY
-from exchange.services.runtime.link.venue_directory import local_id
+from exchange.services.runtime.cluster.cluster_link import PRIMARY
+from exchange.services.runtime.cluster.venue_directory import local_id
 
 _KINDS = kinds_of(
     CashAdjusted, InstrumentSplit, PositionAdjusted, TradeBusted, TradeCorrected, VariationSettled

@@ -13,11 +13,11 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.cancellation import TaskGroup
 from exchange.client import AsyncClient, ClientError, new_id
 from exchange.feeds.refdata.directory import Directory
-from exchange.link.commands import PlainCancel, PlainCommand, PlainOrder
-from exchange.link.reports import PlainResult
 from exchange.model.enums import OrderFlag
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.protocols.gateway_link.commands import PlainCancel, PlainCommand, PlainOrder
+from exchange.protocols.gateway_link.reports import PlainResult
 from exchange.rpc.translate.admin import instrument_of
 from exchange.services.algos.making.quoter import Quoter
 from exchange.services.algos.units import SIDE_NAMES, cash_units

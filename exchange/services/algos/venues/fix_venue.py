@@ -7,12 +7,12 @@ import time
 from collections.abc import Callable, Mapping
 
 from exchange.client import new_id
-from exchange.fix.codec import Field, Message, fields, timestamp
-from exchange.fix.connection import Connection
-from exchange.fix.session import Session
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import parse_decimal
 from exchange.model.notation.price_scale import shown_price
+from exchange.protocols.fix.codec import Field, Message, fields, timestamp
+from exchange.protocols.fix.connection import Connection
+from exchange.protocols.fix.session import Session
 from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import Levels
 from exchange.services.algos.units import qty_text, qty_units, value_units

@@ -10,12 +10,12 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.client import AsyncClient, InvalidRequestError, NotFoundError
 from exchange.client.decimals import price_units, quantity_units
 from exchange.client.transport.caller import submit_plain
-from exchange.link.commands import PlainOrder
-from exchange.link.reports import AnyReport
 from exchange.model.enums import OrderFlag, OrdType, Side, TimeInForce
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale, shown_price
 from exchange.model.reject import RejectReason
+from exchange.protocols.gateway_link.commands import PlainOrder
+from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.algos.execution.parent import Child, Outcome
 from exchange.services.algos.execution.router import DARK, Levels
 from exchange.services.algos.units import cash_units, qty_text, qty_units, value_units

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.offsets import group_of, relief, weight_of
-from exchange.engine.reference.risk.requirements import (
+from exchange.engine.reference.risk.margin_requirements.offsets import group_of, relief, weight_of
+from exchange.engine.reference.risk.margin_requirements.requirements import (
     Leg,
     Level,
     has_own_margin,
     outright,
     own_margin,
 )
+from exchange.engine.reference.risk.prices.marks import quoted_mark
 from exchange.engine.reference.state import Listing, State
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import AccountFlag, AccountLimits

@@ -16,7 +16,7 @@ from exchange.model.money.margin import MarginTermsChanged, MarkChanged
 from exchange.model.money.valuation import ValuationChanged
 from exchange.model.store.record_store import RecordChanged
 from exchange.services.clearing.books.ledger import Books
-from exchange.services.runtime.link.venue_directory import venue_id
+from exchange.services.runtime.cluster.venue_directory import venue_id
 
 
 def book_id(books: Books, shard: int, instrument_id: int) -> int:

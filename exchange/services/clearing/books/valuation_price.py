@@ -9,7 +9,7 @@ from fractions import Fraction
 from msgspec.structs import replace
 
 from exchange.engine.reference.control.deliverables import link_with
-from exchange.engine.reference.risk.marks import quoted_mark, width_at
+from exchange.engine.reference.risk.prices.marks import quoted_mark, width_at
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.market.instrument import Instrument

@@ -6,11 +6,11 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from exchange.api.v1.common_pb2 import SIDE_BUY, Order
-from exchange.engine.reference.risk.asset_rates import root_of
-from exchange.engine.reference.risk.collateral import collateral
-from exchange.engine.reference.risk.exposure import Exposure
-from exchange.engine.reference.risk.marks import quoted_mark
-from exchange.engine.reference.risk.valuation import appraise
+from exchange.engine.reference.risk.account_value.collateral import collateral
+from exchange.engine.reference.risk.account_value.valuation import appraise
+from exchange.engine.reference.risk.order_checks.exposure import Exposure
+from exchange.engine.reference.risk.prices.asset_rates import root_of
+from exchange.engine.reference.risk.prices.marks import quoted_mark
 from exchange.engine.reference.state import State
 from exchange.model.enums import AssetClass
 from exchange.model.money.risk import AccountLimits, AccountType

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Callable
 from decimal import Decimal
 
-from exchange.fix.codec import Field, Message, fields
-from exchange.fix.session import Session
+from exchange.protocols.fix.codec import Field, Message, fields
+from exchange.protocols.fix.session import Session
 from exchange.services.consolidator.feed import Feed, GapError
 from exchange.services.consolidator.sources import DEPTH, RETRY_S, Source, number
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue

@@ -9,9 +9,9 @@ from decimal import Decimal
 from heapq import nlargest, nsmallest
 from typing import Any
 
+from exchange.protocols.itch import decode
 from exchange.services.consolidator.feed import Feed, GapError, together
 from exchange.services.consolidator.sources import DEPTH, Source
-from exchange.services.itch.decode import decode
 from exchange.services.itch.receiver import Line, Receiver
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 

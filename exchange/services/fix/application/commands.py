@@ -10,13 +10,13 @@ import msgspec
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.decimals import INT64_MAX
-from exchange.fix.codec import FIX42, Message, timestamp_ns, whole_number
-from exchange.fix.tags import TERM_TAGS, Tag, named
-from exchange.link.commands import PlainCancel, PlainOrder, PlainReplace
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.position_side import closes
 from exchange.model.orders.term_table import LOW_FLAGS, NAMED_TERMS, Term, Unit
+from exchange.protocols.fix.codec import FIX42, Message, timestamp_ns, whole_number
+from exchange.protocols.fix.tags import TERM_TAGS, Tag, named
+from exchange.protocols.gateway_link.commands import PlainCancel, PlainOrder, PlainReplace
 from exchange.services.fix.application.listings import Listings
 from exchange.services.fix.application.values import (
     CAPACITIES,

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.fix.codec import Message
+from exchange.protocols.fix.codec import Message
 from exchange.services.fix.application.commands import LiveOrder, is_same_type
 from exchange.services.fix.application.values import TRIGGER_SOURCES
 

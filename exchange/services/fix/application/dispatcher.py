@@ -9,8 +9,8 @@ from contextlib import suppress
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.fix.codec import Message
-from exchange.fix.tags import Tag
+from exchange.protocols.fix.codec import Message
+from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.margin_requests import MarginRequests
 from exchange.services.fix.application.market_data import MarketData
 from exchange.services.fix.application.member_reports import MemberReports

@@ -25,15 +25,15 @@ from exchange.client import (
     UnavailableError,
 )
 from exchange.client.shards.arrivals import Arrivals
-from exchange.fix.codec import Message, timestamp
-from exchange.fix.session import CLOSED
-from exchange.fix.tags import Tag
-from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.orders.forced import forced_cause
 from exchange.model.store.histories import Fork
 from exchange.model.store.shard_transfer import SESSION_BITS
 from exchange.model.store.shards import shard_number
 from exchange.model.units import NS_PER_S
+from exchange.protocols.fix.codec import Message, timestamp
+from exchange.protocols.fix.session import CLOSED
+from exchange.protocols.fix.tags import Tag
+from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix import restores
 from exchange.services.fix.application.commands import LiveOrder
 from exchange.services.fix.application.mass_cancel_parts import MassCancelParts, Part

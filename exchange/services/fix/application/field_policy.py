@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from functools import lru_cache
 
-from exchange.fix.codec import CACHED_FIELDS_MAX, Message
-from exchange.fix.tags import named
 from exchange.model.reject import RejectReason
 from exchange.model.versions.rules_version import RULES_12
+from exchange.protocols.fix.codec import CACHED_FIELDS_MAX, Message
+from exchange.protocols.fix.tags import named
 from exchange.services.fix.application.values import RefusalError
 from exchange.services.fix.field_tables import (
     ALWAYS_CHECKED,

@@ -14,9 +14,9 @@ from exchange.client import ClientError, UnavailableError
 from exchange.client.channel.machine import Post, SessionMachine
 from exchange.client.orders.carriers import Carrier, Session
 from exchange.client.shards.moved_symbols import is_misrouted
-from exchange.fix.codec import Message
-from exchange.link.commands import AnyCommand
-from exchange.link.reports import PlainResult
+from exchange.protocols.fix.codec import Message
+from exchange.protocols.gateway_link.commands import AnyCommand
+from exchange.protocols.gateway_link.reports import PlainResult
 from exchange.services.fix.application.executions import Executions
 from exchange.services.fix.application.mass_cancel_parts import Part
 from exchange.services.fix.application.member_reports import RETRY_S

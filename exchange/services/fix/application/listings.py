@@ -12,13 +12,13 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime, tzinfo
 from typing import Any, NamedTuple
 
-from exchange.fix.codec import Field, Message
-from exchange.fix.tags import Tag, named
 from exchange.model.enums import AssetClass, ExerciseStyle, InstrumentStatus, OptionType
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import parse_units
 from exchange.model.reject import RejectReason
 from exchange.model.units import NS_PER_S
+from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.tags import Tag, named
 from exchange.schedule.moments import zone_of
 from exchange.services.fix.application.perpetuals import Perpetuals, is_undated_future
 from exchange.services.fix.application.values import RefusalError, price_text, scales

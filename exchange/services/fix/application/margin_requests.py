@@ -10,9 +10,9 @@ from typing import Any
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import perpetual_service_pb2 as pb
 from exchange.client import OutcomeUnknownError
-from exchange.fix.codec import Field, Message
-from exchange.fix.tags import Tag, named
 from exchange.model.money.perpetual import LEVERAGE_MAX
+from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.tags import Tag, named
 from exchange.services.fix.application.peer import Desk
 from exchange.services.fix.application.positions import MODES, account_of, holder
 from exchange.services.fix.application.rejects import OTHER, gateway_id

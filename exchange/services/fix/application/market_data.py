@@ -16,8 +16,8 @@ from exchange.api.v1.market_product_service_pb2 import MarketStatistics
 from exchange.cancellation import TaskGroup
 from exchange.client import OverloadedError, UnavailableError
 from exchange.client.feeds.local_book import Level
-from exchange.fix.codec import Field, Message, timestamp
 from exchange.model.market.instrument import Instrument
+from exchange.protocols.fix.codec import Field, Message, timestamp
 from exchange.services.fix.application.listings import entry_blocks
 from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.perpetuals import (

@@ -11,14 +11,14 @@ from typing import NamedTuple
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.fix.codec import Message, whole_number
-from exchange.link.commands import AnyCommand, PlainOrder
-from exchange.link.reports import AnyReport
 from exchange.model.enums import InstrumentStatus
 from exchange.model.orders.identity import is_session_scope, session_scope
 from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_10
+from exchange.protocols.fix.codec import Message, whole_number
+from exchange.protocols.gateway_link.commands import AnyCommand, PlainOrder
+from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.fix.application.parties import SOURCE_PREFIX, kept_tags, tags_of
 from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import SIDES

@@ -15,13 +15,13 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError, NotFoundError, UnavailableError
 from exchange.client.decimals import INT64_MAX
-from exchange.fix.codec import Message, parse
-from exchange.fix.tags import Tag
-from exchange.link.commands import AnyCommand, PlainOrder, PlainReplace
-from exchange.link.conversions import compact_replace, order_message
 from exchange.model.market.instrument import Instrument
 from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_11
+from exchange.protocols.fix.codec import Message, parse
+from exchange.protocols.fix.tags import Tag
+from exchange.protocols.gateway_link.commands import AnyCommand, PlainOrder, PlainReplace
+from exchange.protocols.gateway_link.conversions import compact_replace, order_message
 from exchange.services.fix.application import commands, trading_sessions
 from exchange.services.fix.application.conversions import conversion, converted
 from exchange.services.fix.application.executions import Executions, live_order

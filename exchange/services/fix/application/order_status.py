@@ -5,8 +5,8 @@ from __future__ import annotations
 from exchange.api.v1.common_pb2 import REJECT_REASON_UNKNOWN_ORDER
 from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest
 from exchange.client import ClientError, NotFoundError
-from exchange.fix.codec import Field, Message
 from exchange.model.enums import CancelReason
+from exchange.protocols.fix.codec import Field, Message
 from exchange.services.fix.application import commands
 from exchange.services.fix.application.order_entry import OrderEntry
 from exchange.services.fix.application.peer import Desk, Peer

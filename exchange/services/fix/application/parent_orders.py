@@ -16,11 +16,11 @@ from exchange.api.v1.common_pb2 import (
     REJECT_REASON_INSTRUCTION_NOT_SUPPORTED,
 )
 from exchange.client import NotFoundError, OutcomeUnknownError, RefusedError, UnavailableError
-from exchange.fix.codec import Field, Message
-from exchange.fix.session import FULL_ROUTE
-from exchange.fix.tags import Tag
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import PRICE_DECIMALS
+from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.session import FULL_ROUTE
+from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.naming import Naming
 from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.rejects import gateway_id, reject

@@ -13,8 +13,8 @@ from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
-from exchange.fix.codec import Field, Message, clean
-from exchange.fix.session import FULL_ROUTE
+from exchange.protocols.fix.codec import Field, Message, clean
+from exchange.protocols.fix.session import FULL_ROUTE
 from exchange.services.fix.application.values import SENT_SYMBOL, RefusalError
 
 TAGS_BYTES_MAX = 200

@@ -16,10 +16,10 @@ from exchange.api.v1.common_pb2 import (
 from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.fix.codec import FIX42, FIXT11, Field, Message, fields, precise_timestamp
-from exchange.fix.connection import Connection
-from exchange.fix.session import FULL_ROUTE, Session, reverse_route
 from exchange.model.market.instrument import Instrument
+from exchange.protocols.fix.codec import FIX42, FIXT11, Field, Message, fields, precise_timestamp
+from exchange.protocols.fix.connection import Connection
+from exchange.protocols.fix.session import FULL_ROUTE, Session, reverse_route
 from exchange.services.fix.application import fix42
 from exchange.services.fix.application.field_policy import FieldPolicy
 from exchange.services.fix.application.listings import Block, Listings, block_of

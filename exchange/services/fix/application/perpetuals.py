@@ -12,10 +12,10 @@ from collections import defaultdict
 from typing import Any
 
 from exchange.api.v1.perpetual_service_pb2 import Perpetual
-from exchange.fix.codec import Field, timestamp
 from exchange.model.enums import AssetClass
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
+from exchange.protocols.fix.codec import Field, timestamp
 from exchange.services.runtime import Context, Shard
 
 POLL_S = 0.5

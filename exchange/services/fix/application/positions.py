@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from exchange.api.v1 import perpetual_service_pb2 as pb
-from exchange.fix.codec import Field, Message
+from exchange.protocols.fix.codec import Field, Message
 from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.perpetuals import pairs
 from exchange.services.fix.application.rejects import gateway_id

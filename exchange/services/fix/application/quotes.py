@@ -8,9 +8,9 @@ from contextlib import suppress
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.fix.codec import Field, Message, timestamp_ns
-from exchange.fix.tags import Tag
 from exchange.model.market.instrument import Instrument
+from exchange.protocols.fix.codec import Field, Message, timestamp_ns
+from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.commands import expire_at
 from exchange.services.fix.application.listings import BLOCK_TAGS, Block, entry_blocks
 from exchange.services.fix.application.peer import Peer

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 
-from exchange.fix.codec import Field, Message
 from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
+from exchange.protocols.fix.codec import Field, Message
 from exchange.rpc.translate.instrument_terms import further_shares
 from exchange.services.fix.application.listings import KINDS
 from exchange.services.fix.application.peer import Desk

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import uuid
 
-from exchange.fix.codec import Field, Message
 from exchange.model.reject import RejectReason as R
+from exchange.protocols.fix.codec import Field, Message
 from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import SENT_SYMBOL, STALE
 

@@ -10,7 +10,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client.orders.report_tail import Page, PlainPage
 from exchange.client.shards.arrivals import split_at_arrivals
 from exchange.client.shards.moved_symbols import without_moves
-from exchange.link.reports import AnyReport
+from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.runtime import Shard
 
 Row = AnyReport | pb.MassCancelReport

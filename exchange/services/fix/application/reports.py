@@ -11,15 +11,15 @@ from typing import NamedTuple
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
-from exchange.fix.codec import Field, clean, fields, timestamp
-from exchange.fix.layout import Kind, Step, Writer, writer
-from exchange.fix.session import FULL_ROUTE, reverse_route
-from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.forced import FORCED_SOURCES, forced_cause
 from exchange.model.orders.term_table import Unit
 from exchange.native.topics import FIX as NATIVE
+from exchange.protocols.fix.codec import Field, clean, fields, timestamp
+from exchange.protocols.fix.layout import Kind, Step, Writer, writer
+from exchange.protocols.fix.session import FULL_ROUTE, reverse_route
+from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix.application.naming import identity
 from exchange.services.fix.application.parties import single_values
 from exchange.services.fix.application.peer import Peer

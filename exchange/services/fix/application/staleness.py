@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from exchange.fix.codec import Message, timestamp_ns
+from exchange.protocols.fix.codec import Message, timestamp_ns
 from exchange.services.fix.application.values import STALE, RefusalError
 from exchange.services.fix.config import Config
 

@@ -10,12 +10,12 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_history_service_pb2 import ListFillsRequest
 from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.cancellation import TaskGroup
-from exchange.fix.codec import Field, Message, timestamp_ns
-from exchange.fix.tags import Tag
 from exchange.model.market.instrument import Instrument
 from exchange.model.orders.forced import forced_cause
 from exchange.model.store.shards import id_base, shard_number
 from exchange.model.units import TIMESTAMP_MAX_NS
+from exchange.protocols.fix.codec import Field, Message, timestamp_ns
+from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.commands import end_of_day_ns
 from exchange.services.fix.application.naming import identity
 from exchange.services.fix.application.peer import Desk

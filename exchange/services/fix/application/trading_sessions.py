@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.fix.codec import Message
-from exchange.fix.tags import named
-from exchange.link.commands import PlainOrder
-from exchange.link.conversions import order_message
 from exchange.model.market.instrument import Instrument
+from exchange.protocols.fix.codec import Message
+from exchange.protocols.fix.tags import named
+from exchange.protocols.gateway_link.commands import PlainOrder
+from exchange.protocols.gateway_link.conversions import order_message
 from exchange.services.fix.application import commands
 from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import RefusalError

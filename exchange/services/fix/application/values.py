@@ -7,11 +7,11 @@ from functools import lru_cache
 from typing import TypeVar
 
 from exchange.api.v1 import common_pb2 as api
-from exchange.fix.tags import TERM_TAGS, named
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import INT64_MAX, decimal_text, parse_units
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders import term_table
+from exchange.protocols.fix.tags import TERM_TAGS, named
 
 T = TypeVar("T")
 

@@ -17,7 +17,6 @@ from exchange.model.enums import KillScope, Standing
 from exchange.model.market.instrument import Account
 from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.versions.rules_version import RULES_11
-from exchange.older_rules.new_sub_accounts import inherit_controls, inherit_limits
 from exchange.rpc.access.account_stops import require_no_default, require_no_stop, stop_key
 from exchange.rpc.access.kyc_status import (
     APPROVED,
@@ -38,6 +37,7 @@ from exchange.services.identity.accounts.limits import (
     FIELDS,
     set_broker_limits,
 )
+from exchange.services.identity.accounts.older_rules import inherit_controls, inherit_limits
 from exchange.services.identity.accounts.opening import open_account, request_id
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers.record import Customers

@@ -36,7 +36,7 @@ from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import ALERTS, TRANSFERS
 from exchange.services.identity.sign_in.changes import Changes
 from exchange.services.runtime import Context, Page, Position, Shard
-from exchange.services.runtime.link.consumer import STEP_EVENTS
+from exchange.services.runtime.cluster.consumer import STEP_EVENTS
 from exchange.services.runtime.state.store import Store
 
 CASH = kinds_of(CashAdjusted)

@@ -12,7 +12,7 @@ from exchange.cancellation import cancel_until_done
 from exchange.client import ClientError
 from exchange.rpc.access.access_gaps import gap_event
 from exchange.rpc.access.access_log import AccessLog, numbers_in, packed_events, unpacked
-from exchange.services.runtime.link.cluster_link import ClusterLink, NodeLink, log
+from exchange.services.runtime.cluster.cluster_link import ClusterLink, NodeLink, log
 
 REPORT_EVENTS = 500
 RESUBSCRIBE_S = 0.5

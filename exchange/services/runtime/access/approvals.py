@@ -24,7 +24,7 @@ from exchange.rpc.held_requests import (
     is_staff_request,
     waits,
 )
-from exchange.services.runtime.link.cluster_link import log
+from exchange.services.runtime.cluster.cluster_link import log
 from exchange.services.runtime.shard import Shard
 
 SCAN_S = 0.25

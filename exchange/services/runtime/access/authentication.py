@@ -32,8 +32,8 @@ from exchange.rpc.access.principal import Principal
 from exchange.rpc.access.public_keys import is_signed
 from exchange.rpc.access.tls_context import certificate_owner
 from exchange.services.runtime.access.revoked_certificates import RevokedCertificates
-from exchange.services.runtime.link.cluster_link import ClusterLink, log
-from exchange.services.runtime.link.reference_data import ReferenceData
+from exchange.services.runtime.cluster.cluster_link import ClusterLink, log
+from exchange.services.runtime.cluster.reference_data import ReferenceData
 
 RECHECK_S = 1.0
 SYNC_S = 2.0

@@ -13,7 +13,7 @@ from exchange.config.node_config import TlsConfig
 from exchange.errors import ClientFault
 from exchange.rpc.access.auth import AuthContext, Authenticator, Metadata
 from exchange.rpc.access.principal import Principal
-from exchange.services.runtime.link.cluster_link import NodeLink, log
+from exchange.services.runtime.cluster.cluster_link import NodeLink, log
 
 CERTIFICATE_KEY = "x509_pem_cert"
 LAST_WORDS_S = 0.2

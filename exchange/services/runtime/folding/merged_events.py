@@ -21,8 +21,8 @@ from exchange.client import OverloadedError, UnavailableError
 from exchange.client.feeds.events import Position
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import Kinds
+from exchange.services.runtime.cluster.cluster_link import RETRY_S
 from exchange.services.runtime.folding.merge_order import MergeOrder
-from exchange.services.runtime.link.cluster_link import RETRY_S
 from exchange.services.runtime.shard import Shard
 
 AHEAD_BYTES = 16 << 20

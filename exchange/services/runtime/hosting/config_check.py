@@ -7,7 +7,7 @@ from exchange.config.address import is_loopback
 from exchange.config.node_config import check_metrics_listen
 from exchange.services.runtime.access import listeners
 from exchange.services.runtime.access.certificates import Certificates
-from exchange.services.runtime.link.cluster_link import client_tls
+from exchange.services.runtime.cluster.cluster_link import client_tls
 from exchange.services.runtime.settings import Plan
 
 

@@ -15,14 +15,14 @@ from exchange.errors import OperatorFault
 from exchange.rpc.access.access_gaps import GapMarker
 from exchange.services.runtime.access.authentication import Verifier
 from exchange.services.runtime.access.certificates import Certificates
+from exchange.services.runtime.cluster.cluster_link import ClusterLink, log
+from exchange.services.runtime.cluster.dependency_watch import DependencyWatch
+from exchange.services.runtime.cluster.reference_data import ReferenceData
+from exchange.services.runtime.cluster.shard_logs import ShardLogs
 from exchange.services.runtime.context import Shared
 from exchange.services.runtime.drill import require_own_cluster
 from exchange.services.runtime.hosting.runner import Runner
 from exchange.services.runtime.ipc.directory_lock import DirectoryLock, lock_id, process_instance
-from exchange.services.runtime.link.cluster_link import ClusterLink, log
-from exchange.services.runtime.link.dependency_watch import DependencyWatch
-from exchange.services.runtime.link.reference_data import ReferenceData
-from exchange.services.runtime.link.shard_logs import ShardLogs
 from exchange.services.runtime.settings import Plan
 
 POLL_S = 0.01

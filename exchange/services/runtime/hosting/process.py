@@ -20,8 +20,8 @@ from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
 from exchange.rpc.access.open_files import raise_open_files
+from exchange.services.runtime.cluster.cluster_link import log
 from exchange.services.runtime.hosting.host import ServiceHost
-from exchange.services.runtime.link.cluster_link import log
 from exchange.services.runtime.settings import Plan
 from exchange.services.runtime.state.rewinding import OtherLog
 from exchange.services.runtime.state.store_errors import CannotOpenStore

@@ -22,6 +22,7 @@ import msgspec
 
 from exchange.client.transport.backoff import Backoff
 from exchange.errors import OperatorFault
+from exchange.services.runtime.cluster.cluster_link import log
 from exchange.services.runtime.hosting.process import (
     STOP_S,
     WATCH_S,
@@ -35,7 +36,6 @@ from exchange.services.runtime.hosting.worker import STOP_SIGNALS, Report, run_w
 from exchange.services.runtime.ipc.copies import Copies
 from exchange.services.runtime.ipc.directory_lock import DirectoryLock
 from exchange.services.runtime.ipc.shared_memory import SharedMemory
-from exchange.services.runtime.link.cluster_link import log
 from exchange.services.runtime.settings import Placement, Plan
 from storage.platform import usable_cores
 

@@ -11,10 +11,10 @@ import msgspec
 
 from exchange.client import ClientError
 from exchange.errors import OperatorFault
+from exchange.services.runtime.cluster.cluster_link import log
 from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.hosting.process import WATCH_S, Started, run_host, start
 from exchange.services.runtime.hosting.roles import Role
-from exchange.services.runtime.link.cluster_link import log
 from exchange.services.runtime.settings import Plan
 from storage.platform import die_with_parent, lower_priority, name_process
 

@@ -18,11 +18,11 @@ from exchange.client import AsyncClient, Tls
 from exchange.client.transport.endpoints import first_outside, parse_endpoints
 from exchange.config.address import join_address, parse_address
 from exchange.errors import OperatorFault
-from exchange.fix.codec import FIX44
-from exchange.fix.connection import Connection
-from exchange.fix.initiator import connect
-from exchange.fix.journal import MemoryJournal
-from exchange.fix.session import Session, SessionId
+from exchange.protocols.fix.codec import FIX44
+from exchange.protocols.fix.connection import Connection
+from exchange.protocols.fix.initiator import connect
+from exchange.protocols.fix.journal import MemoryJournal
+from exchange.protocols.fix.session import Session, SessionId
 from exchange.redaction import conceal
 
 ANSWER_S = 5.0

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from exchange.client import ClientError, SeqNotAvailableError
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import Kinds
-from exchange.services.runtime.link.reference_data import QUIET_MS
+from exchange.services.runtime.cluster.reference_data import QUIET_MS
 from exchange.services.runtime.shard import Shard
 
 RETRY_S = 1.0

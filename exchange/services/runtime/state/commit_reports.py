@@ -13,7 +13,7 @@ import msgspec
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import COMMITS
-from exchange.services.runtime.link.cluster_link import log
+from exchange.services.runtime.cluster.cluster_link import log
 from exchange.services.runtime.state.commit_count import CommitCount, Count, Loss
 
 if TYPE_CHECKING:

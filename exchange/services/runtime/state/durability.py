@@ -11,7 +11,7 @@ import sqlalchemy as sa
 
 from exchange.model.venue.findings import Finding
 from exchange.redaction import redact
-from exchange.services.runtime.link.cluster_link import log
+from exchange.services.runtime.cluster.cluster_link import log
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 

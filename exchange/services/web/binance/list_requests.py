@@ -7,8 +7,8 @@ from typing import NamedTuple
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.link.conversions import order_message
 from exchange.model.enums import OrderFlag, Side
+from exchange.protocols.gateway_link.conversions import order_message
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.errors import UNSUPPORTED_COMBINATION, Refusal
 from exchange.services.web.binance.pairs import Pair

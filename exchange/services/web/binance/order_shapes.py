@@ -6,7 +6,6 @@ from fractions import Fraction
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.client.messages import Order
-from exchange.link.reports import AnyReport
 from exchange.model.enums import (
     CancelReason,
     OrderFlag,
@@ -18,6 +17,7 @@ from exchange.model.enums import (
 )
 from exchange.model.orders.forced import forced_cause
 from exchange.model.units import CASH_SCALE
+from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.rpc.translate.money import cash_text
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.pairs import Pair

@@ -12,7 +12,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client import new_id
 from exchange.client.messages import Order
-from exchange.link.conversions import AnyOrder
+from exchange.protocols.gateway_link.conversions import AnyOrder
 from exchange.services.web.binance.endpoints import Caller, Json
 from exchange.services.web.binance.order_shapes import (
     STP_NAMES,

@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 from exchange.api.v1.order_history_service_pb2 import DisplayTerms
 from exchange.client.messages import Order, Trade
 from exchange.errors import invalid
-from exchange.link.reports import AnyReport
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import decimal_places, decimal_text
@@ -18,6 +17,7 @@ from exchange.model.store.namespaces import SETTINGS
 from exchange.model.units import NS_PER_MS
 from exchange.model.venue.editions import default_of
 from exchange.model.venue.venue_settings import BINANCE_STRICT, PAPER_MIC, SPOT_SUFFIX
+from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.runtime import Context
 from exchange.services.runtime.peers.order_history import displayed
 from exchange.services.web.market.units import Market, Markets

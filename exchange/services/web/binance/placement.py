@@ -8,11 +8,11 @@ import msgspec
 from msgspec.structs import replace
 
 from exchange.errors import invalid
-from exchange.link.conversions import AnyOrder
 from exchange.model.enums import Side
 from exchange.model.notation.decimals import INT64_MAX, field_units
 from exchange.model.notation.spelling import one_of
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
+from exchange.protocols.gateway_link.conversions import AnyOrder
 from exchange.services.web.binance.errors import NOT_REQUIRED, UNSUPPORTED_COMBINATION, Refusal
 from exchange.services.web.binance.order_shapes import ORDER_TYPES, STP_MODES
 from exchange.services.web.binance.pairs import Pair

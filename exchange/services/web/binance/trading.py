@@ -12,9 +12,9 @@ from exchange.api.v1.order_service_pb2 import NewOrder
 from exchange.client import ClientError, new_id
 from exchange.client.messages import ExecutionReport, Order
 from exchange.errors import invalid
-from exchange.link.commands import PlainOrder
-from exchange.link.conversions import AnyOrder, order_message
 from exchange.model.enums import OrdStatus
+from exchange.protocols.gateway_link.commands import PlainOrder
+from exchange.protocols.gateway_link.conversions import AnyOrder, order_message
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import order_lists, orders
 from exchange.services.web.binance.account import commission_fields

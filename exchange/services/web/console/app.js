@@ -27,7 +27,6 @@ import { LegalLinks, useBrandUpdates, Wordmark } from "./shell/brand.js";
 import { Mailbox } from "./shell/mailbox.js";
 import { CUSTOMER_PAGES, CustomerMenu, SideMenu } from "./shell/menus.js";
 import { followSignInLink, mailed, SignIn } from "./sign-in.js";
-import { loadOrReload } from "./start.js";
 import { useOrderNotices } from "./trading/notices.js";
 
 const SHORTCUTS = {
@@ -138,7 +137,7 @@ function Shell({ me, pages }) {
 }
 
 /** The pages load only now, so that the sign-in form does not wait for them. */
-function Console({ me }) {
+function Console({ me, loadOrReload }) {
   const [[pages, setPages], [error, setError]] = [useState(), useState()];
   useEffect(() => void loadOrReload("pages", () => loadPages(me)).then(setPages, setError), []);
   const waiting = error ? `The console did not load; reload the page. ${error}` : "Loading…";
@@ -147,20 +146,21 @@ function Console({ me }) {
   return html`<${Shell} me=${me} pages=${me === VISITOR ? pages : pages.filter(isOffered)} />`;
 }
 
-function Session() {
+function Session({ loadOrReload }) {
   const { data: me, error } = useApi("/me", { every: 10_000 });
   if (error?.status === 401 || (error && !me)) return html`<${SignIn} error=${error} />`;
-  return me ? html`<${Console} me=${me} />` : html`<main><${Empty}>Signing in…<//></main>`;
+  if (!me) return html`<main><${Empty}>Signing in…<//></main>`;
+  return html`<${Console} me=${me} loadOrReload=${loadOrReload} />`;
 }
 
-function App() {
+function App({ loadOrReload }) {
   const [current, isVisitor, step] = [token.use(), visiting.use(), mailed.use()];
   useBrandUpdates();
   if (address.use() === "#mailbox") return html`<${Mailbox} />`;
   if (step || !(current || isVisitor)) return html`<${SignIn} />`;
   return current
-    ? html`<${Session} key=${identity(current)} />`
-    : html`<${Console} me=${VISITOR} />`;
+    ? html`<${Session} key=${identity(current)} loadOrReload=${loadOrReload} />`
+    : html`<${Console} me=${VISITOR} loadOrReload=${loadOrReload} />`;
 }
 
 function navigate() {
@@ -168,6 +168,9 @@ function navigate() {
   address.set(location.hash);
 }
 
-addEventListener("hashchange", navigate);
-navigate();
-render(html`<${App} />`, document.getElementById("app"));
+/** Render the console. `loadOrReload` loads a part of it, and reloads the page if that fails. */
+export function startConsole(loadOrReload) {
+  addEventListener("hashchange", navigate);
+  navigate();
+  render(html`<${App} loadOrReload=${loadOrReload} />`, document.getElementById("app"));
+}

@@ -3,7 +3,7 @@ const RELOADS_MAX = 4;
 const PAUSE_MS = 2000;
 
 /** A browser never fetches a failed module again, so only a reload gets over a network change. */
-export async function loadOrReload(part, load) {
+async function loadOrReload(part, load) {
   const key = `reloads:${part}`;
   const reloads = Number(sessionStorage.getItem(key));
   sessionStorage.removeItem(key);
@@ -16,7 +16,12 @@ export async function loadOrReload(part, load) {
   }
 }
 
-loadOrReload("shell", () => import("./app.js")).catch((error) => {
+async function loadShell() {
+  const { startConsole } = await import("./app.js");
+  startConsole(loadOrReload);
+}
+
+loadOrReload("shell", loadShell).catch((error) => {
   document.getElementById("app").textContent =
     `The console did not load; reload the page. ${error}`;
 });

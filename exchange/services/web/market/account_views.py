@@ -11,7 +11,6 @@ import msgspec
 
 from exchange.api.v1 import common_pb2, risk_service_pb2
 from exchange.client import messages
-from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.enums import (
     CancelReason,
     ExecType,
@@ -22,6 +21,7 @@ from exchange.model.enums import (
 )
 from exchange.model.orders import term_table
 from exchange.model.orders.forced import forced_cause
+from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.web.decoding import View, one_of
 from exchange.services.web.market.generated import ShownTerms
 from exchange.services.web.market.triggered_stops import is_triggered

@@ -12,8 +12,8 @@ from exchange.client import AsyncClient, ClientError, OverloadedError
 from exchange.client.channel.machine import Post, SessionMachine
 from exchange.client.orders.carriers import Carrier, Session
 from exchange.client.orders.shared_session import refuse_when_full
-from exchange.link.commands import PlainCancel, PlainCommand
-from exchange.link.reports import AnyResult
+from exchange.protocols.gateway_link.commands import PlainCancel, PlainCommand
+from exchange.protocols.gateway_link.reports import AnyResult
 
 IDLE_S = 30.0
 DEADLINES_S = 0.05

@@ -15,11 +15,11 @@ from exchange.client import AsyncClient, ClientError, OutcomeUnknownError
 from exchange.client.rejections import explain_rejection
 from exchange.client.shards.moved_symbols import is_duplicate, is_misrouted
 from exchange.client.transport.caller import submit_plain
-from exchange.link.commands import PlainCommand, PlainOrder
-from exchange.link.reports import AnyReport, PlainResult
 from exchange.model.enums import OrdType, Side
 from exchange.model.reject import RejectReason
 from exchange.model.store.shards import shard_number
+from exchange.protocols.gateway_link.commands import PlainCommand, PlainOrder
+from exchange.protocols.gateway_link.reports import AnyReport, PlainResult
 from exchange.rpc.translate.status import REASONS
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows
 from exchange.services.runtime.shard import CLIENTS_CACHED

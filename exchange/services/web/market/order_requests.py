@@ -13,12 +13,12 @@ from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import new_id
 from exchange.errors import invalid
-from exchange.link.commands import PlainOrder, PlainReplace
-from exchange.link.conversions import AnyOrder, compact_replace, order_message
 from exchange.model.enums import OrdType, Side, StpMode, TimeInForce
 from exchange.model.notation.decimals import field_units
 from exchange.model.orders.term_table import NAMED_TERMS, Term, Unit
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
+from exchange.protocols.gateway_link.commands import PlainOrder, PlainReplace
+from exchange.protocols.gateway_link.conversions import AnyOrder, compact_replace, order_message
 from exchange.rpc.translate.money import cash_text
 from exchange.services.web.decoding import Id, Name, choose, one_of
 from exchange.services.web.market.account_views import FLAGS, LifetimeName, SideName, TypeName

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from exchange.client.messages import ExecutionReport, Order
-from exchange.link.reports import AnyReport
 from exchange.model.enums import ExecType, OrdStatus, OrdType
+from exchange.protocols.gateway_link.reports import AnyReport
 
 _WITHOUT_LIMIT: set[int] = {OrdType.STOP, OrdType.TRAILING_STOP, OrdType.MARKET_IF_TOUCHED}
 _STOPS: set[int] = {

@@ -13,11 +13,11 @@ from msgspec.structs import replace
 
 from exchange.client.messages import Order, Trade
 from exchange.errors import invalid
-from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import INT64_MAX, decimal_text, field_units
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S, PRICE_MAX
+from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Context
 from exchange.services.web.config import Config

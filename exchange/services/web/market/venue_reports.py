@@ -6,8 +6,8 @@ from typing import Any
 
 from exchange.api.v1.common_pb2 import OrderTerms
 from exchange.client.messages import ExecutionReport
-from exchange.link.reports import AnyReport, PlainReport
 from exchange.model.store.shards import id_base, shard_number
+from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.runtime import Context
 
 

@@ -13,9 +13,9 @@ from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest, Ord
 from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
 from exchange.client import ClientError, NotFoundError, new_id
 from exchange.client.orders.skipped_cancels import skipped_orders, skipped_text
-from exchange.link.commands import PlainCancel
 from exchange.model.enums import OrdStatus, Side
 from exchange.model.store.namespaces import MOVES
+from exchange.protocols.gateway_link.commands import PlainCancel
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import ClientId, Id, Limit, Name, Params, View, choose

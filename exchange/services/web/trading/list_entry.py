@@ -7,8 +7,6 @@ import msgspec
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.model.orders.identity import REUSE_ID
 from exchange.model.versions.rules_version import RULES_11
-from exchange.older_rules.exit_limits import check_exits
-from exchange.older_rules.order_lists import send_recorded
 from exchange.services.web.gateway import Call
 from exchange.services.web.market.order_entry import Rejection
 from exchange.services.web.market.units import Market
@@ -24,6 +22,8 @@ from exchange.services.web.trading.lists import (
     digest_of,
     find_placed,
 )
+from exchange.services.web.trading.older_rules.exit_limits import check_exits
+from exchange.services.web.trading.older_rules.order_lists import send_recorded
 from exchange.services.web.trading.orders import Records
 from exchange.services.web.trading.tags import read_tags
 

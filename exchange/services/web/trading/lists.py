@@ -9,7 +9,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client import new_id
-from exchange.link.reports import AnyReport
+from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.web.gateway import Call
 from exchange.services.web.market.order_entry import Reports
 from exchange.services.web.market.units import Market

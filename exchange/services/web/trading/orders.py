@@ -15,11 +15,11 @@ from exchange.api.v1.order_history_service_pb2 import (
 from exchange.client import NotFoundError, RefusedError, new_id
 from exchange.client.messages import Order
 from exchange.errors import invalid
-from exchange.link.commands import PlainCancel
-from exchange.link.conversions import AnyOrder, compact_order
-from exchange.link.reports import AnyReport
 from exchange.model.orders.identity import REUSE_ID, is_session_scope
 from exchange.model.orders.retirement import DEFAULT_WINDOW
+from exchange.protocols.gateway_link.commands import PlainCancel
+from exchange.protocols.gateway_link.conversions import AnyOrder, compact_order
+from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.web.gateway import Call
 from exchange.services.web.market.history_views import goes_by, too_late
 from exchange.services.web.market.order_entry import Rejection, Reports

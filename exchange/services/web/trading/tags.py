@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl, urlencode
 import msgspec
 
 from exchange.client.messages import Order
-from exchange.link.reports import AnyReport
+from exchange.protocols.gateway_link.reports import AnyReport
 
 PREFIX = "binance:"
 FUTURES_KINDS = FUTURES, CLOSE_POSITION = "F", "C"

@@ -14,12 +14,12 @@ from click.testing import Result
 from cli.commands.operations import dr
 from exchange.client.cluster_view import ClusterView
 from exchange.client.messages import NodeStatus as ToldStatus
-from exchange.gateway.cluster_ports import DrStatus, RegisterView
 from exchange.node.market.core import MarketCore
+from exchange.node_api.cluster_ports import DrStatus, RegisterView
 from exchange.rpc.ports import NodeStatus
 from tests.cli.conftest import run
-from tests.exchange.gateway.test_cluster_servicer import TwinCluster
-from tests.exchange.gateway.venue import Venue
+from tests.exchange.node_api.servicers.cluster.test_cluster_servicer import TwinCluster
+from tests.exchange.node_api.venue import Venue
 from tests.waiting import TIMEOUT_S
 
 GONE = "127.0.0.1:1"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from exchange.engine.native import generate
 
-HEADER = Path(generate.__file__).parents[2] / "include" / "records.gen.hpp"
+HEADER = Path(generate.__file__).parents[2] / "native/include" / "records.gen.hpp"
 
 
 def test_the_header_is_what_the_tables_generate() -> None:

@@ -14,7 +14,7 @@ from exchange.node.cluster import clock_watch
 from exchange.node.cluster.clock_vote import Reading, better, judge
 from exchange.sequencer.clock import FOLLOW_NS, SystemClock
 from tests.replication.lab import Lab
-from tests.replication.test_leaderless import alarm_of
+from tests.replication.protocol.test_leaderless import alarm_of
 from tests.waiting import TIMEOUT_S, eventually
 
 S, DAYS_S = 10**9, 3 * 86_400

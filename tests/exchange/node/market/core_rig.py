@@ -6,6 +6,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import Any, Self
 
+from chaos.sim.memory_stores import MemoryEventStore
 from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.port import Engine, digest_of
@@ -22,7 +23,6 @@ from exchange.sequencer.sequencer import Bounds
 from replication.local_log import LocalLog
 from storage.event_layout import EventBatchRecord
 from storage.memory import MemoryJournal
-from storage.memory_index import MemoryEventStore
 from tests.recorder import ABC
 
 

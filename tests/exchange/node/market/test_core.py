@@ -11,6 +11,7 @@ from unittest import mock
 
 import pytest
 
+from chaos.sim.memory_stores import MemoryEventStore
 from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.reference.engine import ReferenceEngine
@@ -34,7 +35,6 @@ from exchange.sequencer.sequencer import Bounds
 from storage.errors import DiskFaultError
 from storage.event_layout import EventBatchRecord
 from storage.memory import MemoryJournal
-from storage.memory_index import MemoryEventStore
 from tests.exchange.node.market.core_rig import Rig
 from tests.recorder import ABC, buy, cancel, sell
 from tests.waiting import TIMEOUT_S, eventually

@@ -13,7 +13,7 @@ from exchange.rpc.access.principal import Principal
 from exchange.services.audit import access_records
 from exchange.services.audit.access_records import Outline, records_of
 from exchange.services.runtime.access.access_events import read_access_events
-from tests.exchange.gateway.test_access_log import filled
+from tests.exchange.rpc.access.test_access_log import filled
 
 
 def mixed():

@@ -10,14 +10,14 @@ from exchange.client import ClientError, kill_target
 from exchange.rpc.access.identities import Identities
 from exchange.services.identity.accounts.opening import open_account
 from exchange.services.identity.notices.outbox import Outbox, save_contact
-from tests.exchange.services.clearing.rig import Desk, lines
-from tests.exchange.services.clearing.test_defaults import (
+from tests.exchange.services.clearing.defaults.test_defaults import (
     _repeat_commands,  # noqa: F401
     assert_rebuilds,
     debts,
     waits,
 )
-from tests.exchange.services.clearing.test_risk import post
+from tests.exchange.services.clearing.rig import Desk, lines
+from tests.exchange.services.clearing.risk.test_risk import post
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded

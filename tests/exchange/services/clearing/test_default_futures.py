@@ -14,15 +14,8 @@ from exchange.model.units import DAY_NS
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.sender import Sender
 from exchange.services.runtime.state.rebuild_request import rebuild_service
-from tests.exchange.services.clearing.rig import january, lines
-from tests.exchange.services.clearing.test_accounting import bad_debt_on
-from tests.exchange.services.clearing.test_default_outage import (
-    WITH_AND_WITHOUT_OUTAGE,
-    declaring,
-    outage_after_declaring,
-    settle_at,
-)
-from tests.exchange.services.clearing.test_defaults import (
+from tests.exchange.services.clearing.accounting.test_accounting import bad_debt_on
+from tests.exchange.services.clearing.defaults.test_defaults import (
     BOB,
     account,
     anywhere,  # noqa: F401
@@ -31,9 +24,16 @@ from tests.exchange.services.clearing.test_defaults import (
     on_shards,
     three_perpetuals,
 )
+from tests.exchange.services.clearing.rig import january, lines
+from tests.exchange.services.clearing.risk.test_risk import post
+from tests.exchange.services.clearing.test_default_outage import (
+    WITH_AND_WITHOUT_OUTAGE,
+    declaring,
+    outage_after_declaring,
+    settle_at,
+)
 from tests.exchange.services.clearing.test_fences import at, holds
 from tests.exchange.services.clearing.test_outage import restart
-from tests.exchange.services.clearing.test_risk import post
 from tests.exchange.services.perpetuals.rig import fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index, set_terms
 from tests.waiting import eventually

@@ -18,8 +18,7 @@ from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.fields import refused
 from exchange.services.clearing.sender import Sender
 from exchange.services.clearing.succession import fence
-from tests.exchange.services.clearing.rig import january, lines, open_desk
-from tests.exchange.services.clearing.test_defaults import (
+from tests.exchange.services.clearing.defaults.test_defaults import (
     AT_70,
     BOB,
     account,
@@ -30,11 +29,12 @@ from tests.exchange.services.clearing.test_defaults import (
     on_shards,
     set_type,
 )
+from tests.exchange.services.clearing.rig import january, lines, open_desk
+from tests.exchange.services.clearing.risk.test_risk import post
 from tests.exchange.services.clearing.test_fences import at, holds, order, waits_for
 from tests.exchange.services.clearing.test_occ_adjustments import spin_off
 from tests.exchange.services.clearing.test_occ_adjustments import terms as deliverable
 from tests.exchange.services.clearing.test_outage import restart
-from tests.exchange.services.clearing.test_risk import post
 from tests.shard_rig import sharded
 from tests.waiting import eventually
 

@@ -5,9 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.rpc.catalogue import request_for
-from tests.exchange.services.clearing.ledger_checks import sheet_of
-from tests.exchange.services.clearing.rig import january, lines
-from tests.exchange.services.clearing.test_defaults import (
+from tests.exchange.services.clearing.defaults.test_defaults import (
     AT_70,
     BOB,
     account,
@@ -16,6 +14,8 @@ from tests.exchange.services.clearing.test_defaults import (
     set_type,
     waits,
 )
+from tests.exchange.services.clearing.ledger_checks import sheet_of
+from tests.exchange.services.clearing.rig import january, lines
 from tests.exchange.services.clearing.test_operator_guards import run
 
 pytestmark = pytest.mark.slow

@@ -17,9 +17,9 @@ from exchange.model.store.namespaces import EX_DATES
 from exchange.rpc.catalogue import request_for
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.sender import Sender
+from tests.exchange.services.clearing.assets.test_overtaken import call_in_the_money
 from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_outage import restart
-from tests.exchange.services.clearing.test_overtaken import call_in_the_money
 from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.exchange.services.clearing.test_risk_model import account, exercise, owed
 from tests.service_rig import refusal

@@ -8,7 +8,7 @@ import pytest
 
 from exchange.client.messages import AccountLimits
 from tests.cli.conftest import Exctl
-from tests.exchange.gateway.test_risk_report import leveraged
+from tests.exchange.node_api.servicers.money.test_risk_report import leveraged
 from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_outage import stop_after
 from tests.perpetual_rig import PERP

@@ -11,9 +11,9 @@ from unittest import mock
 import pytest
 
 from exchange.services.clearing.sender import Sender
+from tests.exchange.services.clearing.assets.test_overtaken import call_in_the_money
 from tests.exchange.services.clearing.test_fences import at, order, waits_for
 from tests.exchange.services.clearing.test_outage import restart
-from tests.exchange.services.clearing.test_overtaken import call_in_the_money
 from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.waiting import eventually
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.gateway.services.runtime import runtime_servicer
+from exchange.node_api.servicers.runtime import runtime_servicer
 from tests.exchange.services.consolidator.rig import folder, reaches, settings
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded

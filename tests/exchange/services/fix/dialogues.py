@@ -8,9 +8,9 @@ from exchange.api.v1.dark_service_pb2 import DarkRules
 from exchange.api.v1.risk_service_pb2 import FeeSchedule
 from exchange.client import instrument
 from exchange.client.messages import Mark, MatchingRules
-from exchange.fix.codec import FIX42, FIX44, FIXT11
 from exchange.model.notation.identifiers import is_isin
 from exchange.model.store.namespaces import DELIVERABLES
+from exchange.protocols.fix.codec import FIX42, FIX44, FIXT11
 from tests.waiting import eventually
 
 BUY = "55=@|54=1|40=2"

@@ -9,10 +9,10 @@ import sys
 import time
 from contextlib import asynccontextmanager
 
-from exchange.fix.codec import FIX42, FIX44, frame, timestamp, to_wire
-from exchange.fix.initiator import connect
-from exchange.fix.journal import MemoryJournal
-from exchange.fix.session import Session, SessionId
+from exchange.protocols.fix.codec import FIX42, FIX44, frame, timestamp, to_wire
+from exchange.protocols.fix.initiator import connect
+from exchange.protocols.fix.journal import MemoryJournal
+from exchange.protocols.fix.session import Session, SessionId
 from tests.waiting import TIMEOUT_S, eventually
 
 

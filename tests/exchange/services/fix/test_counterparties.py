@@ -11,8 +11,8 @@ import msgspec
 import pytest
 
 from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
-from exchange.fix.codec import FIX42, timestamp
 from exchange.model.enums import OrderFlag
+from exchange.protocols.fix.codec import FIX42, timestamp
 from exchange.services.fix.config import Config
 from tests.exchange.services.fix.dialogues import (
     BUY,

@@ -16,7 +16,7 @@ from cli.local.ports import free_port
 from cli.security import pki
 from exchange.api.v1.fix_service_pb2 import GetFixLogRequest, ResetFixSessionRequest
 from exchange.client import PermissionDeniedError, new_order
-from exchange.fix import acceptor
+from exchange.protocols.fix import acceptor
 from tests.exchange.services.fix.dialogues import BUY, DIALOGUES, play
 from tests.exchange.services.fix.rig import Trader
 from tests.service_rig import venue

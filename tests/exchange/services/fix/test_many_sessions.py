@@ -7,8 +7,8 @@ import asyncio
 import pytest
 
 from exchange.client import kill_target
-from exchange.fix import connection
-from exchange.link.commands import PlainCancel, PlainOrder, PlainReplace
+from exchange.protocols.fix import connection
+from exchange.protocols.gateway_link.commands import PlainCancel, PlainOrder, PlainReplace
 from exchange.services.fix.application import dispatcher, member_reports, order_entry
 from exchange.services.fix.application.executions import Executions
 from exchange.services.fix.application.member_reports import Feed

@@ -11,15 +11,15 @@ import pytest
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
-from exchange.fix import codec, validation
-from exchange.fix.codec import FIX44, FIXT11, SOH, Decoder, frame, to_wire
-from exchange.link.reports import PlainReport
 from exchange.native.topics import FIX as NATIVE
+from exchange.protocols.fix import codec, validation
+from exchange.protocols.fix.codec import FIX44, FIXT11, SOH, Decoder, frame, to_wire
+from exchange.protocols.gateway_link.reports import PlainReport
 from exchange.services.fix.application import reports
 from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.config import Config
 from exchange.services.fix.store import Notes
-from tests.exchange.services.fix.test_protocol import PIECES, SEEDS, content
+from tests.exchange.protocols.fix.test_protocol import PIECES, SEEDS, content
 
 pytestmark = pytest.mark.skipif(NATIVE is None, reason="the native FIX codec is not built")
 

@@ -11,7 +11,7 @@ from msgspec.msgpack import encode
 
 from cli.local.ports import free_port
 from exchange.client import new_order
-from exchange.fix.codec import FIX44, frame, parse
+from exchange.protocols.fix.codec import FIX44, frame, parse
 from exchange.services.fix.application import naming, parties
 from exchange.services.fix.application.values import RefusalError
 from tests.exchange.services.fix.test_gateway import trader

@@ -13,8 +13,13 @@ from exchange.services.funding.schema import PAYMENTS
 from tests import perpetual_rig as perp
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.clearing.rig import open_desk
+from tests.exchange.services.funding.reconciliation.test_reconciliation import (
+    alarms,
+    asked,
+    stated,
+    waits,
+)
 from tests.exchange.services.funding.rig import call, funded, incoming, signed, wallet_server
-from tests.exchange.services.funding.test_reconciliation import alarms, asked, stated, waits
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
 from tests.waiting import eventually

@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from exchange.services.funding.fork_pause import ForkPause
-from tests.exchange.gateway.test_unreadable_records import alarms_of
+from tests.exchange.node_api.test_unreadable_records import alarms_of
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
 from tests.service_rig import refusal, venue

@@ -10,9 +10,9 @@ from exchange.client import ClientError
 from exchange.model.store.namespaces import SHORTFALLS
 from exchange.services.funding import solvency, stops
 from tests.exchange.services.audit.rig import exctl
+from tests.exchange.services.funding.reconciliation.test_reconciliation import alarms, stated, waits
 from tests.exchange.services.funding.rig import funded, incoming
 from tests.exchange.services.funding.test_equity_guards import move, unapproved
-from tests.exchange.services.funding.test_reconciliation import alarms, stated, waits
 from tests.service_rig import refusal
 from tests.waiting import eventually
 

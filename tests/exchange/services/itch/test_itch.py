@@ -9,9 +9,9 @@ import pytest
 
 from exchange.client import instrument
 from exchange.config.node_config import OuchConfig
-from exchange.services.itch.decode import decode
+from exchange.protocols.itch import decode
+from exchange.protocols.moldudp64 import HEADER, Arbiter, Packet, join_messages
 from exchange.services.itch.fec import Fec
-from exchange.services.itch.mold import HEADER, Arbiter, Packet, join_messages
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
 from exchange.services.itch.recovery import Sources
 from tests.ouch_rig import Ouch, enter, ouch_endpoint

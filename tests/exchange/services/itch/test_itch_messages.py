@@ -14,9 +14,9 @@ from exchange.model.enums import Phase, TimeInForce
 from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, refusal
 from exchange.native.topics import SCAN
+from exchange.protocols.itch import decode
+from exchange.protocols.moldudp64 import split_messages
 from exchange.services.itch.config import Content
-from exchange.services.itch.decode import decode
-from exchange.services.itch.mold import split_messages
 from tests.exchange.feeds.random_market import random_batches
 from tests.recorder import ABC, Recorder, buy, cancel, sell, with_terms
 from tests.recorder import replace as replace_order

@@ -6,7 +6,7 @@ import pytest
 
 from exchange.api.v1 import common_pb2 as api
 from tests.exchange.services.test_sharded import both, take_down, trader
-from tests.exchange.services.web.test_binance import padded, signed
+from tests.exchange.services.web.binance.test_binance import padded, signed
 from tests.service_rig import refusal
 from tests.web_rig import _http, pick
 

@@ -24,7 +24,7 @@ from exchange.services.orders.config import Config
 from exchange.services.orders.records import Record, decode, done, encode
 from exchange.services.runtime.lookups import timestamp
 from exchange.services.runtime.peers import order_history
-from tests.exchange.services.web.test_binance import padded, signed
+from tests.exchange.services.web.binance.test_binance import padded, signed
 from tests.service_rig import refusal, venue
 from tests.waiting import eventually
 from tests.web_rig import pick, web_venue

@@ -8,9 +8,14 @@ from exchange.api.v1.clearing_service_pb2 import GetStatementRequest
 from exchange.client import Terms
 from exchange.client.messages import Instrument
 from tests import perpetual_rig
+from tests.exchange.services.clearing.accounting.test_accounting import bad_debt_on
+from tests.exchange.services.clearing.defaults.test_defaults import (
+    BOB,
+    account,
+    assert_rebuilds,
+    debts,
+)
 from tests.exchange.services.clearing.rig import january, lines, open_desk
-from tests.exchange.services.clearing.test_accounting import bad_debt_on
-from tests.exchange.services.clearing.test_defaults import BOB, account, assert_rebuilds, debts
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.perpetuals.rig import fund, list_perpetual
 from tests.exchange.services.perpetuals.test_perpetual_books import statement

@@ -6,7 +6,7 @@ import pytest
 
 from exchange.client.messages import Mark
 from exchange.model.units import DAY_NS
-from tests.exchange.client.test_margin_calls import fund as fund_margin_account
+from tests.exchange.client.calls.test_margin_calls import fund as fund_margin_account
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.perpetuals.rig import fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index, trade

@@ -13,11 +13,11 @@ from exchange.model.money.perpetual import MarginTier, MoveMargin, PerpetualTerm
 from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.store.record_store import PutRecord
 from exchange.model.units import CASH_SCALE, NS_PER_S
+from exchange.protocols.moldudp64 import split_messages
 from exchange.services.audit.records import event_records
 from exchange.services.history.sql import Selection, database
 from exchange.services.history.writer import HistoryWriter
 from exchange.services.itch.feed import ItchFeed
-from exchange.services.itch.mold import split_messages
 from exchange.services.kafka.records import TOPICS
 from exchange.services.reporting.activity import _holdings
 from exchange.services.runtime.history.files import LocalFiles

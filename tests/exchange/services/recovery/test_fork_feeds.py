@@ -11,8 +11,8 @@ from confluent_kafka import Consumer, TopicPartition
 
 from exchange.model.versions.rules_version import RULES_9
 from exchange.node.market.active_rules import ActiveRules
+from exchange.protocols.itch import decode
 from exchange.services.fix.application.executions import Executions
-from exchange.services.itch.decode import decode
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
 from exchange.services.runtime.state.checkpoint import read_checkpoint
 from tests.exchange.services.fix.rig import Trader

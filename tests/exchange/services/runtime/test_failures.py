@@ -16,7 +16,7 @@ from cli.local.ports import free_ports
 from exchange.api.v1 import runtime_service_pb2
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.errors import OperatorFault
-from exchange.gateway.services.runtime import runtime_servicer
+from exchange.node_api.servicers.runtime import runtime_servicer
 from exchange.services.runtime import Service
 from exchange.services.runtime.hosting import process
 from exchange.services.runtime.hosting.host import ServiceHost

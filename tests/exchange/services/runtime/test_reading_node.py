@@ -7,7 +7,7 @@ from contextlib import aclosing
 
 from exchange.api.v1.runtime_service_pb2 import SubscribeEventsResponse
 from exchange.client.feeds.events import EventCursor
-from exchange.services.runtime.link.cluster_link import STANDBY, ClusterLink
+from exchange.services.runtime.cluster.cluster_link import STANDBY, ClusterLink
 
 
 class StandingNode:

@@ -17,11 +17,11 @@ from cli.local.ports import free_ports
 from exchange.api.v1 import access_service_pb2
 from exchange.api.v1.access_service_pb2_grpc import AccessServiceStub
 from exchange.errors import NotServing, OperatorFault
-from exchange.gateway.services.runtime import event_servicer, runtime_servicer
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Trade
+from exchange.node_api.servicers.runtime import event_servicer, runtime_servicer
 from exchange.services.runtime import Position, Principal, Service
-from exchange.services.runtime.link.lease import REFUSED_S, Lease
+from exchange.services.runtime.cluster.lease import REFUSED_S, Lease
 from exchange.services.runtime.settings import make_plan
 from exchange.services.runtime.state.store import Store
 from tests.service_rig import refusal, venue

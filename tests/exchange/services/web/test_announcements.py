@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from exchange.fix.codec import FIX42
+from exchange.protocols.fix.codec import FIX42
 from tests.exchange.services.fix.rig import Trader
 from tests.web_rig import web_venue
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from decimal import Decimal
 
 from exchange.client.messages import AccountLimits, MarginTerms, MemberLimits
-from exchange.older_rules import order_lists as lists
 from exchange.services.web.problems import Problem
 from exchange.services.web.trading import list_entry, orders
+from exchange.services.web.trading.older_rules import order_lists as lists
 from tests.waiting import eventually
 from tests.web_rig import pick
 

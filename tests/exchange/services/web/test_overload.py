@@ -7,8 +7,8 @@ import asyncio
 from exchange.api.v1.risk_service_pb2 import MemberLimits
 from exchange.client import kill_target
 from exchange.config.node_config import LimitsConfig
-from exchange.gateway.session.session_lane import SessionLane
 from exchange.node.market import member_rates
+from exchange.node_api.session.session_lane import SessionLane
 from exchange.services.web.market import order_entry
 from tests.waiting import eventually
 from tests.web_rig import web_venue

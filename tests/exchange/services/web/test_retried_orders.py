@@ -15,7 +15,7 @@ from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.market.order_entry import OrderEntry
 from exchange.services.web.trading import retries
 from tests.binance_rig import ETH, crypto_venue, futures_venue
-from tests.exchange.services.web.test_binance_lists import OTO
+from tests.exchange.services.web.binance.test_binance_lists import OTO
 from tests.shard_rig import sharded
 from tests.web_rig import Http, pick, web_venue
 

@@ -9,9 +9,9 @@ from contextlib import ExitStack
 import pytest
 from msgspec.structs import replace
 
-from exchange.client.channel import link
-from exchange.gateway.link.listener import LinkListener
+from exchange.client.channel import gateway_link
 from exchange.native.loop import why_unavailable
+from exchange.node_api.gateway_link.listener import LinkListener
 from tests.waiting import eventually
 from tests.web_rig import web_venue
 
@@ -42,7 +42,7 @@ async def test_orders_flow_and_a_notice_lasts_until_the_repair(
             alice, began = await rig.http("alice"), time.monotonic()
             for _ in range(20):
                 await alice.order("BUY", 1, 99)
-            assert time.monotonic() - began < 10 * link.CONNECT_S
+            assert time.monotonic() - began < 10 * gateway_link.CONNECT_S
             await rig.restart_node()
             await alice.order("BUY", 1, 99)
             web = await eventually(status)

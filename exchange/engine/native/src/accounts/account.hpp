@@ -8,7 +8,7 @@
 
 #include "book/order.hpp"
 #include "memory/lazy.hpp"
-#include "risk/headroom.hpp"
+#include "risk/account_value/headroom.hpp"
 
 namespace lockstep {
 

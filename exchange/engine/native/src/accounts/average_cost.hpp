@@ -1,7 +1,7 @@
 // Average cost: an execution against a position takes out cost in proportion, rounded down.
 #pragma once
 
-#include "risk/day_trades.hpp"
+#include "risk/account_limits/day_trades.hpp"
 
 namespace lockstep {
 

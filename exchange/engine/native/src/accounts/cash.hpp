@@ -3,8 +3,8 @@
 
 #include "accounts/uncleared.hpp"
 #include "control/refdata.hpp"
-#include "risk/pre_trade.hpp"
-#include "risk/supposing.hpp"
+#include "risk/order_checks/pre_trade.hpp"
+#include "risk/account_value/supposing.hpp"
 #include "accounts/withdrawable.hpp"
 
 namespace lockstep {

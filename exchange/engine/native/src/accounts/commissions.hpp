@@ -4,7 +4,7 @@
 #include "control/instrument_fields.hpp"
 #include "control/timers.hpp"
 #include "emitter.hpp"
-#include "risk/requirements.hpp"
+#include "risk/margin_requirements/requirements.hpp"
 
 namespace lockstep {
 

@@ -3,7 +3,7 @@
 
 #include "accounts/split.hpp"
 #include "control/price_bands.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/prices/price_guard.hpp"
 #include "book/followers.hpp"
 
 namespace lockstep {

@@ -8,8 +8,8 @@
 #include "control/price_bands.hpp"
 #include "control/record_store.hpp"
 #include "control/scope.hpp"
-#include "risk/pre_trade.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/order_checks/pre_trade.hpp"
+#include "risk/prices/price_guard.hpp"
 
 namespace lockstep {
 

@@ -6,9 +6,9 @@
 #include "accounts/accrued_interest.hpp"
 #include "accounts/average_cost.hpp"
 #include "accounts/commissions.hpp"
-#include "risk/day_trades.hpp"
-#include "risk/runaway_counters.hpp"
-#include "risk/sweep.hpp"
+#include "risk/account_limits/day_trades.hpp"
+#include "risk/kill_switches/runaway_counters.hpp"
+#include "risk/margin_calls/sweep.hpp"
 #include "perpetuals/revisions.hpp"
 
 namespace lockstep {

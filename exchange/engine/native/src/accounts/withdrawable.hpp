@@ -2,9 +2,9 @@
 #pragma once
 
 #include "accounts/commissions.hpp"
-#include "risk/collateral.hpp"
-#include "risk/order_holds.hpp"
-#include "risk/stale_positions.hpp"
+#include "risk/account_value/collateral.hpp"
+#include "risk/order_checks/order_holds.hpp"
+#include "risk/account_value/stale_positions.hpp"
 
 namespace lockstep {
 

@@ -5,7 +5,7 @@
 #include "auctions/overlap.hpp"
 #include "control/phase_change.hpp"
 #include "control/trading_reference.hpp"
-#include "risk/confirming_volume.hpp"
+#include "risk/prices/confirming_volume.hpp"
 
 namespace lockstep {
 

@@ -10,7 +10,7 @@
 #include "auctions/auction.hpp"
 #include "book/matching.hpp"
 #include "book/followers.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/prices/price_guard.hpp"
 
 namespace lockstep {
 

@@ -3,7 +3,7 @@
 
 #include "book/late_trades.hpp"
 #include "accounts/trade_booking.hpp"
-#include "risk/latest_prices.hpp"
+#include "risk/prices/latest_prices.hpp"
 
 namespace lockstep {
 

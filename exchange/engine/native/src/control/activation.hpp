@@ -6,8 +6,8 @@
 #include "control/admin.hpp"
 #include "control/instrument_changes.hpp"
 #include "retirement/retire.hpp"
-#include "risk/sweep.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/margin_calls/sweep.hpp"
+#include "risk/prices/price_guard.hpp"
 #include "book/followers.hpp"
 
 namespace lockstep {

@@ -1,7 +1,7 @@
 // R2, R6.6, R10.1: the end of the trading day.
 #pragma once
 
-#include "risk/settlement_price.hpp"
+#include "risk/prices/settlement_price.hpp"
 #include "retirement/retire.hpp"
 
 namespace lockstep {

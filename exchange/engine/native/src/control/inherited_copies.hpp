@@ -5,9 +5,9 @@
 #pragma once
 
 #include "control/sub_accounts.hpp"
-#include "risk/limits.hpp"
-#include "risk/restrict.hpp"
-#include "risk/runaway.hpp"
+#include "risk/account_limits/limits.hpp"
+#include "risk/account_limits/restrict.hpp"
+#include "risk/kill_switches/runaway.hpp"
 
 namespace lockstep {
 

@@ -6,7 +6,7 @@
 #include "control/deliverables.hpp"
 #include "control/price_bands.hpp"
 #include "control/schedule.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/prices/price_guard.hpp"
 
 namespace lockstep {
 

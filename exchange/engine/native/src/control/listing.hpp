@@ -8,7 +8,7 @@
 #include "book/late_trades.hpp"
 #include "control/session_state.hpp"
 #include "book/stop_index.hpp"
-#include "risk/headroom.hpp"
+#include "risk/account_value/headroom.hpp"
 #include "perpetuals/books.hpp"
 
 namespace lockstep {

@@ -4,7 +4,7 @@
 #include "auctions/call_end.hpp"
 #include "control/price_bands.hpp"
 #include "control/scope.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/prices/price_guard.hpp"
 
 namespace lockstep {
 

@@ -3,7 +3,7 @@
 
 #include "orders/removal.hpp"
 #include "control/phase_table.hpp"
-#include "risk/latest_prices.hpp"
+#include "risk/prices/latest_prices.hpp"
 
 namespace lockstep {
 

@@ -4,7 +4,7 @@
 #include "control/ex_date_hold.hpp"
 #include "control/refdata.hpp"
 #include "fences/default_fence.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/prices/price_guard.hpp"
 
 namespace lockstep {
 

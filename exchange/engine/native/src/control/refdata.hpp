@@ -7,7 +7,7 @@
 #include "control/instrument_fields.hpp"
 #include "control/instrument_terms.hpp"
 #include "perpetuals/contracts.hpp"
-#include "risk/settlement_price.hpp"
+#include "risk/prices/settlement_price.hpp"
 
 namespace lockstep {
 

@@ -4,7 +4,7 @@
 #include "control/bands.hpp"
 #include "control/breaker.hpp"
 #include "control/scope.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/prices/price_guard.hpp"
 
 namespace lockstep {
 

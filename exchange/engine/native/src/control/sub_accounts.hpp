@@ -4,8 +4,8 @@
 // deleted record frees no account from its limits.
 #pragma once
 
-#include "risk/reduce_only_accounts.hpp"
-#include "risk/runaway_counters.hpp"
+#include "risk/kill_switches/reduce_only_accounts.hpp"
+#include "risk/kill_switches/runaway_counters.hpp"
 
 namespace lockstep {
 

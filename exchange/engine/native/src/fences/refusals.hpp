@@ -4,7 +4,7 @@
 #include "declarations.hpp"
 #include "fences/due_times.hpp"
 #include "fences/paused_pools.hpp"
-#include "risk/offsets.hpp"
+#include "risk/margin_requirements/offsets.hpp"
 
 namespace lockstep::fence {
 

@@ -3,7 +3,7 @@
 
 #include <bit>
 
-#include "risk/valuation.hpp"
+#include "risk/account_value/valuation.hpp"
 
 namespace lockstep {
 

@@ -3,7 +3,7 @@
 
 #include "book/followers.hpp"
 #include "orders/stale_orders.hpp"
-#include "risk/pre_trade.hpp"
+#include "risk/order_checks/pre_trade.hpp"
 
 namespace lockstep {
 

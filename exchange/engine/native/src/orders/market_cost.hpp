@@ -2,7 +2,7 @@
 #pragma once
 
 #include "orders/incoming.hpp"
-#include "risk/pre_trade.hpp"
+#include "risk/order_checks/pre_trade.hpp"
 
 namespace lockstep {
 

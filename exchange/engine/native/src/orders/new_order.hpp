@@ -4,7 +4,7 @@
 #include "orders/brackets.hpp"
 #include "orders/quotes.hpp"
 #include "orders/retries.hpp"
-#include "risk/shortfall.hpp"
+#include "risk/order_checks/shortfall.hpp"
 
 namespace lockstep {
 

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "orders/stale_orders.hpp"
-#include "risk/price_protection.hpp"
-#include "risk/shortfall.hpp"
+#include "risk/order_checks/price_protection.hpp"
+#include "risk/order_checks/shortfall.hpp"
 #include "book/followers.hpp"
 #include "control/bands.hpp"
 

@@ -6,7 +6,7 @@
 #include "book/availability.hpp"
 #include "book/followers.hpp"
 #include "orders/unfunded.hpp"
-#include "risk/stale_positions.hpp"
+#include "risk/account_value/stale_positions.hpp"
 
 namespace lockstep {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "orders/removal.hpp"
-#include "risk/price_protection.hpp"
+#include "risk/order_checks/price_protection.hpp"
 
 namespace lockstep {
 

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "orders/unfunded.hpp"
-#include "risk/family_limits.hpp"
-#include "risk/lagging_positions.hpp"
+#include "risk/account_limits/family_limits.hpp"
+#include "risk/account_value/lagging_positions.hpp"
 
 namespace lockstep {
 

@@ -4,8 +4,8 @@
 #include "control/instrument_fields.hpp"
 #include "control/scope.hpp"
 #include "perpetuals/revisions.hpp"
-#include "risk/sweep.hpp"
-#include "risk/price_guard.hpp"
+#include "risk/margin_calls/sweep.hpp"
+#include "risk/prices/price_guard.hpp"
 
 namespace lockstep {
 

@@ -3,7 +3,7 @@
 
 #include "perpetuals/funding.hpp"
 #include "perpetuals/order_checks.hpp"
-#include "risk/forced_orders.hpp"
+#include "risk/margin_calls/forced_orders.hpp"
 #include "perpetuals/backstop.hpp"
 #include "perpetuals/margin_warnings.hpp"
 

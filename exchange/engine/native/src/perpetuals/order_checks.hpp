@@ -5,7 +5,7 @@
 #include "orders/position_sides.hpp"
 #include "perpetuals/pools.hpp"
 #include "risk/edition.hpp"
-#include "risk/shortfall.hpp"
+#include "risk/order_checks/shortfall.hpp"
 #include "book/availability.hpp"
 
 namespace lockstep::perp {

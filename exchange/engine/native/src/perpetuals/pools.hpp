@@ -1,7 +1,7 @@
 // R18.5: what a margin pool is worth, and what its positions and open orders need.
 #pragma once
 
-#include "risk/valuation.hpp"
+#include "risk/account_value/valuation.hpp"
 
 namespace lockstep::perp {
 

@@ -3,7 +3,7 @@
 
 #include "control/admin.hpp"
 #include "perpetuals/booking.hpp"
-#include "risk/shortfall.hpp"
+#include "risk/order_checks/shortfall.hpp"
 
 namespace lockstep::perp {
 

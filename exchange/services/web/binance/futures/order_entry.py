@@ -12,9 +12,9 @@ from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client import ClientError
 from exchange.client.messages import Order
 from exchange.errors import ClientFault, invalid
-from exchange.link.reports import AnyReport
 from exchange.model.enums import OrderFlag, Side
 from exchange.model.notation.spelling import one_of
+from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
 from exchange.services.web.binance.endpoints import Caller, Json, endpoint

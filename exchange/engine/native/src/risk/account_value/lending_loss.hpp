@@ -1,0 +1,34 @@
+// R19.8: what an account loses if its orders fill and the price returns to the lending price.
+#pragma once
+
+#include "risk/account_value/collateral.hpp"
+#include "risk/prices/lending_price.hpp"
+
+namespace lockstep {
+
+// The loss in one instrument, and the initial margin and exposure that already cover it.
+struct LendingLoss {
+  Int256 amount, margin, exposure;
+};
+
+// Orders count a width from the mark, since they can be repriced to there without a check.
+inline Int256 order_loss(const Leg& leg, int64_t price) {
+  PriceRange worst = width_around(*leg.listing, leg.mark);
+  if (price < leg.mark && leg.high() > 0) {
+    int64_t lost_bp = kBasisPoints - static_cast<int64_t>(i128{price} * kBasisPoints / worst.high);
+    return share(leg.buy_value, lost_bp);
+  }
+  if (price > leg.mark && leg.low() < 0) return Int256(leg.sell_qty) * (price - worst.low) * leg.listing->scale;
+  return {};
+}
+
+// The loss in anything but a pair, with a change to the open orders, in the root currency.
+[[gnu::cold]] inline LendingLoss lending_loss(State& s, const AccountLimits& limits, const Listing& l, int64_t price, const Change& c) {
+  uint32_t currency = l.currency_id;
+  Leg leg = leg_of(s, limits.account_id, l, c);
+  Int256 loss = Int256(leg.position) * (leg.mark - price) * l.scale + order_loss(leg, price);
+  return {RateRange(s, currency).highest(in_root(s, max(loss, 0), currency)),
+          in_root(s, margin_of(limits, leg, kInitial), currency), in_root(s, leg.worst_case(), currency)};
+}
+
+}  // namespace lockstep

@@ -1,0 +1,115 @@
+// R19.8 in spot pairs: what is held counts at its lowest rate, and what is owed at its highest.
+//
+// Assets do not offset each other, because an order that closes one would end the offset.
+#pragma once
+
+#include "risk/account_value/lending_loss.hpp"
+
+namespace lockstep {
+
+// What one side's orders in a pair lose, and the pair whose lending price causes that.
+struct PairLoss {
+  Int256 amount;
+  const Listing* cause = nullptr;
+  bool closes = false;
+};
+
+// How much more of an asset the orders would buy than is owed, or sell than is owned.
+[[gnu::cold]] inline Int256 asset_excess(State& s, uint32_t account_id, uint32_t asset, int side, const Change& c) {
+  Worth worth = appraise(s, account_id, asset);
+  Flow flow = flow_with(s, account_id, asset, c);
+  return side == Side::BUY_ ? flow.incoming + max(worth.cash, worth.equity) : flow.outgoing - min(worth.cash, worth.equity);
+}
+
+// How far a side's orders take the position past zero. A coin's orders in all pairs count.
+inline Int256 opening_qty(State& s, uint32_t account_id, const Listing& l, int side, const Change& c = {}) {
+  if (l.is_pair) return floor_div(asset_excess(s, account_id, l.base_id, side, c), l.base_scale);
+  Leg leg = leg_of(s, account_id, l, c);
+  return Int256(side == Side::BUY_ ? leg.high() : -leg.low());
+}
+
+// The first with a far lending price of an active pair and those that value its two assets.
+inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing* skipped = nullptr) {
+  if (!pair.is_pair || pair.is_retired()) return nullptr;
+  if (&pair != skipped && far_lending_price(s, pair)) return &pair;
+  const Listing* cause = RateRange(s, pair.base_id, skipped).cause;
+  return cause ? cause : RateRange(s, pair.currency_id, skipped).cause;
+}
+
+// Orders count a width worse than the mark, unless they close and lose less than a width.
+[[gnu::cold]] inline PairLoss pair_loss(State& s, uint32_t account_id, const Listing& pair, int side, const Change& c = {},
+                                        const Listing* skipped = nullptr) {
+  const Listing* cause = lagging_cause(s, pair, skipped);
+  if (!cause || !pair.quoted_mark()) return {};
+  Leg leg = leg_of(s, account_id, pair, c);
+  PriceRange near = width_around(pair, leg.mark);
+  bool closes = opening_qty(s, account_id, pair, side, c) <= Int256();
+  auto value = [&](uint32_t asset, const Int256& amount, bool is_owed) {
+    RateRange rates(s, asset, skipped);
+    Int256 present = in_root(s, amount, asset);
+    return is_owed ? rates.highest(present) : rates.lowest(present);
+  };
+  auto partly_owed = [&](const Int256& amount, Int256 owed) {
+    owed = max(min(owed, amount), 0);
+    return value(pair.currency_id, owed, true) + value(pair.currency_id, amount - owed, false);
+  };
+  bool is_buy = side == Side::BUY_;
+  auto loss_at = [&](int64_t price) -> Int256 {
+    Int256 spent, received;
+    if (is_buy) {
+      Int256 cost = min(leg.buy_value, kAmountMax);
+      Int256 coins = floor_div(floor_div(cost, pair.scale64) * pair.base_scale, static_cast<u128>(price));
+      Int256 borrowed = asset_excess(s, account_id, pair.currency_id, Side::SELL_, c);
+      spent = partly_owed(cost, borrowed);
+      received = value(pair.base_id, coins, closes);
+    } else {
+      Int256 repaid = leg.sell_value - max(asset_excess(s, account_id, pair.currency_id, Side::BUY_, c), 0);
+      spent = value(pair.base_id, Int256(leg.sell_qty) * pair.base_scale, !closes);
+      received = partly_owed(Int256(leg.sell_qty) * price * pair.scale, repaid);
+    }
+    return max(spent - received, 0);
+  };
+  int64_t better = is_buy ? near.low : near.high, worse = is_buy ? near.high : near.low;
+  bool is_exempt = closes && !loss_at(better);
+  return {is_exempt ? Int256() : loss_at(worse), cause, closes};
+}
+
+// The losses on a pool's assets and orders in pairs, by the id of the pair that causes them.
+// `collateral` must have listed the account's assets, with the same change.
+using PoolLosses = std::map<uint32_t, LendingLoss>;
+[[gnu::cold]] inline PoolLosses pool_losses(State& s, const AccountLimits& limits, uint32_t root, const Change& c, const Listing* skipped) {
+  uint32_t account_id = limits.account_id;
+  AccountEntry& a = valued(s, account_id);
+  PoolLosses losses;
+  for (auto& [asset, sums] : a.totals) {
+    RateRange rates(s, asset, skipped);
+    if (!rates.cause || root_of(s, asset) != root) continue;
+    Collateral part;
+    add_in_root(s, part, account_id, asset, c, Offsets::applied);
+    Int256 held = max(part.equity, 0), owed = max(-part.equity, 0) + part.fees + part.initial(limits);
+    losses[rates.cause->id()].amount += held - rates.lowest(held) + max(rates.highest(owed) - owed, 0);
+  }
+  std::set<uint32_t> involved;
+  if (c.instrument_id) involved.insert(c.instrument_id);
+  for (const Line* line : a.lines())
+    if (is_involved(*line)) involved.insert(line->instrument_id);
+  for (uint32_t id : involved) {
+    if (root_of(s, s.at(id).currency_id) != root) continue;
+    for (int side : {Side::BUY_, Side::SELL_}) {
+      PairLoss loss = pair_loss(s, account_id, s.at(id), side, c, skipped);
+      if (!loss.cause) continue;
+      LendingLoss& total = losses[loss.cause->id()];
+      total.amount += loss.amount;
+      if (loss.closes) total.margin += loss.amount;  // a close may use the margin that it frees
+    }
+  }
+  return losses;
+}
+
+// Whether all orders of the change's side together add no risk.
+[[gnu::cold]] inline bool only_closes(State& s, uint32_t account_id, const Change& c) {
+  const Listing& l = s.at(c.instrument_id);
+  return opening_qty(s, account_id, l, c.side, c) <= Int256() && !pair_loss(s, account_id, l, c.side, c).amount;
+}
+
+}  // namespace lockstep

@@ -1,0 +1,54 @@
+// R19.4: how much of a margin account's equity rests on stale prices.
+#pragma once
+
+#include "risk/account_value/collateral.hpp"
+#include "risk/account_value/lagging_positions.hpp"
+
+namespace lockstep {
+
+// The value of such holdings in a currency's pool, with `limits` less their initial margin.
+// Options count at least at their strike.
+[[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency, const AccountLimits* limits = nullptr) {
+  Int256 total;
+  if (!s.stale_count) return total;
+  uint32_t root = root_of(s, currency);
+  for (Line* line : s.account(account_id)->lines()) {
+    const Listing& l = s.at(line->instrument_id);
+    bool is_stale = l.guard.valuation.is_stale || l.delivers_stale();
+    if (!is_stale || root_of(s, l.currency_id) != root) continue;
+    Int256 qty = abs(Int256(line->qty)), value = qty * std::max(l.quoted_mark(), l.strike()) * l.scale;
+    if (limits && !l.underlying) value = max(value - outright(*limits, l, kInitial, value, qty), 0);
+    total += in_root(s, value, l.currency_id);
+  }
+  for (auto& [asset, link] : asset_links(s).by_asset)
+    if (link.pair && link.pair->guard.valuation.is_stale && link.root == root) total += in_root(s, abs(s.balance(account_id, asset)), asset);
+  return total;
+}
+
+// What such holdings need beyond their initial margin, so that they secure nothing.
+inline Int256 stale_margin(State& s, const AccountLimits& limits, uint32_t currency) {
+  return stale_value(s, limits.account_id, currency, &limits);
+}
+
+// The spare margin that rests on current prices; it can be negative.
+inline Int256 free_margin(State& s, const AccountLimits& limits, uint32_t currency) {
+  Int256 spare = collateral(s, limits.account_id, currency).spare(limits) - stale_margin(s, limits, currency);
+  return spare - lag_of(s, limits, currency).margin;
+}
+
+// Whether a quantity only closes, and its side has at most a stop and a take-profit in all.
+[[gnu::cold]] inline bool is_exit(State& s, uint32_t account_id, const Change& c, i128 qty) {
+  i128 room = held_qty(s, account_id, s.at(c.instrument_id)) * (c.side == Side::BUY_ ? -1 : 1);
+  return qty <= room && open_qty(s, account_id, s.line(account_id, c.instrument_id), c.side) + c.qty <= 2 * room;
+}
+
+// Whether only such holdings would cover a change to the account's orders.
+[[gnu::noinline]] inline bool needs_stale_collateral(State& s, const AccountLimits& limits, const Change& c) {
+  uint32_t currency = s.at(c.instrument_id).currency_id;
+  Int256 doubt = limits.account_type == AccountType::MARGIN_ ? stale_margin(s, limits, currency) : Int256();
+  if (!doubt || is_exit(s, limits.account_id, c, c.qty)) return false;
+  Int256 spare = collateral(s, limits.account_id, currency, c).spare(limits);
+  return !spare.negative() && spare < doubt;
+}
+
+}  // namespace lockstep

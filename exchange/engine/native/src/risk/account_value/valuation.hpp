@@ -1,0 +1,337 @@
+// What an account is worth and what it could come to: marks, equity, worst case, requirements (R8).
+// Of the lines of an account only those that changed are valued (valuation_cache.hpp).
+#pragma once
+
+#include "accounts/accrued_interest.hpp"
+#include "accounts/fees.hpp"
+#include "risk/margin_requirements/offsets.hpp"
+
+namespace lockstep {
+
+// An account in one currency; its equity has the cash and the obligations in it, `owed` what it must
+// pay and the cover that its short calls lack.
+struct Worth : Sums {
+  Int256 cash;
+  OwnSums own;
+  Int256 reserved() const { return buys + buy_fees + own.secured; }  // `buys` includes what pairs would spend
+};
+
+// Whether hedges lower the margin. Ignoring them is cheap, and never gives less.
+enum class Offsets { applied, initial_only, ignored };
+
+inline Int256 value_at(int64_t mark, const Listing& l, const Line& line) {
+  return mark ? at_mark(line.qty, mark, l) : line.cost;
+}
+inline Int256 position_value(const Listing& l, const Line& line) {
+  return value_at(l.quoted_mark(), l, line);
+}
+// What is retired nobody can sell: it secures nothing.
+inline Int256 securing_value(int64_t mark, const Listing& l, const Line& line) {
+  Int256 value = value_at(mark, l, line);
+  return l.is_retired() ? min(value, Int256()) : value;
+}
+// Of a future: what it gained since it was last settled.
+inline Int256 equity_of(const Int256& value, const Listing& l, const Line& line) {
+  return l.is_future() && value ? value - line.cost : value;
+}
+
+// The position, or for a spot pair the balance of its base asset in base units.
+inline i128 held_qty(State& s, uint32_t account_id, const Listing& l) {
+  if (!l.is_pair) return s.position(account_id, l.id());
+  Int256 qty = floor_div(s.balance(account_id, l.base_id), l.base_scale), most(i128{1} << 100);
+  return static_cast<i128>(max(-most, min(qty, most)).low());
+}
+
+// The signed position that an order of a side works on, unless it is reduce-only.
+inline i128 opened_by(State& s, uint32_t account_id, const Listing& l, int side) {
+  if (!s.is_hedged(account_id, l.id())) return held_qty(s, account_id, l);
+  return s.side_qty(account_id, l.id(), position_side_of(side, 0));
+}
+
+[[gnu::noinline]] inline i128 reducing_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
+  i128 qty = 0;
+  for (auto at = s.reduce_only.lower_bound({line.instrument_id, account_id, 0, nullptr});
+       at != s.reduce_only.end() && at->is_of(account_id, line.instrument_id); ++at) {
+    const Order *o = at->order, *twin = s.twin_of(o);
+    if (o->is_buy() != is_buy || (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_))) continue;
+    int64_t shared = twin && twin->order_id < o->order_id ? twin->leaves_qty : 0;
+    qty += std::max<int64_t>(o->leaves_qty - shared, 0);
+  }
+  return qty;
+}
+
+// The size of a position less its reduce-only orders; negative where they overlap.
+inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) {
+  return (line.qty < 0 ? -line.qty : line.qty) - reducing_qty(s, account_id, line, line.qty <= 0);
+}
+
+// How much of a side's reduce-only orders does not count.
+[[gnu::noinline]] inline i128 uncounted_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
+  if (s.is_hedged(account_id, line.instrument_id)) return reducing_qty(s, account_id, line, is_buy);
+  if (is_buy == (line.qty > 0) || s.rules_version < kRules9) return 0;
+  return std::max<i128>(-unexited_qty(s, account_id, line), 0);
+}
+
+// What the open orders of a side can execute: reduce-only orders no more than the position. In hedge
+// mode only those count that open, as the others work on the other position.
+[[gnu::always_inline]]
+inline i128 open_qty(const State& s, uint32_t account_id, const Line& line, int side) {
+  bool is_buy = side == Side::BUY_;
+  i128 qty = is_buy ? line.buy_qty : line.sell_qty;
+  if (!line.has_reducers) [[likely]] return qty;
+  return qty - uncounted_qty(s, account_id, line, is_buy);
+}
+
+// A line at given marks, as it would be with a change to its open orders.
+[[gnu::always_inline]] inline Leg leg_at(const State& s, uint32_t account_id, const Listing& l, const Line& line,
+                                         int64_t mark, const Change* change) {
+  Leg leg{&l, line.qty, line.buy_qty, line.sell_qty, mark, kNoSpot,
+          line.qty ? securing_value(mark, l, line) : Int256(), line.buy_value, line.sell_value};
+  if (line.has_reducers) [[unlikely]] {
+    leg.buy_qty = open_qty(s, account_id, line, Side::BUY_);
+    leg.sell_qty = open_qty(s, account_id, line, Side::SELL_);
+  }
+  if (change && change->side == Side::BUY_) {
+    leg.buy_value += change->value;
+    leg.buy_qty += change->qty;
+  } else if (change) {
+    leg.sell_value += change->value;
+    leg.sell_qty += change->qty;
+  }
+  return leg;
+}
+
+// The same at the marks of now, in any instrument.
+[[gnu::noinline]] inline Leg leg_of(const State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
+  static const Line none;
+  const Line* line = s.account(account_id)->find(l.id());
+  Leg leg = leg_at(s, account_id, l, line ? *line : none, l.quoted_mark(), c.instrument_id == l.id() ? &c : nullptr);
+  leg.spot = spot_of(l);
+  return leg;
+}
+
+inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || line.sell_qty; }
+
+// Looks up the fees that the owner of a stake pays.
+[[gnu::noinline]] inline void learn_fees(State& s, Stake& stake, const Listing& l) {
+  const Account& owner = stake.owner->row;
+  const FeeSchedule* f = schedule_of(s, l.id(), owner.member_id);
+  stake.fee_ppm = worst_fee_ppm(f);
+  stake.fixed = f && (worst_per_unit(*f) || f->per_order || f->in_received_asset) ? f : nullptr;
+  static constexpr FeeSchedule no_fees{};
+  stake.accrues = accrues_interest(s, l);
+  if (stake.accrues && !stake.fixed) stake.fixed = &no_fees;
+}
+
+// The most that the open buys of a stake can cost in fees and accrued interest.
+[[gnu::always_inline]]
+inline Int256 worst_buy_fee(const Stake& stake, const Listing& l, const Int256& value, i128 qty, const Change* c) {
+  Int256 fee = fee_of(value, stake.fee_ppm);
+  if (!stake.fixed) [[likely]] return fee;
+  if (stake.accrues) fee += l.worst_interest(qty);
+  return fee + worst_fixed_fee(*stake.fixed, l, qty, stake.line->buy_orders + (c && c->side == Side::BUY_ ? c->orders : 0));
+}
+
+inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
+  const Line& line = *stake.line;
+  const Listing& l = s.at(line.instrument_id);
+  if (stake.fee_ppm == Stakes::kFeeUnknown) learn_fees(s, stake, l);
+  Int256 buys = line.buy_value, sells = line.sell_value;
+  i128 buy_qty = line.buy_qty, sell_qty = line.sell_qty;
+  (c.side == Side::BUY_ ? buys : sells) += c.value;
+  (c.side == Side::BUY_ ? buy_qty : sell_qty) += c.qty;
+  Int256 bought = product(buy_qty, l.base_scale);
+  if (stake.fixed && stake.fixed->in_received_asset)
+    bought -= fee_of(bought, stake.fee_ppm);
+  else
+    buys += worst_buy_fee(stake, l, buys, buy_qty, &c);
+  return {{product(sell_qty, l.base_scale), bought}, {buys, sells}};
+}
+
+// Brings an account's flows and unlinked written options up to date with a stake; true for a spot pair.
+[[gnu::noinline]] inline bool renew_cross(State& s, AccountEntry& a, const Listing& l, Stake& stake) {
+  const Line& line = *stake.line;
+  if (l.instrument.option.underlying_id && !l.underlying && line.sell_qty > line.qty)
+    a.written[l.id()] = &line;
+  else if (!a.written.empty())
+    a.written.erase(l.id());
+  if (!l.is_pair) return false;
+  PairFlows now = flows_of(s, stake), former = std::exchange(a.pair_flows[l.id()], now);
+  a.flows[l.base_id].exchange(former.base, now.base);
+  a.flows[l.currency_id].exchange(former.quote, now.quote);
+  a.total(l.base_id).buys += now.base.outgoing - former.base.outgoing;
+  a.total(l.currency_id).buys += now.quote.outgoing - former.quote.outgoing;
+  return true;
+}
+
+[[gnu::noinline]] inline OwnSums own_sums_of(const AccountLimits& limits, Leg leg, const Int256& worst) {
+  const Listing& l = *leg.listing;
+  if (l.underlying) leg.spot = spot_by(l, l.underlying->kept_mark);
+  if (limits.account_type == AccountType::MARGIN_)
+    return {abs(leg.value), worst, own_margin(limits, leg, kInitial), own_margin(limits, leg, kMaintenance), {}, 1, 0};
+  return {{}, {}, {}, {}, secured_cash(leg), 1, l.underlying && l.is_call_option() && leg.low() < 0};
+}
+
+// What a line adds to the worth of its account, or would with a change. `own` is set where it has one.
+[[gnu::flatten]] inline Sums sums_of(State& s, Stake& stake, Listing& l, const Change* change, OwnSums* own) {
+  const Line& line = *stake.line;
+  if (!is_involved(line) && !change) return {};
+  if (stake.fee_ppm == Stakes::kFeeUnknown) learn_fees(s, stake, l);
+  Leg leg = leg_at(s, stake.owner->row.account_id, l, line, s.stakes.mark_for(stake, l), change);
+  const Int256 &value = leg.value, &buys = leg.buy_value;
+  Int256 sold = leg.sold(), worst = leg.worst_case(sold);
+  if (line.has_reducers) [[unlikely]] sold = max(sold, leg.at_mark(line.sell_qty));
+  Int256 buy_fees = worst_buy_fee(stake, l, buys, leg.buy_qty, change), sell_fees = fee_of(leg.sell_value, stake.fee_ppm);
+  if (stake.fixed) [[unlikely]] sell_fees += worst_fixed_fee(*stake.fixed, l, leg.sell_qty, 0);
+  if (own && l.has_own_margin) *own = own_sums_of(stake.owner->limits, leg, worst);
+  bool is_future = l.is_future();
+  Sums sums{.equity = equity_of(value, l, line),
+            .gross = abs(value),
+            .worst = worst,
+            .buys = is_future ? Int256() : buys,
+            .fees = buy_fees + sell_fees,
+            .buy_fees = buy_fees,
+            .owed = !is_future && line.qty < 0 && !l.underlying ? max(-value - buys, Int256()) : Int256(),
+            .exposure = abs(value) + max(buys, sold),
+            .shorts = line.qty < 0,
+            .unbounded = !l.is_bounded};
+  if (l.underlying && !change) [[unlikely]] bound_option(sums, stake.owner->limits, l, line);
+  return sums;
+}
+
+inline RiskGroup& join_group(Stake& stake, const Listing& l) {
+  if (stake.group) return *stake.group;
+  stake.group = &stake.owner->groups[{l.currency_id, risk_group_of(l)}];
+  stake.group->has_extras |= !l.extras.empty();
+  auto& lines = stake.group->lines;
+  lines.insert(std::ranges::upper_bound(lines, l.id(), {}, &Line::instrument_id), stake.line);
+  return *stake.group;
+}
+
+// As `sums_of` without a change, for a stake in a risk group: it renews the own sums too.
+[[gnu::noinline]] inline Sums renew_grouped(State& s, AccountEntry& a, Stake& stake, Listing& l) {
+  OwnSums own;
+  Sums sums = sums_of(s, stake, l, nullptr, &own);
+  RiskGroup& group = join_group(stake, l);
+  for (MarginLevel level : {kInitial, kMaintenance}) {
+    group.relief[level].reset();
+    if (own.legs && !l.underlying) a.highest_bp[level] = std::max(a.highest_bp[level], outright_bp(a.limits, l, level));
+  }
+  if (!l.underlying || own.short_calls || stake.own.short_calls) group.uncovered.reset();
+  a.own_totals[l.currency_id].exchange(stake.own, own);
+  stake.own = own;
+  return sums;
+}
+
+// An account, with totals that are up to date.
+inline AccountEntry& valued(State& s, uint32_t account_id) {
+  AccountEntry& a = *s.account(account_id);
+  s.stakes.refresh(a, [&](Stake& stake) {
+    Listing& l = s.at(stake.line->instrument_id);
+    if (l.perpetual) return;  // its margin pools stand apart (R18.5)
+    if (s.has_cross_margin && renew_cross(s, a, l, stake)) return;
+    bool is_grouped = l.is_grouped && a.limits.account_type;
+    Sums now = is_grouped ? renew_grouped(s, a, stake, l) : sums_of(s, stake, l, nullptr, nullptr);
+    a.total(l.currency_id).exchange(stake.sums, now);
+    stake.sums = now;
+  });
+  return a;
+}
+
+// The legs of a group that have their own margin, by id.
+inline std::vector<Leg> legs_of(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c) {
+  std::vector<Leg> legs;
+  legs.reserve(group.lines.size());
+  for (const Line* line : group.lines)
+    if (const Listing& l = s.at(line->instrument_id); l.has_own_margin && (is_involved(*line) || c.instrument_id == l.id()))
+      legs.push_back(leg_of(s, account_id, l, c));
+  return legs;
+}
+
+inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c = {}) {
+  return uncovered_calls(legs_of(s, account_id, group, c), [&](const Listing& l) { return leg_of(s, account_id, l, c); });
+}
+
+// The value of the cover that a cash account's short calls lack in the risk groups that an instrument covers.
+[[gnu::noinline]] inline Int256 uncovered(State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
+  AccountEntry& a = valued(s, account_id);
+  if (const Listing* changed = s.listing(c.instrument_id); changed && changed->underlying)
+    join_group(s.stakes.of(a, s.line_of(a, changed->id())), *changed);
+  auto in_group = [&](uint32_t id) {
+    auto found = a.groups.find({l.currency_id, id});
+    return found == a.groups.end() ? Int256() : uncovered_in(s, account_id, found->second, c);
+  };
+  Int256 cost = in_group(risk_group_of(l));
+  std::set<uint32_t> others;
+  for (const Listing* option : (l.underlying ? *l.underlying : l).extra_of)
+    if (uint32_t id = risk_group_of(*option); id != risk_group_of(l) && others.insert(id).second) cost += in_group(id);
+  return cost;
+}
+
+// Takes what hedges save off the own margin. `changed` is the group that the change is in, if any.
+[[gnu::noinline]] inline void apply_offsets(State& s, AccountEntry& a, uint32_t currency, OwnSums& own, Offsets offsets,
+                                            const RiskGroup* changed = nullptr, const Change& change = {}) {
+  if (a.limits.account_type != AccountType::MARGIN_) return;
+  uint32_t account_id = a.row.account_id;
+  for (auto at = a.groups.lower_bound({currency, 0}); at != a.groups.end() && at->first.first == currency; ++at) {
+    RiskGroup& group = at->second;
+    for (MarginLevel level : {kInitial, kMaintenance}) {
+      if (level == kMaintenance && offsets == Offsets::initial_only) break;
+      bool is_changed = (&group == changed || group.has_extras) && level == kInitial;  // maintenance ignores orders
+      auto compute = [&](const Change& c) {
+        return relief(a.limits, s.at(at->first.second), legs_of(s, account_id, group, c),
+                      [&](const Listing& l) { return leg_of(s, account_id, l, c); }, level);
+      };
+      if (!is_changed && (!group.relief[level] || group.has_extras)) group.relief[level] = compute({});
+      (level == kInitial ? own.initial : own.maintenance) -= is_changed ? compute(change) : *group.relief[level];
+    }
+  }
+}
+
+// Adds obligations and the sums of risk groups.
+[[gnu::noinline]] inline void add_dues_and_groups(State& s, AccountEntry& a, uint32_t currency, Worth& w) {
+  if (auto dues = a.dues.find(currency); dues != a.dues.end()) {
+    w.equity += dues->second.receivable - dues->second.payable;
+    w.owed += dues->second.payable;
+  }
+  if (auto own = a.own_totals.find(currency); own != a.own_totals.end()) w.own = own->second;
+  if (!w.own.short_calls) return;
+  for (auto at = a.groups.lower_bound({currency, 0}); at != a.groups.end() && at->first.first == currency; ++at) {
+    RiskGroup& group = at->second;
+    if (!group.uncovered || group.has_extras) group.uncovered = uncovered_in(s, a.row.account_id, group);
+    w.owed += *group.uncovered;
+  }
+}
+
+inline Worth appraise(State& s, uint32_t account_id, uint32_t currency, Offsets offsets = Offsets::applied) {
+  AccountEntry& a = valued(s, account_id);
+  Worth w{a.total(currency), s.balance(account_id, currency), {}};
+  w.equity += w.cash;
+  if (s.has_cross_margin) add_dues_and_groups(s, a, currency, w);
+  if (w.own.legs && offsets != Offsets::ignored) apply_offsets(s, a, currency, w.own, offsets);
+  return w;
+}
+
+// An account as it would be with a change, in the currency of that.
+struct Prospect : Worth {
+  Int256 worst_of_one;  // in the instrument of the change
+  bool is_worse;        // than the worst case without it
+};
+
+inline Prospect appraise(State& s, uint32_t account_id, const Change& change, Offsets offsets = Offsets::applied) {
+  Listing& l = s.at(change.instrument_id);
+  AccountEntry& a = *s.account(account_id);
+  Prospect then{appraise(s, account_id, l.currency_id, Offsets::ignored), {}, false};
+  Stake& stake = s.stakes.of(a, s.line_of(a, l.id()));
+  const RiskGroup* group = l.is_grouped && a.limits.account_type ? &join_group(stake, l) : nullptr;
+  OwnSums own;
+  Sums changed = sums_of(s, stake, l, &change, group ? &own : nullptr);
+  then.exchange(stake.sums, changed);
+  if (group) then.own.exchange(stake.own, own);
+  if (then.own.legs && offsets != Offsets::ignored) apply_offsets(s, a, l.currency_id, then.own, offsets, group, change);
+  then.worst_of_one = changed.worst;
+  then.is_worse = changed.worst > stake.sums.worst;
+  return then;
+}
+
+}  // namespace lockstep

@@ -1,0 +1,54 @@
+// R9.6: the open orders of a reduce-only account, taken together, can only close its positions.
+#pragma once
+
+#include "orders/unfunded.hpp"
+#include "risk/account_limits/family_limits.hpp"
+#include "risk/order_checks/order_holds.hpp"
+
+namespace lockstep {
+
+// What open orders leave to close. Spot pairs with the same base asset share one balance.
+inline Int256 room_to_close(State& s, uint32_t account_id, const Listing& l, int side) {
+  Int256 room = -worst_qty(s, account_id, l, side), elsewhere;
+  if (!l.is_pair) return room;
+  for (const Line* line : s.account(account_id)->lines())
+    if (const Listing& other = s.at(line->instrument_id); &other != &l && other.is_pair && other.base_id == l.base_id)
+      elsewhere += Int256(side == Side::BUY_ ? line->buy_qty : line->sell_qty) * Int256(other.base_scale);
+  return room - ceil_div(elsewhere, l.base_scale);
+}
+
+// Why a reduce-only account may not buy a signed quantity, or "".
+inline std::string would_open(State& s, uint32_t account_id, const Listing& l, i128 more) {
+  if (!more || !s.reducing.contains(account_id)) return "";
+  int side = more > 0 ? Side::BUY_ : Side::SELL_;
+  i128 qty = std::max(more, -more), held = opened_by(s, account_id, l, side);
+  Int256 room = room_to_close(s, account_id, l, side);
+  if (Int256(qty) <= room) return "";
+  return std::string("the account is reduce-only and can ") + (more > 0 ? "buy " : "sell ") +
+         number_text(max(room, 0), l.instrument.qty_decimals) + " more " + l.symbol +
+         (qty > (more > 0 ? -held : held) ? "" : l.is_pair ? "; replace its other closing order" : "; flag it reduce-only");
+}
+
+// Lowers or cancels what could open a position, if the account is reduce-only.
+[[gnu::noinline]] inline void fit_account(State& s, Emitter& out, uint32_t account_id, uint32_t instrument_id = 0) {
+  if (!s.account(account_id)->open_count || !s.reducing.contains(account_id)) return;
+  std::vector<Order*> orders = s.select(0, account_id, instrument_id, 0);
+  std::erase_if(orders, [&](const Order* o) { return is_held(s, o); });  // they never execute here
+  for (bool are_stops : {false, true}) {  // any other order goes before a stop does
+    std::vector<Order*> group = orders;
+    std::erase_if(group, [&](const Order* o) { return o->is_waiting != are_stops; });
+    fit_to_position(s, out, group, CancelReason::ACCOUNT_REDUCE_ONLY_);
+    std::ranges::reverse(group);
+    for (Order* o : group)
+      if (o->leaves_qty && !o->is_suspended() && (s.at(o).is_pair || !(are_stops || o->terms().position_side)) &&
+          room_to_close(s, account_id, s.at(o), o->side).negative())
+        cancel(s, out, o, CancelReason::ACCOUNT_REDUCE_ONLY_);
+  }
+}
+
+// After an admin command, which may have changed any holding.
+[[gnu::noinline]] inline void fit_accounts(State& s, Emitter& out) {
+  for (uint32_t account_id : s.reducing) fit_account(s, out, account_id);
+}
+
+}  // namespace lockstep

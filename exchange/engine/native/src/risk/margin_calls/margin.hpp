@@ -1,0 +1,226 @@
+// R8.11 after the trade: maintenance margin, margin calls, forced liquidation, variation margin.
+#pragma once
+
+#include "accounts/accrued_interest.hpp"
+#include "risk/margin_calls/liquidation.hpp"
+#include "risk/kill_switches/runaway.hpp"
+#include "risk/account_value/stale_positions.hpp"
+
+namespace lockstep {
+
+inline constexpr uint64_t kGraceNs = 3'600ull * 1'000'000'000, kRetryNs = 60ull * 1'000'000'000;
+
+inline Int256 maintenance(State& s, uint32_t account_id, const Int256& gross) {
+  const AccountLimits* limits = limits_of(s, account_id);
+  if (!limits || limits->account_type != AccountType::MARGIN_) return {};
+  return share(gross, margin_bp(*limits, kMaintenance));
+}
+
+struct Judgement {
+  Int256 equity, required;
+  bool is_deficient;
+};
+// From the positions alone, not by `appraise`: between two sweeps nearly all marks move, and open
+// orders count for nothing here.
+inline Judgement judge_margin(State& s, uint32_t account_id, const std::string& currency) {
+  uint32_t currency_id = s.currency_id(currency);
+  if (s.has_cross_margin) {
+    Collateral pool = collateral(s, account_id, currency_id);
+    bool is_margin = s.margin_accounts.contains(account_id);
+    Int256 required = is_margin ? pool.maintenance(s.account(account_id)->limits) : Int256();
+    return {pool.equity, required, required > Int256() && pool.equity < required};
+  }
+  Int256 equity = s.balance(account_id, currency_id), gross;
+  for (const Line* line : s.account(account_id)->lines()) {
+    if (!line->qty) continue;
+    const Listing& l = s.at(line->instrument_id);
+    if (l.currency_id != currency_id || l.perpetual) continue;
+    Int256 value = securing_value(l.quoted_mark(), l, *line);
+    equity += equity_of(value, l, *line);
+    gross += abs(value);
+  }
+  Int256 required = maintenance(s, account_id, gross);
+  return {equity, required, required > Int256() && equity < required};
+}
+
+// The margin calls of one account: after a crash there are thousands of others.
+inline auto calls_of(const State& s, uint32_t account_id) {
+  using Calls = decltype(s.calls);
+  return Calls(s.calls.lower_bound({account_id, ""}), s.calls.lower_bound({account_id + 1, ""}));
+}
+inline void set_deadline(State& s, uint32_t account_id, const std::string& currency,
+                         uint64_t deadline) {
+  s.calls[{account_id, currency}] = deadline;
+  s.timers.insert({deadline, TimerKind::LIQUIDATION, account_id});
+}
+inline void tell_margin_call(State& s, Emitter& out, uint32_t account_id,
+                             const std::string& currency, int status) {
+  Judgement j = judge_margin(s, account_id, currency);
+  out.emit(MarginCall{account_id, static_cast<uint8_t>(status), 0, j.equity, j.required, currency});
+}
+inline void end_margin_call(State& s, Emitter& out, uint32_t account_id,
+                            const std::string& currency, int status) {
+  auto found = s.calls.find({account_id, currency});
+  uint64_t deadline = found->second;
+  s.calls.erase(found);
+  bool others = false;
+  for (auto& [key, other] : calls_of(s, account_id)) others |= other == deadline;
+  if (!others) s.timers.erase({deadline, TimerKind::LIQUIDATION, account_id});
+  tell_margin_call(s, out, account_id, currency, status);
+}
+// Whether an order could make a position in the currency smaller, now or later.
+inline bool can_close(State& s, uint32_t account_id, const std::string& currency) {
+  for (Line* line : s.account(account_id)->lines()) {
+    const Listing& l = *s.listing(line->instrument_id);
+    i128 qty = line->qty;
+    bool is_whole = (qty < 0 ? -qty : qty) >= l.instrument.lot_size;
+    if (is_whole && is_called(s, currency, l) && !l.is_retired() && !l.is_expired(s.now_ns())) return true;
+  }
+  bool can_convert = false;
+  each_conversion(s, account_id, currency, [&](Listing&, i128) { can_convert = true; });
+  return can_convert;
+}
+
+// Closes no position before a time.
+inline void postpone_liquidations(State& s, uint64_t until_ns) {
+  auto calls = s.calls;
+  for (auto& [key, deadline] : calls)
+    if (deadline < until_ns && can_close(s, key.first, key.second))
+      set_deadline(s, key.first, key.second, until_ns);
+}
+
+// Timer MARGIN_SWEEP: judges the margin accounts, by account and currency. One whose headroom rules
+// out a call is skipped until it changes or one of its marks leaves its corridor.
+inline void sweep(State& s, Emitter& out) {
+  s.sweep_ts_ns = 0;
+  review_losses(s, out);
+  std::set<uint32_t> accounts;
+  for (uint32_t id : s.stakes.take_unswept(s.margin_accounts)) {
+    AccountEntry& a = *s.account(id);
+    a.is_swept = false;
+    if (a.limits.account_type != AccountType::MARGIN_) continue;
+    a.is_swept = is_clear_of_margin_call(s, a);
+    if (a.is_swept) continue;
+    accounts.insert(accounts.end(), id);
+    s.stakes.sweep_again(a);
+  }
+  for (auto& [key, deadline] : s.calls) accounts.insert(key.first);
+  for (uint32_t account_id : accounts) {
+    if (s.fences.of_account.contains(account_id)) continue;
+    std::set<std::string> currencies;
+    for (const Line* line : s.account(account_id)->lines()) prefetch(line);
+    for (auto& [key, deadline] : calls_of(s, account_id)) currencies.insert(key.second);
+    for (Line* line : s.account(account_id)->lines())
+      if (line->qty) currencies.insert(s.currencies[root_of(s, s.at(line->instrument_id).currency_id)]);
+    for (auto& [asset, amount] : s.account(account_id)->cash)
+      if (amount && link_of(s, asset)) currencies.insert(s.currencies[root_of(s, asset)]);
+    for (auto& [asset, dues] : s.account(account_id)->dues)
+      if (link_of(s, asset)) currencies.insert(s.currencies[root_of(s, asset)]);
+    for (auto& currency : currencies) {
+      Judgement j = judge_margin(s, account_id, currency);
+      auto call = s.calls.find({account_id, currency});
+      if (call == s.calls.end()) {
+        if (!j.is_deficient) continue;
+        const AccountLimits* limits = limits_of(s, account_id);
+        uint64_t grace = limits->call_grace_ns ? limits->call_grace_ns : kGraceNs;
+        uint64_t deadline = s.now_ns() + grace;
+        set_deadline(s, account_id, currency, deadline);
+        out.emit(MarginCall{account_id, MarginCallStatus::CALLED_, deadline, j.equity, j.required,
+                            currency});
+      } else if (!j.is_deficient) {
+        end_margin_call(s, out, account_id, currency, MarginCallStatus::MET_);
+      } else if (call->second <= s.now_ns() && can_close(s, account_id, currency)) {
+        set_deadline(s, account_id, currency, s.now_ns());
+      }
+    }
+  }
+}
+
+// Whether all orders of its side do nothing but reduce a position that cannot be closed now.
+inline bool may_reduce(State& s, const Order& o) {
+  Listing& l = *s.listing(o.instrument_id);
+  // The venue's order is as large as the position, and may meet what this one is too small for.
+  i128 room = room_to_reduce(s, o.account_id, o.instrument_id, o.side);
+  int64_t qty = static_cast<int64_t>(std::min<i128>(room, kLargeQtyMax));
+  bool is_met = price_taken(s, l, o.side, reach_of_forced(l, o.side), qty);
+  if (l.phase == Phase::CONTINUOUS_ && is_met) return false;
+  const Line& held = s.line(o.account_id, o.instrument_id);
+  i128 position = held_qty(s, o.account_id, l);
+  return o.is_buy() ? held.buy_qty <= -position : held.sell_qty <= position;
+}
+// Before rules version 10: cancels orders, and closes whole positions, the largest first.
+inline void close_positions(State& s, Emitter& out, uint32_t account_id, const std::string& currency) {
+  std::vector<Order*> orders = s.select(0, account_id, 0, 0);
+  std::erase_if(orders, [&](Order* o) {
+    return !is_called(s, currency, s.at(o)) || may_reduce(s, *o);
+  });
+  for (Order* o : orders) cancel(s, out, o, CancelReason::FORCED_LIQUIDATION_);
+  std::vector<std::pair<Int256, uint32_t>> sized;
+  for (Line* line : s.account(account_id)->lines())
+    if (line->qty)
+      sized.push_back(
+          {-abs(position_value(*s.listing(line->instrument_id), *line)), line->instrument_id});
+  std::sort(sized.begin(), sized.end());
+  for (auto& [size, instrument_id] : sized) {
+    Listing& l = *s.listing(instrument_id);
+    if (!is_called(s, currency, l) || l.phase != Phase::CONTINUOUS_) continue;
+    if (!judge_margin(s, account_id, currency).is_deficient) break;
+    force(s, out, account_id, l, s.position(account_id, instrument_id));
+  }
+  each_conversion(s, account_id, currency, [&](Listing& pair, i128 qty) {
+    if (pair.phase == Phase::CONTINUOUS_ && judge_margin(s, account_id, currency).is_deficient)
+      force(s, out, account_id, pair, qty);
+  });
+}
+
+// Timer LIQUIDATION: the calls of an account whose deadline has come.
+inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
+  if (s.fences.of_account.contains(account_id)) return;  // the sweep that follows the fence sets the timer again
+  std::vector<std::string> due;
+  for (auto& [key, deadline] : calls_of(s, account_id))
+    if (deadline <= s.now_ns()) due.push_back(key.second);
+  for (auto& currency : due) {
+    if (!judge_margin(s, account_id, currency).is_deficient) {
+      end_margin_call(s, out, account_id, currency, MarginCallStatus::MET_);
+      continue;
+    }
+    if (Int256 doubt = stale_value(s, account_id, s.currency_id(currency)) + kept_interest(s, account_id, currency)) {
+      Collateral worth = collateral(s, account_id, s.currency_id(currency));
+      if (worth.equity + doubt >= worth.maintenance(s.account(account_id)->limits)) {
+        set_deadline(s, account_id, currency, s.now_ns() + kRetryNs);
+        continue;
+      }
+    }
+    if (s.rules_version >= kRules10)
+      restore_margin(s, out, account_id, currency);
+    else
+      close_positions(s, out, account_id, currency);
+    if (!judge_margin(s, account_id, currency).is_deficient)
+      end_margin_call(s, out, account_id, currency, MarginCallStatus::LIQUIDATED_);
+    else if (can_close(s, account_id, currency))
+      set_deadline(s, account_id, currency, s.now_ns() + kRetryNs);
+    else
+      tell_margin_call(s, out, account_id, currency, MarginCallStatus::LIQUIDATED_);
+  }
+}
+
+// Marks every future, or one, to its reference price, and pays the difference, by account.
+inline void settle_variation(State& s, Emitter& out, const Listing* only) {
+  for (uint32_t account_id = 1; account_id <= s.accounts.size(); ++account_id) {
+    for (Line* line : s.account(account_id)->lines()) {
+      if (!line->qty) continue;
+      Listing& l = *s.listing(line->instrument_id);
+      int64_t closing = l.instrument.reference_price, mark = closing ? closing : l.mark();
+      if (!l.is_future() || !mark || l.perpetual || l.guard.valuation.withheld_price || (only && only != &l)) continue;
+      line->has_holding = true;
+      Int256 amount = Int256(line->qty) * Int256(mark) * l.scale - line->cost;
+      line->cost += amount;
+      line->realised += amount;
+      s.add_cash(account_id, l.currency_id, amount);
+      out.emit(VariationSettled{account_id, l.id(), mark, Int256(line->qty), amount, l.currency});
+    }
+  }
+  schedule_sweep(s);
+}
+
+}  // namespace lockstep

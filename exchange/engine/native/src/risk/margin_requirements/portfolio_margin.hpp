@@ -1,0 +1,66 @@
+// R16.4: the margin of a risk group as its greatest loss over a grid of price moves.
+#pragma once
+
+#include <optional>
+
+#include "risk/margin_requirements/requirements.hpp"
+
+namespace lockstep {
+
+inline constexpr int64_t kPortfolioInitialBp = 11'000;  // of the greatest loss
+inline constexpr size_t kScenarios = std::size(kScenarioFifths);
+
+// Lapsed prices admit no new risk, but their lapse must not cause a margin call.
+inline const std::vector<ScenarioPrice>& scenarios_of(const Listing& l, MarginLevel level = kMaintenance) {
+  return l.supplied.mark.scenarios.empty() && level == kMaintenance ? l.guard.scenarios : l.supplied.mark.scenarios;
+}
+
+inline bool has_scenario_prices(const Leg& leg, MarginLevel level) {
+  const Listing& l = *leg.listing;
+  if (!leg.mark || l.is_retired()) return false;
+  return !l.underlying || (!scenarios_of(l, level).empty() && leg.spot > 0);
+}
+
+inline i128 scenario_gain(const Leg& leg, size_t at, int64_t scan_bp) {
+  const Listing& l = *leg.listing;
+  auto move_of = [&](int64_t price) {
+    return floor_div(i128{price} * scan_bp * kScenarioFifths[at], i128{5 * kBasisPoints});
+  };
+  if (!l.underlying) return move_of(std::abs(leg.mark - l.instrument.price_offset));
+  return std::max<i128>(scenarios_of(l)[at].price, intrinsic(l, leg.spot + move_of(leg.spot))) - leg.mark;
+}
+
+// Long options are collateral here, so giving one away needs margin too.
+inline Int256 portfolio_slippage(const Leg& leg) {
+  Int256 slippage = buy_slippage(leg) + sell_slippage(leg);
+  if (!leg.listing->underlying || leg.low() < 0) return slippage;
+  int64_t least = leg.mark - closing_range(*leg.listing, leg.mark);
+  return slippage + max(leg.at_price(leg.sell_qty, least) - leg.sell_value, 0);
+}
+
+// The requirement; none unless the group has a grid and every leg its prices.
+inline std::optional<Int256> portfolio_margin(const std::vector<Leg>& legs, int64_t scan_bp, MarginLevel level) {
+  if (!scan_bp) return {};
+  Int256 losses[kScenarios], margin, apart, slippage;
+  for (const Leg& leg : legs) {
+    i128 low = leg.low(level), high = leg.high(level);
+    if (!low && !high) continue;
+    if (!has_scenario_prices(leg, level)) return {};
+    for (size_t at = 0; at < kScenarios; ++at) {
+      i128 gain = scenario_gain(leg, at, scan_bp);
+      losses[at] -= min(leg.at_price(low, gain), leg.at_price(high, gain));
+    }
+    if (leg.listing->underlying) {  // at least 0.375 of the currency for each unit of the underlying
+      auto least = static_cast<int64_t>(power_of_ten(leg.listing->instrument.price_decimals) * 3 / 8);
+      margin += max(leg.at_price(-low, least), leg.at_price(high, std::min(least, leg.mark)));
+    }
+    // The grid moves its further shares with the underlying, but they can go the other way.
+    if (!leg.listing->extras.empty()) apart += share(leg.at_price(std::max(-low, high), with_extras(*leg.listing, 0)), 2 * scan_bp);
+    if (level == kInitial) slippage += portfolio_slippage(leg);
+  }
+  for (const Int256& loss : losses) margin = max(margin, loss);
+  margin += apart;
+  return level == kInitial ? share(margin, kPortfolioInitialBp) + slippage : margin;
+}
+
+}  // namespace lockstep

@@ -1,0 +1,51 @@
+// R7.1, R8.7: check the price of an order against the static band and its account's collar.
+#pragma once
+
+#include "book/availability.hpp"
+#include "risk/order_checks/price_protection.hpp"
+#include "risk/order_checks/shortfall.hpp"
+
+namespace lockstep {
+
+// The refusal of a limit outside the static band.
+[[gnu::cold, gnu::noinline]] inline Reason out_of_static_band(State& s, const Listing& l, int64_t price) {
+  if (s.rules_version < kRules12) return R::PRICE_OUT_OF_BAND_;
+  Band band = l.band();
+  std::string text = price_text(l, price) + " is outside today's limits, ";
+  text += price_text(l, band.end(Side::SELL_)) + " to " + price_text(l, band.end(Side::BUY_));
+  text += "; they move with the reference price " + price_text(l, band.reference) + " at the day's end";
+  s.perpetuals.refusal = text.substr(0, kTextMax);
+  return R::PRICE_OUT_OF_BAND_;
+}
+
+// Whether a price beyond the collar around `anchor` is refused, which is then explained.
+[[gnu::cold, gnu::noinline]] inline bool refuses_far_price(State& s, const AccountLimits& limits, Listing& l, int side,
+                                                           int64_t price, int64_t anchor, bool is_stop) {
+  if (s.rules_version < kRules12) return true;
+  int64_t collar = collar_bp(limits);
+  std::string remedy = "give a limit within it";
+  if (l.guard.valuation.protection_bp && !limits.collar_bp && !is_stop) {
+    int64_t indicated = l.session.indicated.price, shown = indicated ? indicated : l.book.opposite(side).best_price();
+    bool is_near = shown && is_in_reach(side, beyond(side, shown, collar), price);
+    if (is_near && (indicated || is_in_reach(side, price, shown))) return false;
+    if (shown) remedy += ", or at the market's price " + price_text(l, shown);
+  }
+  std::string text = "the account's collar around " + price_text(l, anchor) + " allows no ";
+  text += (side == Side::BUY_ ? "buy above " : "sale below ") + price_text(l, beyond(side, anchor, collar));
+  s.perpetuals.refusal = (text + "; " + remedy).substr(0, kTextMax);
+  return true;
+}
+
+// `stop_price`: of a stop that waits, else 0; it stands for the last price until that has passed it.
+inline bool breaks_collar(State& s, const AccountLimits& limits, Listing& l, int side, int64_t price, int64_t stop_price) {
+  if (!collar_bp(limits)) return false;
+  int64_t mark = l.anchor();
+  bool is_later = !mark || (side == Side::BUY_ ? stop_price > mark : stop_price < mark);
+  int64_t anchor = stop_price && is_later ? stop_price : mark;
+  if (!anchor || !price) return false;
+  i128 through = side == Side::BUY_ ? price - anchor : anchor - price;
+  if (through * kBasisPoints <= i128{anchor} * collar_bp(limits)) return false;
+  return refuses_far_price(s, limits, l, side, price, anchor, stop_price != 0);
+}
+
+}  // namespace lockstep

@@ -1,0 +1,347 @@
+// R8: the pre-trade checks on money, positions and rates; the rungs that validation.hpp puts in order.
+//
+// An account without limits passes all of them. Rungs 11 to 13 let pass what neither raises the worst
+// case nor opens a position: an account can always reduce.
+#pragma once
+
+#include "fences/refusals.hpp"
+#include "risk/order_checks/shortfall.hpp"
+#include "risk/order_checks/headroom_checks.hpp"
+#include "risk/order_checks/order_holds.hpp"
+#include "risk/account_limits/rate.hpp"
+#include "risk/order_checks/pair_funds.hpp"
+#include "risk/kill_switches/reduce_only_accounts.hpp"
+#include "risk/account_limits/restrict.hpp"
+#include "risk/account_value/stale_positions.hpp"
+#include "accounts/trade_booking.hpp"
+#include "risk/order_checks/doubtful_collateral.hpp"
+#include "risk/order_checks/entry_bands.hpp"
+
+namespace lockstep {
+
+// What an order or replace would add to the open orders of its account.
+struct Ask {
+  uint32_t flags;  // of a new or replaced order, else 0
+  uint32_t account_id;
+  Listing& listing;
+  int64_t order_qty;
+  Change change;
+  int64_t price;       // what the order is reserved at
+  int64_t limit = 0;   // the order's own limit
+  int64_t stop_price = 0;
+  bool is_request = true;  // false where the engine extends an order that it has accepted
+};
+
+// A stop to buy an option trades near its stop price, so today's mark says nothing of it.
+inline bool is_stop_loss(const Ask& ask) {
+  return ask.listing.underlying && ask.stop_price && ask.change.side == Side::BUY_ &&
+         ask.limit - ask.stop_price <= closing_range(ask.listing, ask.stop_price);
+}
+
+inline bool counts_slippage(const AccountLimits& limits, const Listing& l) {
+  return counts_slippage(l) && limits.account_type == AccountType::MARGIN_;
+}
+
+// Where slippage counts, a lower limit of a sale adds risk.
+inline bool adds_nothing(const AccountLimits& limits, const Ask& ask) {
+  const Change& c = ask.change;
+  return c.qty <= 0 && c.value <= Int256() && (c.side == Side::BUY_ || !counts_slippage(limits, ask.listing));
+}
+
+// Whether it adds quantity that, with the open orders of its side, closes no position.
+[[gnu::always_inline]] inline bool opens(const State& s, const Ask& ask, const Line& line) {
+  const Change& c = ask.change;
+  i128 closable = c.side == Side::BUY_ ? -line.qty : line.qty;
+  return c.qty > 0 && open_qty(s, ask.account_id, line, c.side) + c.qty > closable;
+}
+
+inline int64_t adv_of(const State& s, Listing& l) {
+  if (l.adv_in != s.stakes.era()) [[unlikely]] {
+    auto found = s.adv_qty.find(l.id());
+    l.adv_qty = found == s.adv_qty.end() ? 0 : found->second;
+    l.adv_in = s.stakes.era();
+  }
+  return l.adv_qty;
+}
+
+[[gnu::always_inline]]
+inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask, const Line& line) {
+  const Change& c = ask.change;
+  if (limits.max_position && c.qty > 0) {
+    i128 held = ask.listing.is_pair ? held_qty(s, ask.account_id, ask.listing) : line.qty;
+    i128 worst = open_qty(s, ask.account_id, line, c.side) + c.qty + (c.side == Side::BUY_ ? held : -held);
+    if (worst > position_limit(*s.account(ask.account_id), ask.listing)) return R::POSITION_LIMIT_EXCEEDED_;
+  }
+  int64_t adv = limits.adv_bp && c.qty > 0 ? adv_of(s, ask.listing) : 0;
+  if (adv && i128{ask.order_qty} * kBasisPoints > i128{adv} * limits.adv_bp)
+    return R::MARKET_IMPACT_TOO_LARGE_;
+  if (limits.account_type == AccountType::CASH_ && ask.listing.is_future() && !ask.listing.perpetual && opens(s, ask, line))
+    return R::ACCOUNT_TYPE_NOT_ALLOWED_;
+  return 0;
+}
+
+inline bool is_cash_short(State& s, const Ask& ask, const Line& line, const Prospect& then) {
+  const Change& c = ask.change;
+  const Listing& l = ask.listing;
+  if (l.is_future() || !(c.side == Side::BUY_ ? c.value > Int256() : l.is_put_option() && opens(s, ask, line)))
+    return false;
+  if (c.side == Side::BUY_ && line.buy_qty + c.qty <= -line.qty) {
+    if (!l.is_put_option()) return then.reserved() > then.cash;
+    // The cash that secures a put can buy it back, for at most its strike.
+    return ask.price > l.strike() || then.reserved() - then.own.secured > then.cash;
+  }
+  // Money for securities that a bust left it owing buys those, and nothing else.
+  return then.reserved() + then.owed > then.cash || owes_elsewhere(s, ask.account_id, l.currency_id);
+}
+
+// Of a cash account's sale.
+inline bool is_position_short(State& s, const Ask& ask, const Line& line, const Prospect& then) {
+  const Listing& l = ask.listing;
+  bool is_opening = opens(s, ask, line);
+  if (is_opening && !l.underlying) return true;
+  bool needs_cover = l.underlying ? is_opening && l.is_call_option() : ask.change.qty > 0 && !l.options.empty();
+  return needs_cover && then.own.short_calls && uncovered(s, ask.account_id, l, ask.change) > Int256();
+}
+
+// `initial` is the initial margin of a margin account.
+inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask, const Prospect& then,
+                           const Int256& initial, bool raises) {
+  const Change& c = ask.change;
+  bool cash = limits.account_type == AccountType::CASH_;
+  bool is_margin = limits.account_type == AccountType::MARGIN_;
+  Line& line = s.line(ask.account_id, c.instrument_id);
+  bool is_called = is_in_margin_call(s, ask.account_id, ask.listing.currency_id);
+  if (raises && (is_called || (is_margin && owes_elsewhere(s, ask.account_id, ask.listing.currency_id))))
+    return R::ACCOUNT_IN_MARGIN_CALL_;
+  // Losses are on credit too: else a friend could win the limit again and again.
+  Int256 on_credit = then.worst + max(-then.equity, Int256());
+  if (raises && limits.credit_limit && Int256(limits.credit_limit) < on_credit)
+    return R::CREDIT_LIMIT_EXCEEDED_;
+  if (cash && is_cash_short(s, ask, line, then)) return R::INSUFFICIENT_CASH_;
+  if (cash && c.side != Side::BUY_ && is_position_short(s, ask, line, then)) return R::INSUFFICIENT_POSITION_;
+  if (is_margin && raises && then.equity - then.fees < initial) return R::INSUFFICIENT_MARGIN_;
+  if (limits.concentration_bp && raises &&
+      times(then.worst_of_one, kBasisPoints) > times(then.equity, limits.concentration_bp))
+    return R::CONCENTRATION_EXCEEDED_;
+  if ((limits.flags & AccountFlag::PATTERN_DAY_TRADER_) && raises &&
+      (s.rules_version < kRules9 || ask.listing.currency == "USD")) {
+    if (then.equity < kDayTraderEquity && has_used_day_trades(*s.account(ask.account_id)))
+      return R::DAY_TRADE_LIMIT_REACHED_;
+  }
+  return 0;
+}
+
+inline Int256 initial_of(const Worth& w, const AccountLimits& limits) {
+  return share(w.worst - w.own.worst, margin_bp(limits, kInitial)) + w.own.initial;
+}
+
+// A margin account is judged on its whole pool; `then` is its worth in the currency of the ask.
+inline Reason refuse_on_margin(State& s, const AccountLimits& limits, const Ask& ask, Prospect& then, bool raises,
+                               Offsets offsets) {
+  uint32_t account_id = ask.account_id, currency = ask.listing.currency_id;
+  if (!s.has_cross_margin) return refuse_money(s, limits, ask, then, initial_of(then, limits), raises);
+  Collateral whole = link_of(s, currency) ? collateral(s, account_id, currency, ask.change, offsets)
+                                          : own_collateral(s, account_id, currency, then, ask.change);
+  then.equity = whole.equity;
+  then.worst = whole.worst;
+  then.worst_of_one = whole.worst_of_one;
+  then.fees = whole.fees;
+  return refuse_money(s, limits, ask, then, whole.initial(limits), raises);
+}
+
+[[gnu::noinline]] inline Reason refuse_with_offsets(State& s, const AccountLimits& limits, const Ask& ask, bool raises) {
+  constexpr Offsets offsets = Offsets::initial_only;
+  Prospect then = appraise(s, ask.account_id, ask.change, offsets);
+  Int256 initial = initial_of(then, limits);
+  Reason reason = refuse_on_margin(s, limits, ask, then, true, offsets);
+  if (!reason || raises) return reason;
+  if (is_stop_loss(ask)) return 0;
+  // No check refuses a margin account what does not raise its margin.
+  return initial > initial_of(appraise(s, ask.account_id, ask.listing.currency_id, offsets), limits) ? reason : 0;
+}
+
+// Keeps what was refused for funds, for the detail of the rejection (shortfall.hpp).
+inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
+  if (reason && s.rules_version >= kRules10) s.refused = {ask.account_id, ask.change};
+  return reason;
+}
+
+[[gnu::noinline]] inline Reason refuse_by_valuation(State& s, const AccountLimits* limits, const Ask& ask) {
+  AccountEntry& a = *s.account(ask.account_id);
+  Prospect then = appraise(s, ask.account_id, ask.change, Offsets::ignored);
+  bool raises = then.is_worse || opens(s, ask, s.line_of(a, ask.change.instrument_id));
+  Reason reason;
+  if (limits->account_type != AccountType::MARGIN_) {
+    reason = refuse_money(s, *limits, ask, then, {}, raises);
+  } else {
+    // What passes as if it raised the margin, and without offsets, passes.
+    bool has_offsets = !a.groups.empty();
+    reason = refuse_on_margin(s, *limits, ask, then, raises || has_offsets, Offsets::ignored);
+    if (reason && has_offsets) reason = refuse_with_offsets(s, *limits, ask, raises);
+  }
+  if (!reason && !then.unbounded) renew_headroom(s, a);
+  return note_refusal(s, ask, reason);
+}
+
+// R20.3. Perpetuals have their own wallets, which no event touches.
+[[gnu::cold]] inline Reason refuse_fenced(State& s, const AccountLimits& limits, const Ask& ask) {
+  const Change& c = ask.change;
+  if (ask.listing.perpetual || !ask.is_request) return 0;
+  bool is_buy = c.side == Side::BUY_, spends_cash = is_buy && limits.account_type == AccountType::CASH_;
+  i128 held = held_qty(s, ask.account_id, ask.listing);
+  i128 open = open_qty(s, ask.account_id, s.line(ask.account_id, c.instrument_id), c.side) + c.qty;
+  bool reduces = !spends_cash && open <= (is_buy ? -held : held);
+  std::string event = fence::awaited_by_order(s, ask.account_id, ask.listing, reduces);
+  if (event.empty()) return 0;
+  s.perpetuals.refusal = fence::detail(event);
+  return R::AWAITS_CLEARING_;
+}
+
+// R20.7. A buy that is short of cash even without commissions is left to the later checks.
+[[gnu::noinline]] inline Reason refuse_commission(State& s, const AccountLimits& limits, const Ask& ask) {
+  const Change& c = ask.change;
+  const Listing& l = ask.listing;
+  if (limits.account_type != AccountType::CASH_ || c.side != Side::BUY_ || l.is_future()) return 0;
+  Int256 commission = commission_reserve(s, ask.account_id, l.currency_id, c);
+  if (!commission) return 0;
+  Worth then = appraise_with(s, ask.account_id, l.currency_id, c, Offsets::applied);
+  then.buys += flow_with(s, ask.account_id, l.currency_id, c).outgoing - flow_with(s, ask.account_id, l.currency_id).outgoing;
+  Int256 left = then.cash - then.reserved() - then.owed;
+  const Line& line = s.line(ask.account_id, c.instrument_id);
+  bool buys_back = line.buy_qty + c.qty <= -line.qty;
+  if (left.negative() || left >= commission || buys_back) return 0;
+  s.perpetuals.refusal = needs_text("buying with commission", then.reserved() + commission, then.cash - then.owed, l.currency);
+  return R::INSUFFICIENT_CASH_;
+}
+
+// The checks of accounts that are fenced or pay commissions (R20), are frozen (R16.10), reduce-only (R9.6), in a family (R8.14)
+// or in hedge mode (R18.13).
+[[gnu::noinline]] inline Reason refuse_owner(State& s, const AccountEntry& a, const Ask& ask) {
+  const Change& c = ask.change;
+  uint32_t id = ask.account_id;
+  if (Reason r = s.fences.of_account.contains(id) ? refuse_fenced(s, a.limits, ask) : 0) return r;
+  if (Reason r = s.has_commissions ? refuse_commission(s, a.limits, ask) : 0) return r;
+  if (is_frozen(s, id)) return frozen_reason(a.limits, c.side);
+  if (!a.row.parent_id && !a.row.reduce_only && !a.row.hedge_mode && a.sub_accounts.empty()) return 0;
+  auto is_refused = [&](const std::string& detail) {
+    if (!detail.empty()) s.perpetuals.refusal = detail;
+    return !detail.empty();
+  };
+  i128 more = std::max<i128>(c.qty, 0) * (c.side == Side::BUY_ ? 1 : -1);
+  if (ask.flags & OrderFlag::REDUCE_ONLY_) {
+    if (s.reducing.contains(id)) s.moved.push_back({id, c.instrument_id});  // its other orders make room after this command
+  } else if (is_refused(would_open(s, id, ask.listing, more))) {
+    return R::ACCOUNT_REDUCE_ONLY_;
+  }
+  if (more && is_above_main_qty(s, id, ask.listing, ask.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
+  if (is_refused(above_family_position(s, id, ask.listing, more)) || is_refused(above_side_limit(s, a, ask.listing, more)))
+    return R::POSITION_LIMIT_EXCEEDED_;
+  return is_over_family_credit(s, id, ask.listing, c) ? R::CREDIT_LIMIT_EXCEEDED_ : 0;
+}
+
+// R8.9 to R8.13.
+[[gnu::hot]] inline Reason refuse_exposure(State& s, const Ask& ask) {
+  const AccountLimits* limits = limits_of(s, ask.account_id);
+  if (!limits || adds_nothing(*limits, ask)) return 0;
+  AccountEntry& a = *s.account(ask.account_id);
+  if (a.has_owner_checks) [[unlikely]]
+    if (Reason r = refuse_owner(s, a, ask)) return note_refusal(s, ask, r);
+  Line& line = s.line_of(a, ask.change.instrument_id);
+  if (Reason r = refuse_position(s, *limits, ask, line)) return r;
+  if (ask.listing.perpetual) return 0;
+  if (s.stale_count || !s.lagging.empty()) [[unlikely]]
+    if (Reason r = refuse_doubtful(s, *limits, ask.change, ask.order_qty)) return note_refusal(s, ask, r);
+  if (ask.listing.is_pair) return note_refusal(s, ask, refuse_pair_funds(s, *limits, ask.change));
+  bool is_uncovered = limits->account_type == AccountType::CASH_ && ask.change.side != Side::BUY_ &&
+                      opens(s, ask, line);
+  if (!is_uncovered && fits_headroom(s, a, ask.listing, line, ask.change)) [[likely]] return 0;
+  return refuse_by_valuation(s, limits, ask);
+}
+
+// What an order adds that goes from one quantity and notional (in price units) to another: of two
+// orders of an OCO on one side only one executes, and what both have is reserved once.
+struct Open {
+  i128 qty, value;
+};
+inline Open added(Open now, Open former, const Order* twin) {
+  Open other = twin ? Open{twin->leaves_qty, twin->open_value()} : Open{0, 0};
+  return {std::max(now.qty, other.qty) - std::max(former.qty, other.qty),
+          std::max(now.value, other.value) - std::max(former.value, other.value)};
+}
+
+// R8.9 to R8.13 for more quantity and value on the side of a NewOrder or an Order, up to a price.
+template <class AnyOrder>
+Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
+  Listing& l = s.at(o.instrument_id);
+  Change change{l.id(), o.side, more.qty, product(more.value, l.scale64), 1};
+  int64_t stop_price = 0;
+  if constexpr (std::is_same_v<AnyOrder, Order>) {
+    change.orders = o.is_suspended();
+    stop_price = o.terms().stop_price;
+  }
+  std::string detail = s.perpetuals.refusal;
+  Reason reason = refuse_exposure(s, {0, o.account_id, l, static_cast<int64_t>(more.qty), change, price, o.price, stop_price, false});
+  s.perpetuals.refusal = detail;  // no rejection reports this one
+  return reason;
+}
+
+// A reduce-only order adds only what other such orders leave of the position. In hedge mode it
+// adds nothing, as `open_qty` does not count it.
+template <class AnyOrder>
+i128 within_position(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
+  if (!(o.flags & OrderFlag::REDUCE_ONLY_) || s.rules_version < kRules9) [[likely]] return qty;
+  if (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_)) return qty;
+  if (s.is_hedged(o.account_id, o.instrument_id)) return 0;
+  i128 left = unexited_qty(s, o.account_id, s.line(o.account_id, o.instrument_id));
+  return std::min(qty, left) - std::min<i128>(left, 0);
+}
+
+inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
+  if (!t.parent_cl_ord_id.empty()) return 0;  // an exit is checked when it starts to work
+  int64_t worst = reach_of(s, l, o, t).worst;
+  if (l.has_own_margin && o.price && counts_slippage(s.account(o.account_id)->limits, l)) [[unlikely]] worst = o.price;
+  Order* twin = nullptr;
+  if (worst && !t.oco_cl_ord_id.empty()) {
+    twin = linked_order(s, o, t.oco_cl_ord_id);
+    if (twin->side != o.side) twin = nullptr;
+  }
+  Open more = added({o.order_qty, static_cast<i128>(worst) * o.order_qty}, {0, 0}, twin);
+  Int256 value = worst ? product(more.value, l.scale64) : kUnknownValue;
+  Change change{o.instrument_id, o.side, within_position(s, o, twin, more.qty), value, 1};
+  return refuse_exposure(s, {o.flags, o.account_id, l, o.order_qty, change, worst, o.price, t.stop_price});
+}
+
+// The rungs for what a replace makes of a live order; what only reduces passes.
+inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t price,
+                             const OrderTerms& terms, uint32_t session_id, const NewOrder* converted) {
+  Listing& l = *s.listing(o->instrument_id);
+  if (is_held(s, o)) [[unlikely]] return R::RESTRICTED_;
+  if (order_qty <= o->order_qty && price == o->price && !converted && terms == o->terms()) return 0;
+  if (is_restricted(s, o->member_id, o->account_id, o->instrument_id)) return R::RESTRICTED_;
+  if (is_rate_exceeded(s, o->member_id, o->account_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
+  const AccountLimits* limits = limits_of(s, o->account_id);
+  if (!limits) return 0;
+  if (order_qty > o->order_qty && is_order_too_large(*limits, l, order_qty))
+    return R::ABOVE_MAX_ORDER_QTY_;
+  bool has_limit = price && o->ord_type != OrdType::PEGGED_;
+  int64_t worst = has_limit ? judged_at(l, o->side, price) : (converted ? reach_of(s, l, *converted, terms) : reach_of(s, l, *o, terms)).worst;
+  i128 whole = static_cast<i128>(worst) * order_qty;
+  if (limits->max_order_notional &&
+      Int256(limits->max_order_notional) < product(whole, l.scale64) &&
+      whole > static_cast<i128>(o->reserved_price()) * o->order_qty)
+    return R::ABOVE_MAX_ORDER_NOTIONAL_;
+  bool moves = price != o->price || terms.stop_price != o->terms().stop_price;
+  int64_t stop_price = o->is_waiting || o->is_suspended() ? terms.stop_price : 0;
+  if (moves && breaks_collar(s, *limits, l, o->side, price, stop_price))
+    return R::PRICE_OUTSIDE_COLLAR_;
+  if (o->is_suspended()) return 0;
+  if (has_limit && counts_slippage(*limits, l)) worst = price;
+  int64_t qty = std::max<int64_t>(order_qty - o->cum_qty, 0);
+  Open more = added({qty, static_cast<i128>(qty) * worst}, {o->leaves_qty, o->open_value()},
+                    s.twin_of(o));
+  Int256 value = more.qty > 0 && !worst ? kUnknownValue : product(more.value, l.scale64);
+  Change change{o->instrument_id, o->side, within_position(s, *o, s.twin_of(o), more.qty), value};
+  return refuse_exposure(s, {o->flags, o->account_id, l, order_qty, change, worst, price, terms.stop_price});
+}
+
+}  // namespace lockstep

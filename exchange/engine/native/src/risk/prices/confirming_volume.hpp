@@ -1,0 +1,62 @@
+// R19.2: how much volume confirms a price. It grows with the positions that the price values.
+#pragma once
+
+#include "risk/account_value/valuation.hpp"
+
+namespace lockstep {
+
+inline constexpr size_t kDepthLevelsMax = 100;
+inline constexpr int64_t kWidthsMax = 50;  // however far an auction's price is, it needs no more volume than here
+
+[[gnu::hot, gnu::noinline]] inline Int256 open_interest_of(State& s, const Listing& l) {
+  Int256 interest;
+  for (AccountEntry* a : s.holders(l.id()))
+    if (Line* line = a->find(l.id()); line && line->qty > 0) interest += line->qty;
+  return interest;
+}
+
+// A hundredth of the leveraged positions in an instrument, rounded up.
+[[gnu::cold]] inline int64_t confirming_qty(State& s, const Listing& l) {
+  Int256 leveraged, weight;
+  if (l.is_future() || l.underlying) {
+    leveraged = open_interest_of(s, l);
+  } else if (l.is_pair) {
+    for (uint32_t owner : s.margin_accounts) leveraged += abs(Int256(held_qty(s, owner, l)));
+  } else if (!s.margin_accounts.empty()) {
+    for (const AccountEntry* a : s.holders(l.id()))
+      if (a->limits.account_type == AccountType::MARGIN_) leveraged += abs(Int256(held_qty(s, a->row.account_id, l)));
+  }
+  for (auto [id, option] : l.options) weight += open_interest_of(s, *option) * Int256(weight_in(*option, l));
+  leveraged += floor_div(weight, weight_of(l));
+  return (static_cast<int64_t>(min(leveraged, kPositionMax).w[0]) + kThinVolume - 1) / kThinVolume;
+}
+
+// Whether a volume reaches that quantity, and is more than one lot.
+[[gnu::cold]] inline bool is_confirming(State& s, const Listing& l, i128 volume) {
+  return volume > l.instrument.lot_size && volume >= confirming_qty(s, l);
+}
+
+// Whether each side displays a quantity within the protection width of its best price.
+[[gnu::cold]] inline bool has_depth(const Listing& l, int64_t qty) {
+  for (const BookSide* side : {&l.book.bids, &l.book.asks}) {
+    int64_t best = side->best_price(), width = l.width_at(best);
+    i128 depth = 0;
+    for (size_t n = 1; n <= std::min(side->rungs.size(), kDepthLevelsMax); ++n) {
+      const Level& level = *side->rungs[side->rungs.size() - n].level;
+      if (std::abs(level.price - best) <= width) depth += level.qty;
+    }
+    if (depth < qty) return false;
+  }
+  return true;
+}
+
+// Whether an auction confirms its price. Each width of distance needs that quantity again.
+[[gnu::cold]] inline bool is_broad(State& s, const Listing& l, int64_t price, i128 volume) {
+  if (volume <= l.instrument.lot_size || volume < l.session.rules.min_closing_qty) return false;
+  int64_t confirmed = l.guard.valuation.price ? l.guard.valuation.price : l.quoted_mark();
+  if (!confirmed) confirmed = price;
+  int64_t widths = std::abs(price - confirmed) / l.width_at(std::min(price, confirmed));
+  return volume >= i128{confirming_qty(s, l)} * std::clamp<int64_t>(widths, 1, kWidthsMax);
+}
+
+}  // namespace lockstep

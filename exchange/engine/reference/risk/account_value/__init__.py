@@ -1,0 +1,1 @@
+"""Account valuation: equity, exposure, collateral, and losses at cautious prices."""

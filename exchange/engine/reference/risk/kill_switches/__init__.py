@@ -1,0 +1,1 @@
+"""Controls that stop a participant: kill switches, runaway limits and reduce-only accounts."""

@@ -1,0 +1,1 @@
+"""What follows a lack of margin: the sweep, margin calls and forced liquidation."""

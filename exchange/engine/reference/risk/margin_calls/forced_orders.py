@@ -1,0 +1,120 @@
+"""The venue's own orders, with which it liquidates an account.
+
+A forced order is an IOC market order for the account, with a cl_ord_id "LIQ-" and its order id; it
+skips validation, as to be refused is what it must never be, and takes no token from the member's
+other accounts. It takes no stub quotes: it keeps to the static band, or where there is none to 5 %
+around the mark (`price_protection.py`). With the orders of those accounts it trades like with any:
+where it finds some, the account itself has none left. It closes whole lots; what is beyond them
+stays.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from exchange.engine.reference.book.matching import match
+from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.control.instrument_changes import ALL_INSTRUMENTS, note_change
+from exchange.engine.reference.emitter import Emitter
+from exchange.engine.reference.orders.new_order import accept
+from exchange.engine.reference.orders.removal import cancel
+from exchange.engine.reference.orders.retries import remember
+from exchange.engine.reference.orders.stale_orders import drop_unsafe_orders
+from exchange.engine.reference.origin import Origin
+from exchange.engine.reference.risk.order_checks.price_protection import reach_of_forced
+from exchange.engine.reference.risk.prices.asset_rates import asset_links, root_of
+from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.risk_books import Call
+from exchange.engine.reference.state import Listing, State
+from exchange.model.command import CommandKind, NewOrder
+from exchange.model.enums import CancelReason, OrdType, Side, StpMode, TimeInForce
+from exchange.model.event import Accepted, EventKind
+from exchange.model.orders.forced import LIQUIDATION
+from exchange.model.versions.rules_version import RULES_11
+
+
+class Forced(NamedTuple):
+    """A forced order: the signed quantity that it buys, and how it is marked."""
+
+    qty: int
+    prefix: str = "LIQ"
+    source: str = ""
+    flags: int = 0
+
+
+def is_called(state: State, call: Call, listing: Listing) -> bool:
+    """Whether a margin call covers an instrument."""
+    is_pooled = root_of(state, listing.instrument.currency) == root_of(state, call.currency)
+    return is_pooled and not listing.perpetual
+
+
+def conversions(state: State, call: Call) -> Iterator[tuple[Listing, int]]:
+    """Pairs and signed quantities to sell that turn the account's assets into the root currency.
+
+    The farthest asset comes first, and each balance is read when its turn comes.
+    """
+    for asset, (root, _, pair) in reversed(asset_links(state).items()):
+        balance = state.risk.balance(call.account_id, asset)
+        if pair is None or not balance or root != root_of(state, call.currency):
+            continue
+        is_base = asset == pair.instrument.base_asset
+        unit = pair.instrument.base_scale if is_base else mark_of(pair) * pair.scale
+        if unit and (qty := abs(balance) // unit) >= pair.instrument.lot_size:
+            yield pair, qty if is_base == (balance > 0) else -qty
+
+
+def forced_qty(listing: Listing, position: int) -> int:
+    """How much of a signed quantity one order can close."""
+    instrument = listing.instrument
+    return min(abs(position), instrument.qty_ceiling) // instrument.lot_size * instrument.lot_size
+
+
+def force(state: State, out: Emitter, account_id: int, listing: Listing, position: int) -> int:
+    """Enter the venue's order that closes a signed quantity; returns how much it closed."""
+    if not (qty := forced_qty(listing, position)):
+        return 0
+    source = LIQUIDATION if state.rules_version >= RULES_11 else ""
+    forced = Forced(-qty if position > 0 else qty, source=source)
+    order = accept_forced(state, out, account_id, listing, forced)
+    drop_unsafe_orders(state, out, listing, order.side, order.cap_price)
+    match(state, out, listing, order)
+    if order.cum_qty and source:
+        state.risk.liquidated[account_id, order.instrument_id] = state.last_trade_id
+        is_pair = bool(listing.instrument.base_asset)  # its coins can come from any other pair
+        note_change(state, out, ALL_INSTRUMENTS if is_pair else order.instrument_id)
+    if order.leaves_qty:
+        cancel(state, out, order, CancelReason.UNFILLED_REMAINDER)
+    return order.cum_qty
+
+
+def accept_forced(
+    state: State, out: Emitter, account_id: int, listing: Listing, forced: Forced
+) -> Order:
+    """Accept and report the venue's order; the caller executes it."""
+    side = Side.BUY.value if forced.qty > 0 else Side.SELL.value
+    member_id = state.accounts[account_id].member_id
+    cl_ord_id = f"{forced.prefix}-{state.last_order_id + 1}"
+    while state.knows_id(member_id, cl_ord_id):
+        cl_ord_id += "."  # the member used that id itself
+    command = NewOrder(
+        member_id=member_id,
+        account_id=account_id,
+        instrument_id=listing.instrument.instrument_id,
+        side=side,
+        ord_type=OrdType.MARKET.value,
+        time_in_force=TimeInForce.IOC.value,
+        stp=StpMode.ALLOW.value,
+        flags=forced.flags,
+        order_qty=abs(forced.qty),
+        price=0,
+        expire_ts_ns=0,
+        cl_ord_id=cl_ord_id,
+        source=forced.source,
+    )
+    order = accept(state, listing, command, 0)
+    order.cap_price = reach_of_forced(listing, side)
+    origin = Origin(CommandKind.NEW_ORDER, 0, 0)
+    remember(state, order.id_key, origin, (EventKind.ACCEPTED, 0), order_id=order.order_id)
+    out.emit(Accepted(order.state()))
+    return order

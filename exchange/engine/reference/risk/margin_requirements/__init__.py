@@ -1,0 +1,1 @@
+"""How much margin positions need: rates, offsets between hedges, and portfolio margin."""

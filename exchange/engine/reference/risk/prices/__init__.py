@@ -1,0 +1,1 @@
+"""The prices that risk uses: marks, guard, lending and settlement prices, and asset rates."""

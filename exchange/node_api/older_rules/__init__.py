@@ -1,0 +1,1 @@
+"""What the node's API does in place of the engine on markets of rules version 10 or older."""

@@ -1,0 +1,125 @@
+"""The OUCH port of a node: its connections, their limits and their share of the events."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from functools import partial
+
+from exchange.config.address import is_loopback, join_address, parse_address
+from exchange.config.node_config import OUCH_OFFSET, NodeConfig
+from exchange.errors import OperatorFault, Overloaded
+from exchange.model.batches.batch import EventBatch
+from exchange.node_api.ouch.connection import Connection, commands_per_turn
+from exchange.node_api.ouch.fanout import Fanout
+from exchange.node_api.ouch.intake import Intake
+from exchange.node_api.ouch.reports import NAMES
+from exchange.node_api.ouch.wire_transport import HANDSHAKE_S, WireAcceptor
+from exchange.protocols.ouch import Port
+from exchange.rpc.access.credentials import Credentials
+from exchange.rpc.ports import Core
+from exchange.rpc.shutdown import Shutdown
+
+PORT_MAX = 65_535
+MEMBER_SESSIONS_MAX = 32
+
+
+class OuchListener:
+    """Listens on every data node; only the primary accepts logins. Event loop thread only."""
+
+    def __init__(
+        self,
+        core: Core,
+        config: NodeConfig,
+        credentials: Credentials,
+        shutdown: Shutdown,
+        *,
+        native: bool,
+    ) -> None:
+        self.core, self.config, self.credentials = core, config, credentials
+        self.shutdown, self.is_native = shutdown, native
+        self.intake = Intake(core, commands_per_turn(config))
+        self.fanout = Fanout(core.directory, native=native)
+        self.endpoint = ""
+        self.is_open = False
+        self._server: asyncio.Server | None = None
+        self._connections: set[Connection] = set()
+        self._anonymous: dict[Connection, None] = {}
+        self._sessions: dict[int, dict[Port, Connection]] = {}
+
+    async def start(self, api_port: int) -> None:
+        """Listen. Raises OperatorFault."""
+        listen, tls = self.config.ouch.listen, self.credentials.listeners.context
+        if listen == "auto":
+            host, ports = "127.0.0.1", [min(api_port + OUCH_OFFSET, PORT_MAX), 0]
+        else:
+            host, port = parse_address("ouch.listen", listen)
+            ports = [port]
+        self.is_open = is_loopback(host) and self.credentials.authenticator.mode == "open"
+        accept: Callable[[], asyncio.Protocol] = partial(Connection, self)
+        if self.core.native is not None:
+            accept, tls = WireAcceptor(self.credentials.listeners.ouch, accept), None
+        while self._server is None:
+            try:
+                self._server = await asyncio.get_running_loop().create_server(
+                    accept,
+                    host,
+                    ports.pop(0),
+                    ssl=tls,
+                    ssl_handshake_timeout=HANDSHAKE_S if tls else None,
+                )
+            except OSError as error:
+                if not ports:
+                    message = f"cannot listen on ouch.listen = {listen!r}: {error.strerror}"
+                    raise OperatorFault(f"{message}; choose another address") from error
+        self.endpoint = join_address(host, self._server.sockets[0].getsockname()[1])
+        self.core.on_batch = self._on_batch
+
+    @property
+    def session_count(self) -> int:
+        """Connections with a login."""
+        return len(self._connections) - len(self._anonymous)
+
+    def stop(self) -> None:
+        """End all connections; `shutdown` waits until their sessions are closed."""
+        if self._server:
+            self._server.close()
+        for connection in self._connections:
+            connection.end("the node is stopping")
+
+    def add(self, connection: Connection) -> None:
+        """Take a new connection, in place of the oldest one without a login if need be."""
+        self._connections.add(connection)
+        self._anonymous[connection] = None
+        if self.shutdown.begun:
+            connection.end("the node is stopping")
+        if len(self._anonymous) > self.config.ouch.connections:
+            oldest = next(iter(self._anonymous))
+            del self._anonymous[oldest]
+            oldest.end("too many connections are waiting to log in (ouch.connections)")
+
+    async def take_port(self, connection: Connection, port: Port) -> None:
+        """Make a connection the only one of its login. Raises Overloaded."""
+        sessions = self._sessions.setdefault(port.member_id, {})
+        while former := sessions.get(port):
+            former.end("another connection has logged in with this username")
+            await asyncio.wait([former.task])
+        limit = self.config.ouch.connections
+        if len(sessions) >= MEMBER_SESSIONS_MAX or sum(map(len, self._sessions.values())) >= limit:
+            message = f"the limit is {MEMBER_SESSIONS_MAX} sessions a member and {limit} in all"
+            raise Overloaded("TOO_MANY_CALLS", message)
+        self._anonymous.pop(connection, None)
+        sessions[port], connection.port = connection, port
+
+    def remove(self, connection: Connection) -> None:
+        """Forget a connection that has ended."""
+        self._connections.remove(connection)
+        self._anonymous.pop(connection, None)
+        if port := connection.port:
+            del self._sessions[port.member_id][port]
+
+    def _on_batch(self, batch: EventBatch) -> None:
+        if batch.kinds & NAMES.mask:
+            for connection in self._connections:
+                connection.forget_names()
+        self.fanout.on_batch(batch)

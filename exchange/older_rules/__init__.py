@@ -1,1 +1,0 @@
-"""What gateways do in place of the engine for markets on rules version 10 or older."""

@@ -1,0 +1,1 @@
+"""Wire formats and session layers: FIX, OUCH, ITCH, their transports, and the gateway link."""

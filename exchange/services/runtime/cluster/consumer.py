@@ -1,0 +1,41 @@
+"""Replicates a service's stored position, which holds back the nodes' retention."""
+
+from __future__ import annotations
+
+import asyncio
+
+from exchange.client import AsyncClient, ClientError
+from exchange.feeds.refdata.records import Records
+from exchange.model.store.namespaces import CONSUMERS
+from exchange.services.runtime.cluster.cluster_link import log
+
+PERIOD_S = 30.0
+STEP_EVENTS = 1000
+"""A report is an event itself. Without a minimum step, an idle market's log would grow."""
+
+
+class Consumer:
+    """`seq` is the last event whose results are durable."""
+
+    def __init__(self, name: str, client: AsyncClient, records: Records) -> None:
+        self.seq = 0
+        self._name, self._client, self._records = name, client, records
+
+    async def keep_reporting(self) -> None:
+        """Register, then report progress until cancelled."""
+        problem = ""
+        while True:
+            known = self._records.decoded_or(CONSUMERS, self._name, int, -STEP_EVENTS)
+            if known is None or not known <= self.seq < known + STEP_EVENTS:
+                try:
+                    await self._client.put_record(CONSUMERS, self._name, b"%d" % self.seq)
+                except ClientError as error:
+                    if error.reason != problem:
+                        log.warning("%s cannot report its position: %s", self._name, error)
+                    problem = error.reason
+            await asyncio.sleep(PERIOD_S)
+
+
+async def forget_consumer(client: AsyncClient, name: str) -> None:
+    """Release the events kept for a service. It registers again if it runs."""
+    await client.delete_record(CONSUMERS, name)
