@@ -221,8 +221,10 @@ proto-check: $(STAMP) ## fail when generated code differs from what proto/ gener
 	$(BIN)/python -m pytest -q tests/test_tidy_proto.py
 
 .PHONY: format docs layouts
-format: $(STAMP) $(BIOME) ## format the Python code and the console's JavaScript
+format: $(STAMP) $(BIOME) ## format the Python code, the console's JavaScript and, with clang-format, the C++
 	$(BIN)/ruff format .
+	@command -v clang-format >/dev/null || { echo "make format: C++ left out, there is no clang-format"; exit 0; }; \
+	git ls-files '*.[ch]pp' ':!*.gen.hpp' | xargs clang-format -i
 	$(BIOME) check --write $(CONSOLE)
 
 docs: $(STAMP) ## regenerate the references, and build the manual into build/site

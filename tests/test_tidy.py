@@ -11,9 +11,10 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.tidy_source import PACKAGES, Source, parse, sources
+from tests.tidy_source import PACKAGES, ROOT, Source, parse, sources
 
 FUNCTION_LINES_MAX = 70
+CPP_COLUMNS_MAX = 120
 FORBIDDEN_NAMES = frozenset({"base", "common", "helpers", "manager", "misc", "util", "utils"})
 
 
@@ -86,6 +87,19 @@ def test_the_tree_keeps_the_rules() -> None:
         found += [line for rule in RULES for line in rule(source)]
 
     assert not found, "\n".join(["", *found])
+
+
+def test_handwritten_cpp_keeps_the_line_length() -> None:
+    paths = [path for path in (ROOT / "exchange").rglob("*.[ch]pp") if ".gen" not in path.suffixes]
+    too_long = [
+        f"{path.relative_to(ROOT)}:{number}"
+        for path in paths
+        for number, line in enumerate(path.read_text("utf-8").splitlines(), 1)
+        if len(line) > CPP_COLUMNS_MAX
+    ]
+
+    assert paths
+    assert too_long == [], "run `make format`"
 
 
 def test_a_long_function_is_caught() -> None:

@@ -19,8 +19,7 @@ struct Record {
 
 class Batch {
  public:
-  explicit Batch(std::string_view raw)
-      : data_(reinterpret_cast<const uint8_t*>(raw.data())), size_(raw.size()) {}
+  explicit Batch(std::string_view raw) : data_(reinterpret_cast<const uint8_t*>(raw.data())), size_(raw.size()) {}
 
   // Calls visit for each record; false where the frame does not hold or visit says so.
   template <class Visit>
@@ -31,15 +30,13 @@ class Batch {
   // The same for up to `count` records from the one at `at` on, which has `seq`; moves `at` on.
   template <class Visit>
   bool some(size_t& at, uint64_t seq, size_t count, Visit&& visit) const {
-    if (size_ < kBatchHead || load<uint16_t>(0) != 1 || load<uint32_t>(32) != size_ - kBatchHead)
-      return false;
+    if (size_ < kBatchHead || load<uint16_t>(0) != 1 || load<uint32_t>(32) != size_ - kBatchHead) return false;
     for (; at < size_ && count; --count) {
       if (size_ - at < kRecordHead) return false;
       prefetch_ahead(data_ + at);
       size_t length = load<uint16_t>(at);
       if (length < kRecordHead || length > size_ - at || data_[at + 3] != 1) return false;
-      if (!visit(Record{data_[at + 2], load<uint32_t>(at + 4), seq, at + kRecordHead, at + length}))
-        return false;
+      if (!visit(Record{data_[at + 2], load<uint32_t>(at + 4), seq, at + kRecordHead, at + length})) return false;
       at += length;
       ++seq;
     }
@@ -50,8 +47,7 @@ class Batch {
   uint64_t log_index() const { return load<uint64_t>(8); }
   // With its head.
   std::string_view bytes_of(const Record& r) const {
-    return {reinterpret_cast<const char*>(data_) + r.begin - kRecordHead,
-            r.end - r.begin + kRecordHead};
+    return {reinterpret_cast<const char*>(data_) + r.begin - kRecordHead, r.end - r.begin + kRecordHead};
   }
   template <class T>
   [[gnu::flatten, gnu::always_inline]] bool read(const Record& record, T& event) const {

@@ -12,8 +12,13 @@ PyMODINIT_FUNC PyInit__auxiliary() {
   return py::guarded([] {
     py::Ref module(PyModule_Create(&definition));
     py::check(PyModule_AddStringConstant(module, "SOURCES_ID", SOURCES_ID));
-    for (auto [name, bind] : {Topic{"codec", bind_codec}, {"feeds", bind_feeds}, {"fix", bind_fix},
-                              {"fold", bind_fold}, {"replay", bind_replay}, {"scan", bind_scan}, {"sim", bind_sim}}) {
+    for (auto [name, bind] : {Topic{"codec", bind_codec},
+                              {"feeds", bind_feeds},
+                              {"fix", bind_fix},
+                              {"fold", bind_fold},
+                              {"replay", bind_replay},
+                              {"scan", bind_scan},
+                              {"sim", bind_sim}}) {
       py::Ref topic(PyModule_NewObject(py::Ref(PyUnicode_FromFormat("exchange.native.%s", name))));
       bind(topic);
       py::check(PyModule_AddObjectRef(module, name, topic));

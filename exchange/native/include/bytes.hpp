@@ -23,8 +23,7 @@ class Out {
 
   Out() = default;
   // In memory of somebody else, where it cannot grow.
-  Out(uint8_t* memory, size_t size)
-      : begin_(memory), at_(memory), end_(memory + size), is_ours_(false) {}
+  Out(uint8_t* memory, size_t size) : begin_(memory), at_(memory), end_(memory + size), is_ours_(false) {}
   Out(const Out&) = delete;
   Out& operator=(const Out&) = delete;
   ~Out() {
@@ -39,7 +38,8 @@ class Out {
     is_ours_ = true;
   }
   void room(size_t n) {
-    if (static_cast<size_t>(end_ - at_) < n) [[unlikely]] grow(n);
+    if (static_cast<size_t>(end_ - at_) < n) [[unlikely]]
+      grow(n);
   }
   size_t size() const { return static_cast<size_t>(at_ - begin_); }
   uint8_t* data() { return begin_; }
@@ -159,8 +159,7 @@ inline void put_row(Out& out, const Row& row) {
     for (size_t at = 0; at + 8 < n; at += 8) found |= odd(load<uint64_t>(p + at));
     return !found;
   }
-  if (n >= 4)
-    return !odd(load<uint32_t>(p) | static_cast<uint64_t>(load<uint32_t>(p + n - 4)) << 32);
+  if (n >= 4) return !odd(load<uint32_t>(p) | static_cast<uint64_t>(load<uint32_t>(p + n - 4)) << 32);
   uint64_t w = 0x20 * ones;
   for (size_t i = 0; i < n; ++i) w = (w << 8) | static_cast<unsigned char>(p[i]);
   return !odd(w);
@@ -179,9 +178,7 @@ class In {
   [[gnu::always_inline]] bool need(size_t n, const char* record) {
     return left() >= n || fail_by(record, " bytes are too few");
   }
-  [[gnu::always_inline]] bool at_end(const char* record) {
-    return at_ == end_ || fail_by(record, " bytes left over");
-  }
+  [[gnu::always_inline]] bool at_end(const char* record) { return at_ == end_ || fail_by(record, " bytes left over"); }
   bool unknown_command(int kind, int version) {
     error = "unknown command kind " + std::to_string(kind) + " version " + std::to_string(version);
     return false;
@@ -193,12 +190,10 @@ class In {
     }
     int n = u16();
     if (n <= kListMax) return n;
-    error = "list of " + std::to_string(n) + " records, at most " + std::to_string(kListMax) +
-            " fit";
+    error = "list of " + std::to_string(n) + " records, at most " + std::to_string(kListMax) + " fit";
     return -1;
   }
-  [[gnu::always_inline]] bool str(std::string_view& to, size_t longest, bool ascii_only,
-                                  const char* field) {
+  [[gnu::always_inline]] bool str(std::string_view& to, size_t longest, bool ascii_only, const char* field) {
     auto* text = reinterpret_cast<const char*>(at_ + 1);
     size_t n = at_ < end_ ? *at_ : left();
     bool is_plain = n < left() && n <= longest && is_printable(text, n);
@@ -248,10 +243,8 @@ class In {
     if (at_ >= end_) return fail(std::string(field) + ": missing");
     size_t n = *at_;
     if (left() < n + 1 || n > longest)
-      return fail(std::string(field) + ": a length of " + std::to_string(n) +
-                  " bytes does not fit");
-    if (!is_utf8({reinterpret_cast<const char*>(at_ + 1), n}))
-      return fail(std::string(field) + ": not UTF-8");
+      return fail(std::string(field) + ": a length of " + std::to_string(n) + " bytes does not fit");
+    if (!is_utf8({reinterpret_cast<const char*>(at_ + 1), n})) return fail(std::string(field) + ": not UTF-8");
     return !ascii_only || fail(std::string(field) + ": not printable ASCII");
   }
   static bool is_utf8(std::string_view text) {
@@ -259,14 +252,12 @@ class In {
     auto* end = p + text.size();
     while (p < end) {
       unsigned char c = *p;
-      int more = c < 0x80 ? 0 : c >= 0xc2 && c <= 0xdf ? 1 : (c & 0xf0) == 0xe0 ? 2
-                 : c >= 0xf0 && c <= 0xf4               ? 3
-                                                        : -1;
+      int more = c < 0x80 ? 0 : c >= 0xc2 && c <= 0xdf ? 1 : (c & 0xf0) == 0xe0 ? 2 : c >= 0xf0 && c <= 0xf4 ? 3 : -1;
       if (more < 0 || end - p <= more) return false;
       for (int i = 1; i <= more; ++i)
         if ((p[i] & 0xc0) != 0x80) return false;
-      if ((c == 0xe0 && p[1] < 0xa0) || (c == 0xed && p[1] > 0x9f) ||
-          (c == 0xf0 && p[1] < 0x90) || (c == 0xf4 && p[1] > 0x8f))
+      if ((c == 0xe0 && p[1] < 0xa0) || (c == 0xed && p[1] > 0x9f) || (c == 0xf0 && p[1] < 0x90) ||
+          (c == 0xf4 && p[1] > 0x8f))
         return false;
       p += more + 1;
     }

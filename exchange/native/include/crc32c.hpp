@@ -64,8 +64,7 @@ inline constexpr size_t kStretch = 256;
 inline constexpr auto kCarry = make_carry(kStretch);
 
 inline uint32_t carry(uint32_t c) {
-  return kCarry[0][c & 0xff] ^ kCarry[1][c >> 8 & 0xff] ^ kCarry[2][c >> 16 & 0xff] ^
-         kCarry[3][c >> 24];
+  return kCarry[0][c & 0xff] ^ kCarry[1][c >> 8 & 0xff] ^ kCarry[2][c >> 16 & 0xff] ^ kCarry[3][c >> 24];
 }
 
 #if defined(__x86_64__)

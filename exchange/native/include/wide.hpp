@@ -66,11 +66,9 @@ struct Int256 {
 
   constexpr bool operator==(const Int256&) const = default;
   constexpr std::strong_ordering operator<=>(const Int256& o) const {
-    if (negative() != o.negative())
-      return negative() ? std::strong_ordering::less : std::strong_ordering::greater;
+    if (negative() != o.negative()) return negative() ? std::strong_ordering::less : std::strong_ordering::greater;
     for (int i = 3; i >= 0; --i)
-      if (w[i] != o.w[i])
-        return w[i] < o.w[i] ? std::strong_ordering::less : std::strong_ordering::greater;
+      if (w[i] != o.w[i]) return w[i] < o.w[i] ? std::strong_ordering::less : std::strong_ordering::greater;
     return std::strong_ordering::equal;
   }
 

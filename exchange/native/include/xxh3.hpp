@@ -43,14 +43,11 @@ struct Whole {
 struct Led {
   uint8_t first;
   const uint8_t* rest;
-  uint64_t at(size_t offset) const {
-    return offset ? r64(rest + offset - 1) : (r64(rest) << 8) | first;
-  }
+  uint64_t at(size_t offset) const { return offset ? r64(rest + offset - 1) : (r64(rest) << 8) | first; }
 };
 // Takes in the 16 bytes at `a` and those at `b`.
 template <class Input>
-[[gnu::always_inline]]
-inline void mix32(Hash128& acc, const Input& in, size_t a, size_t b, const uint8_t* secret) {
+[[gnu::always_inline]] inline void mix32(Hash128& acc, const Input& in, size_t a, size_t b, const uint8_t* secret) {
   uint64_t a0 = in.at(a), a8 = in.at(a + 8), b0 = in.at(b), b8 = in.at(b + 8);
   acc.low += fold(a0 ^ r64(secret), a8 ^ r64(secret + 8));
   acc.low ^= b0 + b8;
@@ -65,8 +62,7 @@ inline void mix32(Hash128& acc, const Input& in, size_t a, size_t b, const uint8
 
 inline uint64_t merge(const uint64_t* acc, const uint8_t* secret, uint64_t start) {
   uint64_t r = start;
-  for (int i = 0; i < 4; ++i)
-    r += fold(acc[2 * i] ^ r64(secret + 16 * i), acc[2 * i + 1] ^ r64(secret + 16 * i + 8));
+  for (int i = 0; i < 4; ++i) r += fold(acc[2 * i] ^ r64(secret + 16 * i), acc[2 * i + 1] ^ r64(secret + 16 * i + 8));
   return avalanche(r);
 }
 
@@ -98,16 +94,14 @@ inline Hash128 small(const uint8_t* in, size_t len) {
     return {low, avalanche(high)};
   }
   if (len) {
-    uint32_t low = (static_cast<uint32_t>(in[0]) << 16) |
-                   (static_cast<uint32_t>(in[len >> 1]) << 24) | in[len - 1] |
+    uint32_t low = (static_cast<uint32_t>(in[0]) << 16) | (static_cast<uint32_t>(in[len >> 1]) << 24) | in[len - 1] |
                    (static_cast<uint32_t>(len) << 8);
     uint32_t swapped = __builtin_bswap32(low);
     uint32_t high = (swapped << 13) | (swapped >> 19);
     return {avalanche64(low ^ static_cast<uint64_t>(r32(kSecret) ^ r32(kSecret + 4))),
             avalanche64(high ^ static_cast<uint64_t>(r32(kSecret + 8) ^ r32(kSecret + 12)))};
   }
-  return {avalanche64(r64(kSecret + 64) ^ r64(kSecret + 72)),
-          avalanche64(r64(kSecret + 80) ^ r64(kSecret + 88))};
+  return {avalanche64(r64(kSecret + 64) ^ r64(kSecret + 72)), avalanche64(r64(kSecret + 80) ^ r64(kSecret + 88))};
 }
 
 // 17 to 240 bytes.
@@ -137,8 +131,7 @@ inline Hash128 hash128(const uint8_t* in, size_t len, HashLong walk = hash_long)
   if (len <= 240) return middling(Whole{in}, len);
   uint64_t acc[8];
   walk(acc, in, len);
-  return {merge(acc, kSecret + 11, len * kP64_1),
-          merge(acc, kSecret + 192 - 64 - 11, ~(len * kP64_2))};
+  return {merge(acc, kSecret + 11, len * kP64_1), merge(acc, kSecret + 192 - 64 - 11, ~(len * kP64_2))};
 }
 
 // The hash of `first` and the `len` bytes after it, which lie elsewhere; less than 64 KiB in all.

@@ -28,16 +28,21 @@ using Self = Handle<Wire>;
 
 Ref open(Self& self, int fd, PyObject* context, bool is_server, size_t queue_bytes_max, size_t records_per_key) {
   TlsContext tls = context == Py_None ? nullptr : Handle<SSL_CTX>::of(context);
-  self.held = perform(false, [&] { return std::make_shared<Wire>(fd, tls, is_server, queue_bytes_max, records_per_key); });
+  self.held =
+      perform(false, [&] { return std::make_shared<Wire>(fd, tls, is_server, queue_bytes_max, records_per_key); });
   return py::none();
 }
 Ref fileno(Self& self) { return py::make(self->fd()); }
-Ref handshake(Self& self) { return py::make(perform(true, [&] { return self->handshake(); })); }
+Ref handshake(Self& self) {
+  return py::make(perform(true, [&] { return self->handshake(); }));
+}
 Ref peer(Self& self) {
   auto [certificate, uris] = perform(false, [&] { return self->peer(); });
   return py::tuple(py::bytes(certificate), py::list(uris, py::bytes));
 }
-Ref send(Self& self, View data) { return py::make(perform(data.size() > 4096, [&] { return self->send(data); })); }
+Ref send(Self& self, View data) {
+  return py::make(perform(data.size() > 4096, [&] { return self->send(data); }));
+}
 Ref flush(Self& self) { return self->flush(), py::none(); }
 Ref read(Self& self) {
   std::string data;
@@ -48,7 +53,9 @@ Ref receive_frames(Self& self, int timeout_ms) {
   auto data = perform(true, [&] { return self->receive_frames(timeout_ms); });
   return data ? py::bytes(*data) : py::none();
 }
-Ref write_on(Self& self) { return perform(true, [&] { self->write_on(); }), py::none(); }
+Ref write_on(Self& self) {
+  return perform(true, [&] { self->write_on(); }), py::none();
+}
 Ref say_goodbye(Self& self) { return self->say_goodbye(), py::none(); }
 Ref close(Self& self, Utf8 why) { return self->close(why), py::none(); }
 Ref release(Self& self) { return self->release(), py::none(); }
@@ -59,12 +66,24 @@ Ref received_ns(Self& self) { return py::make(self->received_ns.load()); }
 Ref loop_bytes(Self& self) { return py::tuple(self->loop_sent_bytes.load(), self->loop_received_bytes.load()); }
 
 PyMethodDef methods[] = {
-    py::def<open>("open"),       py::def<fileno>("fileno"),     py::def<handshake>("handshake"),
-    py::def<peer>("peer"),       py::def<send>("send"),         py::def<flush>("flush"),
-    py::def<read>("read"),       py::def<write_on>("write_on"), py::def<receive_frames>("receive_frames"),
-    py::def<close>("close"),     py::def<release>("release"),   py::def<say_goodbye>("say_goodbye"),
-    py::def<closed>("closed"),   py::def<queued>("queued"),     py::def<received_ns>("received_ns"),
-    py::def<sent_ns>("sent_ns"), py::def<loop_bytes>("loop_bytes"), {},
+    py::def<open>("open"),
+    py::def<fileno>("fileno"),
+    py::def<handshake>("handshake"),
+    py::def<peer>("peer"),
+    py::def<send>("send"),
+    py::def<flush>("flush"),
+    py::def<read>("read"),
+    py::def<write_on>("write_on"),
+    py::def<receive_frames>("receive_frames"),
+    py::def<close>("close"),
+    py::def<release>("release"),
+    py::def<say_goodbye>("say_goodbye"),
+    py::def<closed>("closed"),
+    py::def<queued>("queued"),
+    py::def<received_ns>("received_ns"),
+    py::def<sent_ns>("sent_ns"),
+    py::def<loop_bytes>("loop_bytes"),
+    {},
 };
 }  // namespace socket
 
@@ -141,8 +160,12 @@ Ref take_latencies(Self& self) {
 }
 
 PyMethodDef methods[] = {
-    py::def<open>("open"),     py::def<enter>("__enter__"),               py::def<exit>("__exit__"),
-    py::def<charge>("charge"), py::def<take_latencies>("take_latencies"), {},
+    py::def<open>("open"),
+    py::def<enter>("__enter__"),
+    py::def<exit>("__exit__"),
+    py::def<charge>("charge"),
+    py::def<take_latencies>("take_latencies"),
+    {},
 };
 }  // namespace market
 
@@ -171,7 +194,9 @@ Ref begin(Self& self, PyObject* grant, PyObject* wires, PyObject* wal) {
   return py::none();
 }
 
-Ref run(Self& self) { return to_python(perform(true, [&] { return self->run(); })); }
+Ref run(Self& self) {
+  return to_python(perform(true, [&] { return self->run(); }));
+}
 Ref end(Self& self, Utf8 why) { return self->end(why), py::none(); }
 Ref is_noting(Self& self) { return py::make(self->is_noting()); }
 Ref free_lap(Self& self, uint64_t lap) { return self->free_lap(lap), py::none(); }
@@ -181,9 +206,9 @@ Ref renew(Self& self, uint64_t lease_until_ns, uint64_t echo_ns, uint64_t applie
 Ref take_progress(Self& self) {
   auto [progress, written] = self->take_progress();
   return py::tuple(to_python(progress), py::list(written, [](const WalFramer::Written& one) {
-    return py::tuple(one.place.lap, one.place.frames, one.place.end, py::list(one.records, py::bytes),
-                     py::bytes(one.digest.view()), one.committed);
-  }));
+                     return py::tuple(one.place.lap, one.place.frames, one.place.end, py::list(one.records, py::bytes),
+                                      py::bytes(one.digest.view()), one.committed);
+                   }));
 }
 
 Ref serve(Self& self, PyObject* gateways) {
@@ -200,7 +225,8 @@ Ref lend(Self& self, PyObject* session, PyObject* wire) {
 Ref draft_of(const OrderMachine::Draft& one) {
   const StageTimes& times = one.times;
   return py::tuple(one.index, one.ts_ns, py::bytes(one.entry), one.count, one.submissions,
-                   one.submissions ? py::tuple(times.sequenced, times.written, times.committed, times.matched) : Ref(PyTuple_New(0)));
+                   one.submissions ? py::tuple(times.sequenced, times.written, times.committed, times.matched)
+                                   : Ref(PyTuple_New(0)));
 }
 
 // The gateways' rows have no session, and reach the access log through `Gateways`.
@@ -217,22 +243,36 @@ Ref take_page(Self& self) {
     origins.insert(origins.end(), one.draft.origins.begin(), one.draft.origins.end());
     return py::tuple(draft_of(one.draft), py::bytes(one.batch), py::bytes(one.events_digest.view()), one.rules_version);
   });
-  return py::tuple(entries, py::list(page.returned, [](auto one) { return py::tuple(one.place, one.session_id, one.in_flight); }),
-                   py::list(page.packets, [](auto one) { return py::tuple(one.first, one.second); }), rows_of(std::move(origins)));
+  return py::tuple(
+      entries, py::list(page.returned, [](auto one) { return py::tuple(one.place, one.session_id, one.in_flight); }),
+      py::list(page.packets, [](auto one) { return py::tuple(one.first, one.second); }), rows_of(std::move(origins)));
 }
 
 Ref remainder(Self& self) {
   auto [submissions, last_ts_ns, draft] = self->remainder();
-  return py::tuple(submissions, last_ts_ns, draft ? draft_of(*draft) : py::none(), draft ? rows_of(draft->origins) : py::bytes(""));
+  return py::tuple(submissions, last_ts_ns, draft ? draft_of(*draft) : py::none(),
+                   draft ? rows_of(draft->origins) : py::bytes(""));
 }
 
 PyMethodDef methods[] = {
-    py::def<open>("open"),     py::def<lead>("lead"),       py::def<begin>("begin"),
-    py::def<run>("run"),       py::def<end>("end"),         py::def<free_lap>("free_lap"),
-    py::def<renew>("renew"),   py::def<ring_fd>("ring_fd"), py::def<take_progress>("take_progress"),
-    py::def<submit>("submit"), py::def<recall>("recall"),   py::def<set_clock>("set_clock"),
-    py::def<lend>("lend"),     py::def<take_page>("take_page"), py::def<remainder>("remainder"),
-    py::def<serve>("serve"),   py::def<is_noting>("is_noting"), {},
+    py::def<open>("open"),
+    py::def<lead>("lead"),
+    py::def<begin>("begin"),
+    py::def<run>("run"),
+    py::def<end>("end"),
+    py::def<free_lap>("free_lap"),
+    py::def<renew>("renew"),
+    py::def<ring_fd>("ring_fd"),
+    py::def<take_progress>("take_progress"),
+    py::def<submit>("submit"),
+    py::def<recall>("recall"),
+    py::def<set_clock>("set_clock"),
+    py::def<lend>("lend"),
+    py::def<take_page>("take_page"),
+    py::def<remainder>("remainder"),
+    py::def<serve>("serve"),
+    py::def<is_noting>("is_noting"),
+    {},
 };
 }  // namespace driver
 

@@ -57,7 +57,8 @@ class Log {
 
 void run_engine(long orders) {
   auto until = std::chrono::steady_clock::now() + std::chrono::nanoseconds(orders * ENGINE_NS);
-  while (std::chrono::steady_clock::now() < until) {}
+  while (std::chrono::steady_clock::now() < until) {
+  }
 }
 
 int without_delay(int fd) {
@@ -107,8 +108,7 @@ int take_orders(int fd, string& unread, string& entry) {
 
 // Appends the answer to a request. Every third new order also gets the two reports of a trade.
 void answer(const char* request, string& replies) {
-  static const string accepted = packet("SA", 67), replaced = packet("SU", 81),
-                      canceled = packet("SC", 29, 'U'),
+  static const string accepted = packet("SA", 67), replaced = packet("SU", 81), canceled = packet("SC", 29, 'U'),
                       trade = packet("SE", 41, 'A') + packet("SE", 41, 'R');
   static long entered = 0;
   const char type = request[TYPE_AT];

@@ -61,8 +61,7 @@ struct Connection {
   }
 };
 
-std::unique_ptr<Session> open_session(string_view protocol, const string& run, size_t number,
-                                      const string& login) {
+std::unique_ptr<Session> open_session(string_view protocol, const string& run, size_t number, const string& login) {
   string user = login.substr(0, login.find(':')), password = login.substr(user.size() + 1);
   if (protocol == "ouch") return std::make_unique<Ouch>(run, user, password);
   if (protocol == "fix") {  // an acceptor with fixed sessions gets the user as the SenderCompID
@@ -94,9 +93,8 @@ class Load {
     if (is_maker_ && arguments[1] != string("ouch")) fail("the maker's mix needs OUCH");
     for (const char* login : arguments.subspan(9)) {
       size_t number = connections_.size();
-      Connection& one = connections_.emplace_back(
-          Connection{connect_to(std::atoi(arguments[2])), number % 2 == 0,
-                     open_session(arguments[1], run_, number, login)});
+      Connection& one = connections_.emplace_back(Connection{connect_to(std::atoi(arguments[2])), number % 2 == 0,
+                                                             open_session(arguments[1], run_, number, login)});
       for (one.flush(); !one.session->is_ready; one.flush()) one.receive();
       epoll_event event{EPOLLIN, {&one}};
       epoll_ctl(poll_, EPOLL_CTL_ADD, one.fd, &event);
@@ -187,10 +185,8 @@ class Load {
       if (answered > long(one.due.size())) fail("more answers than orders");
       if (answered) heard_ = now();
       for (; answered--; one.due.pop_front()) waits_.push_back(heard_ - one.due.front());
-      while (!rate_ && is_sending(heard_) && long(one.due.size()) <= (window_ - 1) * batch_)
-        send_message(one, now());
-      if (!rate_ && !window_ && is_sending(heard_) && long(waits_.size()) == sent_)
-        send_message(next_in_turn(), now());
+      while (!rate_ && is_sending(heard_) && long(one.due.size()) <= (window_ - 1) * batch_) send_message(one, now());
+      if (!rate_ && !window_ && is_sending(heard_) && long(waits_.size()) == sent_) send_message(next_in_turn(), now());
       one.flush();
     }
   }
@@ -204,9 +200,10 @@ class Load {
     std::sort(waits_.begin(), waits_.end());
     auto at = [&](double share) { return waits_[(waits_.size() - 1) * share] / 1e6; };
     std::printf(R"({"orders":%ld,"refused":%ld,"rate":%.0f,"p50_ms":%.3f,"p99_ms":%.3f,)"
-                R"("p999_ms":%.3f,"client_us":%.1f,"trades":%ld})" "\n",
-                sent_, refused, double(sent_ - refused) * NS_PER_S / (heard_ - began_), at(0.5),
-                at(0.99), at(0.999), cpu_ns / 1e3 / sent_, trades);
+                R"("p999_ms":%.3f,"client_us":%.1f,"trades":%ld})"
+                "\n",
+                sent_, refused, double(sent_ - refused) * NS_PER_S / (heard_ - began_), at(0.5), at(0.99), at(0.999),
+                cpu_ns / 1e3 / sent_, trades);
   }
 };
 

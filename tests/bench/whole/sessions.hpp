@@ -95,8 +95,7 @@ class Ouch : public Session {
         packet("UU" + padded(order.replaces, TOKEN_BYTES) + token + shares + terms + "YN" + zero);
         expected_.push_back('U' + token);
       } else {
-        packet("UO" + token + (order.buys ? "B" : "S") + shares + "ABC     " + terms + "    YAN" +
-               zero + "NN");
+        packet("UO" + token + (order.buys ? "B" : "S") + shares + "ABC     " + terms + "    YAN" + zero + "NN");
         expected_.push_back('A' + token);
       }
     }
@@ -149,9 +148,8 @@ class Fix : public Session {
 
   void send(std::span<const Order> orders) override {
     for (const Order& order : orders)
-      message("D", "11=" + order.id + "|55=ABC|54=" + (order.buys ? "1" : "2") +
-                       "|38=" + to_string(order.qty) + "|40=2|44=" + order.price() +
-                       "|59=" + (order.rests ? "0" : "3") + "|60=" + timestamp() + "|");
+      message("D", "11=" + order.id + "|55=ABC|54=" + (order.buys ? "1" : "2") + "|38=" + to_string(order.qty) +
+                       "|40=2|44=" + order.price() + "|59=" + (order.rests ? "0" : "3") + "|60=" + timestamp() + "|");
   }
 
  private:
@@ -167,8 +165,8 @@ class Fix : public Session {
   }
 
   void message(const string& type, const string& fields) {
-    string body = "35=" + type + "|34=" + to_string(++seq_) + "|49=" + sender_ +
-                  "|52=" + timestamp() + "|56=LOCKSTEP|" + fields;
+    string body =
+        "35=" + type + "|34=" + to_string(++seq_) + "|49=" + sender_ + "|52=" + timestamp() + "|56=LOCKSTEP|" + fields;
     string text = "8=FIX.4.4|9=" + to_string(body.size()) + "|" + body;
     std::replace(text.begin(), text.end(), '|', '\1');
     unsigned sum = 0;
@@ -182,8 +180,10 @@ class Fix : public Session {
     string_view text = data.substr(0, size);
     auto has = [&](const char* field) { return text.find(field) != text.npos; };
     if (has("\00135=8\1")) {
-      if (has("\001150=0\1")) answer(true, text);
-      else if (has("\001150=8\1")) answer(false, text);
+      if (has("\001150=0\1"))
+        answer(true, text);
+      else if (has("\001150=8\1"))
+        answer(false, text);
     } else if (has("\00135=j\1") || has("\00135=3\1")) {
       answer(false, text);
     } else if (has("\00135=5\1")) {
@@ -200,10 +200,9 @@ class Rest : public Session {
 
   void send(std::span<const Order> orders) override {
     for (const Order& order : orders) {
-      string body = string(R"({"symbol":"ABC","side":")") + (order.buys ? "BUY" : "SELL") +
-                    R"(","quantity":")" + to_string(order.qty) + R"(","price":")" + order.price() +
-                    R"(","timeInForce":")" + (order.rests ? "DAY" : "IOC") +
-                    R"(","clientOrderId":")" + order.id + "\"}";
+      string body = string(R"({"symbol":"ABC","side":")") + (order.buys ? "BUY" : "SELL") + R"(","quantity":")" +
+                    to_string(order.qty) + R"(","price":")" + order.price() + R"(","timeInForce":")" +
+                    (order.rests ? "DAY" : "IOC") + R"(","clientOrderId":")" + order.id + "\"}";
       out += "POST /api/v1/orders HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token_ +
              "\r\nContent-Length: " + to_string(body.size()) + "\r\n\r\n" + body;
     }
@@ -228,25 +227,22 @@ class Grpc : public Session {
  public:
   explicit Grpc(const string& token) {
     auto literal = [](const string& text) { return char(text.size()) + text; };
-    auto header = [&](const string& key, const string& value) {
-      return '\0' + literal(key) + literal(value);
-    };
+    auto header = [&](const string& key, const string& value) { return '\0' + literal(key) + literal(value); };
     out = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     frame(SETTINGS, 0, 0, big_endian(INITIAL_WINDOW_SIZE, 2) + big_endian(WINDOW_MAX, 4));
     frame(WINDOW_UPDATE, 0, 0, big_endian(WINDOW_MAX - WINDOW_DEFAULT, 4));
     frame(HEADERS, END_HEADERS, 1,
-          "\x83\x86\x04" + literal("/exchange.api.v1.OrderService/OrderSession") + '\1' +
-              literal("localhost") + header("te", "trailers") +
-              header("content-type", "application/grpc") + header("authorization", "Bearer " + token));
+          "\x83\x86\x04" + literal("/exchange.api.v1.OrderService/OrderSession") + '\1' + literal("localhost") +
+              header("te", "trailers") + header("content-type", "application/grpc") +
+              header("authorization", "Bearer " + token));
     message(nested(1, ""));  // Logon
   }
 
   void send(std::span<const Order> orders) override {
     string request;
     for (const Order& order : orders)
-      request += nested(2, nested(2, nested(1, order.id) + nested(2, "ABC") +
-                                         number(3, order.buys ? 1 : 2) + number(4, 2) +
-                                         number(5, order.rests ? 1 : 3) + number(6, order.qty) +
+      request += nested(2, nested(2, nested(1, order.id) + nested(2, "ABC") + number(3, order.buys ? 1 : 2) +
+                                         number(4, 2) + number(5, order.rests ? 1 : 3) + number(6, order.qty) +
                                          number(7, order.cents * 10'000'000L)));
     message(request);
   }
@@ -265,9 +261,7 @@ class Grpc : public Session {
     return text + char(value);
   }
   static string number(int field, uint64_t value) { return varint(field << 3) + varint(value); }
-  static string nested(int field, const string& value) {
-    return varint(field << 3 | 2) + varint(value.size()) + value;
-  }
+  static string nested(int field, const string& value) { return varint(field << 3 | 2) + varint(value.size()) + value; }
 
   static uint64_t take_varint(string_view& data) {
     uint64_t value = 0;

@@ -19,19 +19,27 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static Layout layout = [] {
     Layout all{{}, ~uint64_t{0}};
     for (size_t field = 1; field < kFields; ++field)
-      all.steps.push_back({field == 26 ? Kind::time : static_cast<Kind>(2 + field % 5), field, "", "|", "", {{1, "x"}}});
+      all.steps.push_back(
+          {field == 26 ? Kind::time : static_cast<Kind>(2 + field % 5), field, "", "|", "", {{1, "x"}}});
     return all;
   }();
   std::string_view raw(reinterpret_cast<const char*>(data), size);
   read(raw);
-  std::string framed = "8=FIX.4.4\x01" "9=" + std::to_string(size + 4) + "\x01" "35=" + std::string(raw) + kSoh;
+  std::string framed =
+      "8=FIX.4.4\x01"
+      "9=" +
+      std::to_string(size + 4) +
+      "\x01"
+      "35=" +
+      std::string(raw) + kSoh;
   char trailer[kTrailerBytes];
   write_trailer(checksum(framed), trailer);
   read(framed.append(trailer, kTrailerBytes));
   std::string out;
   Values values;
   if (!read_fields(raw, layout.known, values)) return 0;
-  if (layout.write(values, {size % 40, static_cast<int64_t>(size << 56), size % 19}, {}, out) && out.find(kSoh) != out.npos)
+  if (layout.write(values, {size % 40, static_cast<int64_t>(size << 56), size % 19}, {}, out) &&
+      out.find(kSoh) != out.npos)
     std::abort();
   return 0;
 }

@@ -27,8 +27,10 @@ struct Link {
     std::string body = kEnvelope;
     if (leads && !log.may_propose(0)) return encode(body, Ack{kSyncId, index, digest.view(), 1, 0}), body;
     Digest before = std::exchange(digest, digest.then(entry));
-    if (leads) log.propose(entry), encode(body, Ack{kSyncId, index + 1, digest.view(), 1, index});
-    else encode(body, Append{kSyncId, index, before.view(), {entry}, digest.view(), entry.size()});
+    if (leads)
+      log.propose(entry), encode(body, Ack{kSyncId, index + 1, digest.view(), 1, index});
+    else
+      encode(body, Append{kSyncId, index, before.view(), {entry}, digest.view(), entry.size()});
     return ++index, body;
   }
 
@@ -37,7 +39,8 @@ struct Link {
     frames.received += part, arrived += part.size();
     View why = !log.is_on() ? View() : frames.offer([&](View frame) {
       if (!log.on_frame(0, frame)) return false;
-      if (leads) acknowledged = std::max(acknowledged, decode_ack(frame.substr(kEnvelope.size())).value().durable_index);
+      if (leads)
+        acknowledged = std::max(acknowledged, decode_ack(frame.substr(kEnvelope.size())).value().durable_index);
       divided += std::exchange(frames.for_python, {}) + LinkFrames::pack(frame);
       return true;
     });
@@ -82,6 +85,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     link.take(kind % kSteps, bytes);
   });
   link.take(kReceive, {}), link.take(kFlush, {});
-  require(link.divided + link.frames.for_python + link.frames.received == link.sent, "bytes are lost, doubled or reordered");
+  require(link.divided + link.frames.for_python + link.frames.received == link.sent,
+          "bytes are lost, doubled or reordered");
   return 0;
 }

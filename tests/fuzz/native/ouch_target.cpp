@@ -54,14 +54,21 @@ class Desk final : public EnginePort {
   void emit(uint8_t kind, const auto& event) { batch_ += record(kind, 0, event); }
 
   void answer(const NewOrder& m) {
-    OrderState order{.member_id = m.member_id, .ord_type = OrdType::LIMIT_, .leaves_qty = m.order_qty, .price = m.price, .cl_ord_id = m.cl_ord_id};
-    if (!m.price || find(m.cl_ord_id)) return emit(EventKind::REJECTED_, Rejected{static_cast<uint16_t>(m.order_qty), order});
+    OrderState order{.member_id = m.member_id,
+                     .ord_type = OrdType::LIMIT_,
+                     .leaves_qty = m.order_qty,
+                     .price = m.price,
+                     .cl_ord_id = m.cl_ord_id};
+    if (!m.price || find(m.cl_ord_id))
+      return emit(EventKind::REJECTED_, Rejected{static_cast<uint16_t>(m.order_qty), order});
     emit(EventKind::ACCEPTED_, Accepted{order});
-    if (!orders_.empty() && orders_.back().price == m.price) emit(EventKind::TRADE_, Trade{1, 1, m.price, m.order_qty, 1, order, orders_.back()});
+    if (!orders_.empty() && orders_.back().price == m.price)
+      emit(EventKind::TRADE_, Trade{1, 1, m.price, m.order_qty, 1, order, orders_.back()});
     by_id_[m.cl_ord_id] = &orders_.emplace_back(order);
   }
   void answer(const CancelOrder& m) {
-    if (OrderState* order = target_of(m, false)) emit(EventKind::CANCELED_, Canceled{1, std::exchange(order->leaves_qty, 0), *order, m.cl_ord_id});
+    if (OrderState* order = target_of(m, false))
+      emit(EventKind::CANCELED_, Canceled{1, std::exchange(order->leaves_qty, 0), *order, m.cl_ord_id});
   }
   void answer(const ReplaceOrder& m) {
     OrderState* order = target_of(m, true);
@@ -73,7 +80,8 @@ class Desk final : public EnginePort {
   OrderState* target_of(const auto& m, bool is_replace) {
     require(m.orig_cl_ord_id.starts_with(kPrefixes[m.member_id - 1]), "a request about another login's order");
     if (OrderState* order = find(m.orig_cl_ord_id); order && order->leaves_qty) return order;
-    emit(EventKind::CANCEL_REJECTED_, CancelRejected{1, is_replace, 0, m.member_id, 0, 0, m.cl_ord_id, m.orig_cl_ord_id});
+    emit(EventKind::CANCEL_REJECTED_,
+         CancelRejected{1, is_replace, 0, m.member_id, 0, 0, m.cl_ord_id, m.orig_cl_ord_id});
     return nullptr;
   }
 
@@ -86,9 +94,12 @@ class Desk final : public EnginePort {
 // Python's part: it takes the packet that the loop stopped at, and makes the templates.
 void serve_in_python(Session& one) {
   if (!one.missing.empty()) one.report_templates[std::exchange(one.missing, {})].resize(69);
-  auto learn = [&](const std::string& key) { return one.order_templates[key] = Desk::record(CommandKind::NEW_ORDER_, one.id, NewOrder{one.member_id}); };
+  auto learn = [&](const std::string& key) {
+    return one.order_templates[key] = Desk::record(CommandKind::NEW_ORDER_, one.id, NewOrder{one.member_id});
+  };
   std::string body;
-  if (one.input.size() >= 2 && !ouch::read_order(one.input, one.prefix, learn, body)) one.input.erase(0, 2u + static_cast<uint8_t>(one.input[1]));
+  if (one.input.size() >= 2 && !ouch::read_order(one.input, one.prefix, learn, body))
+    one.input.erase(0, 2u + static_cast<uint8_t>(one.input[1]));
 }
 
 uint64_t count_packets(View packets) {
@@ -96,7 +107,8 @@ uint64_t count_packets(View packets) {
   uint64_t count = 0;
   for (; !packets.empty(); ++count) {
     size_t size = kSizes.at(packets.at(3));
-    require(size <= packets.size() && packets.starts_with(std::string{'\0', static_cast<char>(size - 2), 'S'}), "a malformed report");
+    require(size <= packets.size() && packets.starts_with(std::string{'\0', static_cast<char>(size - 2), 'S'}),
+            "a malformed report");
     packets.remove_prefix(size);
   }
   return count;
@@ -114,7 +126,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   std::shared_ptr<Session> sessions[2];
   for (uint32_t at : {0u, 1u}) {
     Session& one = *(sessions[at] = std::make_shared<Session>());
-    one.id = one.member_id = at + 1, one.prefix = kPrefixes[at], one.is_strict = data[0] & 1, one.checks_replaces = data[0] & 2;
+    one.id = one.member_id = at + 1, one.prefix = kPrefixes[at], one.is_strict = data[0] & 1,
+    one.checks_replaces = data[0] & 2;
   }
   uint64_t index = 0, uncounted[3] = {};
   auto take_page = [&] {
@@ -128,10 +141,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (step == kInput) session->input += bytes;
     if (step == kInput && lent && !lent->is_ready) orders.on_input(*lent, 0);
     if (step == kRecall && lent) orders.give_back(*lent);
-    if (step == kLend && !lent) take_page(), serve_in_python(*session), require(orders.lend(session, 0), "a loan is refused");
+    if (step == kLend && !lent)
+      take_page(), serve_in_python(*session), require(orders.lend(session, 0), "a loan is refused");
     if (step != kTurn) return;
     if (const auto& draft = orders.in_flight()) {
-      require(draft->count <= market.entry_commands && draft->entry.size() <= kBatchHead + market.entry_bytes, "an entry is too large");
+      require(draft->count <= market.entry_commands && draft->entry.size() <= kBatchHead + market.entry_bytes,
+              "an entry is too large");
       auto send = [&](uint32_t id, View packets) { return uncounted[id] += count_packets(packets), bytes.empty(); };
       orders.answer(desk.apply(draft->entry), send, [] { return uint64_t{0}; });
     }

@@ -37,7 +37,8 @@ inline py::Ref hash128(py::Buffer given, int words) {
 // xxh3_128 over the bytes of both arguments, of which the first has one.
 inline py::Ref hash128_led(Bytes first, py::Buffer given) {
   Bytes rest = given.bytes();
-  if (first.size() != 1 || rest.size() >= 0xffff) py::raise(PyExc_ValueError, "one byte, and less than 65,535 after it");
+  if (first.size() != 1 || rest.size() >= 0xffff)
+    py::raise(PyExc_ValueError, "one byte, and less than 65,535 after it");
   return digest_of(xxh3::hash128(*data(first), data(rest), rest.size()));
 }
 inline py::Ref checksum(py::Buffer given, bool by_table) {

@@ -9,7 +9,7 @@ namespace lockstep {
 namespace R = RejectReason;
 
 using Why = std::pair<std::string_view, std::string_view>;  // operator and reason
-using Reason = int;                                         // RejectReason, 0 = not refused
+using Reason = int;  // RejectReason, 0 = not refused
 
 inline constexpr std::string_view kByEngine = "";
 inline constexpr std::string_view kBySchedule = "schedule";

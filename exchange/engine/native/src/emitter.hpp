@@ -9,8 +9,7 @@
 namespace lockstep {
 
 constexpr bool is_call(int phase) {
-  return phase == Phase::OPENING_AUCTION_ || phase == Phase::CLOSING_AUCTION_ ||
-         phase == Phase::VOLATILITY_AUCTION_;
+  return phase == Phase::OPENING_AUCTION_ || phase == Phase::CLOSING_AUCTION_ || phase == Phase::VOLATILITY_AUCTION_;
 }
 
 class Emitter {
@@ -50,20 +49,20 @@ class Emitter {
     } else if (!dirty.empty()) {
       finish_books();
     }
-    if (!held_.empty()) [[unlikely]] let_go();
+    if (!held_.empty()) [[unlikely]]
+      let_go();
   }
   // Reports a change of queue position that no other event implies.
   [[gnu::cold]] void requeued(const Order* o, bool is_parked = false) {
-    if (o->price && state_.rules_version >= kRules9)
-      emit(Requeued{o->instrument_id, o->order_id, is_parked});
+    if (o->price && state_.rules_version >= kRules9) emit(Requeued{o->instrument_id, o->order_id, is_parked});
   }
   // Reports that an order has just joined the queue of one that was announced with it. The other's
   // trigger or trade came after both announcements, and implies the opposite.
   [[gnu::cold]] void entered_with(const Order* o, const std::vector<Order*>& others) {
     if (state_.rules_version < kRules11 || !o->is_resting) return;
     for (const Order* one : others)
-      if (one != o && one->is_resting && one->instrument_id == o->instrument_id &&
-          one->side == o->side && one->price == o->price)
+      if (one != o && one->is_resting && one->instrument_id == o->instrument_id && one->side == o->side &&
+          one->price == o->price)
         return requeued(o, o->is_parked);
   }
 
@@ -73,8 +72,8 @@ class Emitter {
 
   static constexpr bool is_frequent(int kind) {
     using namespace EventKind;
-    return kind == ACCEPTED_ || kind == TRADE_ || kind == CANCELED_ || kind == REPLACED_ ||
-           kind == LEVEL_CHANGED_ || kind == BBO_CHANGED_;
+    return kind == ACCEPTED_ || kind == TRADE_ || kind == CANCELED_ || kind == REPLACED_ || kind == LEVEL_CHANGED_ ||
+           kind == BBO_CHANGED_;
   }
   template <class Event>
   [[gnu::always_inline]] void write(const Event& event) {
@@ -125,7 +124,8 @@ class Emitter {
       state_.note_quotes(l, l.book.shown().bid, l.book.shown().ask);
     }
     if (l.phase == Phase::CONTINUOUS_) [[likely]] {
-      if (Book::is_crossed(l.book.shown()) || l.book.has_market_orders()) broken("book_not_crossed instrument_id=", l.id());
+      if (Book::is_crossed(l.book.shown()) || l.book.has_market_orders())
+        broken("book_not_crossed instrument_id=", l.id());
     } else if (is_call(l.phase)) {
       state_.calls_touched.insert(l.id());
     }

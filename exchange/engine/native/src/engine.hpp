@@ -102,10 +102,16 @@ class Engine {
     if (length != size) return;
     In in(record + kRecordHead, record + size);
     u128 fingerprint = hash_of(record, size);
-    with_command(record[2], record[3], in, [&](const auto& command) {
-      if constexpr (requires { command.operator_; judge(*state_, command); })
-        lockstep::foresee(*state_, rows, command, fingerprint);
-    }, state_->rules_version);
+    with_command(
+        record[2], record[3], in,
+        [&](const auto& command) {
+          if constexpr (requires {
+                          command.operator_;
+                          judge(*state_, command);
+                        })
+            lockstep::foresee(*state_, rows, command, fingerprint);
+        },
+        state_->rules_version);
   }
   std::string_view snapshot() {
     SnapshotWriter(*state_, snapshot_).write();
@@ -122,8 +128,7 @@ class Engine {
     } catch (const Invariant& broken) {
       throw BadSnapshot(std::string("snapshot is damaged: ") + broken.what());
     }
-    if (!is_canonical)
-      throw BadSnapshot("snapshot is not canonical: its content encodes to other bytes");
+    if (!is_canonical) throw BadSnapshot("snapshot is not canonical: its content encodes to other bytes");
     state_ = std::move(fresh);
   }
 
@@ -180,9 +185,12 @@ class Engine {
   // False if the record does not decode, which `run` then reports.
   [[gnu::cold, gnu::noinline]] bool fork(Emitter& out, const uint8_t* record, uint64_t before_ns) {
     In in(record + kRecordHead, record + load<uint16_t>(record));
-    return with_command(CommandKind::START_HISTORY_, record[3], in, [&]<class Command>(const Command& c) {
-      if constexpr (std::is_same_v<Command, StartHistory>) start_history(*state_, out, c, before_ns);
-    }, state_->rules_version);
+    return with_command(
+        CommandKind::START_HISTORY_, record[3], in,
+        [&]<class Command>(const Command& c) {
+          if constexpr (std::is_same_v<Command, StartHistory>) start_history(*state_, out, c, before_ns);
+        },
+        state_->rules_version);
   }
   void fire_timers(Emitter& out) {
     State& s = *state_;
@@ -201,46 +209,26 @@ class Engine {
     switch (timer.kind) {
       case TimerKind::GOOD_TILL_DATE:
         return expire(s, out, s.orders.find(timer.target_id), CancelReason::GOOD_TILL_DATE_);
-      case TimerKind::CALL_END:
-        return draw_random_end(s, *s.listing(id));
-      case TimerKind::CALL_UNCROSS:
-        return end_call(s, out, *s.listing(id));
-      case TimerKind::SCHEDULE_STEP:
-        return take_step(s, out, *s.listing(id));
-      case TimerKind::REOPENING:
-        return end_breaker_halt(s, out, *s.listing(id));
-      case TimerKind::DAY_END:
-        return take_day_end(s, out);
-      case TimerKind::DARK_CROSS:
-        return draw_session(s, *s.listing(id));
-      case TimerKind::DARK_HOLD:
-        return cross(s, out, *s.listing(id));
-      case TimerKind::EXPIRY:
-        return expire_instrument(s, out, *s.listing(id));
-      case TimerKind::MARK_EXPIRY:
-        return lapse_supplied(s, out, *s.listing(id));
-      case TimerKind::PRICE_BAND:
-        return band_is_due(*s.listing(id));
-      case TimerKind::FUNDING:
-        return perp::fix_funding(s, out, *s.listing(id));
-      case TimerKind::PERPETUAL_SLICE:
-        return perp::run_slice(s, out);
-      case TimerKind::BACKSTOP:
-        return perp::start_round(s);
-      case TimerKind::MARGIN_WARNING:
-        return perp::warning_is_due(s, id);
-      case TimerKind::GUARD_REVIEW:
-        return review_guard(s, out, *s.listing(id));
-      case TimerKind::FOLLOW_BAND:
-        return follow_band(s, out, *s.listing(id));
-      case TimerKind::EX_DATE:
-        return begin_hold(s, out, *s.listing(id));
-      case TimerKind::FENCE:
-        return fence::follow(s, out, *s.listing(id));
-      case TimerKind::MARGIN_SWEEP:
-        return sweep(s, out);
-      case TimerKind::LIQUIDATION:
-        return liquidate(s, out, id);
+      case TimerKind::CALL_END: return draw_random_end(s, *s.listing(id));
+      case TimerKind::CALL_UNCROSS: return end_call(s, out, *s.listing(id));
+      case TimerKind::SCHEDULE_STEP: return take_step(s, out, *s.listing(id));
+      case TimerKind::REOPENING: return end_breaker_halt(s, out, *s.listing(id));
+      case TimerKind::DAY_END: return take_day_end(s, out);
+      case TimerKind::DARK_CROSS: return draw_session(s, *s.listing(id));
+      case TimerKind::DARK_HOLD: return cross(s, out, *s.listing(id));
+      case TimerKind::EXPIRY: return expire_instrument(s, out, *s.listing(id));
+      case TimerKind::MARK_EXPIRY: return lapse_supplied(s, out, *s.listing(id));
+      case TimerKind::PRICE_BAND: return band_is_due(*s.listing(id));
+      case TimerKind::FUNDING: return perp::fix_funding(s, out, *s.listing(id));
+      case TimerKind::PERPETUAL_SLICE: return perp::run_slice(s, out);
+      case TimerKind::BACKSTOP: return perp::start_round(s);
+      case TimerKind::MARGIN_WARNING: return perp::warning_is_due(s, id);
+      case TimerKind::GUARD_REVIEW: return review_guard(s, out, *s.listing(id));
+      case TimerKind::FOLLOW_BAND: return follow_band(s, out, *s.listing(id));
+      case TimerKind::EX_DATE: return begin_hold(s, out, *s.listing(id));
+      case TimerKind::FENCE: return fence::follow(s, out, *s.listing(id));
+      case TimerKind::MARGIN_SWEEP: return sweep(s, out);
+      case TimerKind::LIQUIDATION: return liquidate(s, out, id);
     }
     throw Invariant("unknown timer kind " + std::to_string(timer.kind));
   }
@@ -276,7 +264,9 @@ class Engine {
   [[gnu::noinline]] void run_any(Emitter& out, const uint8_t* record, uint16_t length, uint64_t name_key) {
     In in(record + kRecordHead, record + length);
     u128 fingerprint = hash_of(record, length);
-    auto visit = [&](auto& command) __attribute__((always_inline)) { run_decoded(out, command, record, fingerprint, name_key); };
+    auto visit = [&](auto& command) __attribute__((always_inline)) {
+      run_decoded(out, command, record, fingerprint, name_key);
+    };
     if (!with_command(record[2], record[3], in, visit, state_->rules_version))
       out.emit(CommandIgnored{record[2], std::string_view(in.error).substr(0, 200)});
   }
@@ -284,8 +274,8 @@ class Engine {
     return xxh3::value_of(xxh3::hash128(record[2], record + kRecordHead, length - kRecordHead));
   }
   template <class Command>
-  [[gnu::always_inline]]
-  void run_decoded(Emitter& out, Command& command, const uint8_t* record, u128 fingerprint, uint64_t name_key) {
+  [[gnu::always_inline]] void run_decoded(Emitter& out, Command& command, const uint8_t* record, u128 fingerprint,
+                                          uint64_t name_key) {
     uint8_t kind = record[2];
     auto session_id = load<uint32_t>(record + 4);
     if constexpr (requires { named(command); }) {
@@ -304,7 +294,8 @@ class Engine {
         if (c.id_scope) name = {c.member_id, c.cl_ord_id, c.id_scope};
       }
       if constexpr (requires { c.flags; })
-        if (reuses) [[unlikely]] release_id(*state_, c, name, origin.fingerprint);
+        if (reuses) [[unlikely]]
+          release_id(*state_, c, name, origin.fingerprint);
       origin.known = state_->known_id(name);
       course(out, command, origin);
     } else {
@@ -353,8 +344,7 @@ class Engine {
     } else if constexpr (is_same_v<Command, StartHistory>) {
       out.emit(CommandIgnored{origin.kind, "StartHistory must begin its entry"});
     } else if constexpr (is_same_v<Command, RecordMembership>) {
-      out.emit(MembershipRecorded{c.version, c.generation, c.epoch, c.primary, c.on_single_copy,
-                                  c.in_sync, c.what});
+      out.emit(MembershipRecorded{c.version, c.generation, c.epoch, c.primary, c.on_single_copy, c.in_sync, c.what});
     } else {
       if constexpr (is_same_v<Command, ActivateRules>)
         if (!s.head.applied_index) return start_under(s, c);

@@ -57,7 +57,8 @@ struct Core final : lockstep::EnginePort {
   Named order_named(uint32_t member_id, std::string_view cl_ord_id) override {
     uint64_t id = lockstep::resolve(state(), {member_id, cl_ord_id, 0}, 0);
     const auto* order = id && id != lockstep::kAmbiguous ? lockstep::current(state(), id) : nullptr;
-    return order ? Named{order->cl_ord_id(), order->flags, order->ord_type, order->time_in_force, order->leaves_qty > 0} : Named{};
+    return order ? Named{order->cl_ord_id(), order->flags, order->ord_type, order->time_in_force, order->leaves_qty > 0}
+                 : Named{};
   }
 };
 
@@ -125,46 +126,86 @@ py::Ref query(PyObject* self, py::Arguments given) {
   auto as_id = [](uint64_t wide) { return static_cast<uint32_t>(std::min<uint64_t>(wide, UINT32_MAX)); };
   uint32_t id = as_id(a), id_2 = as_id(b), id_3 = as_id(c);
   py::Ref rows = py::Instance<Core>::of(self)->answer([&](Queries q) {
-    if (name == "instruments") q.instruments();
-    else if (name == "instrument") q.instrument(id);
-    else if (name == "members") q.members();
-    else if (name == "accounts") q.accounts();
-    else if (name == "trading_rules") q.trading_rules(id);
-    else if (name == "auction") q.auction(id);
-    else if (name == "dark") q.dark(id);
-    else if (name == "trading_sessions") q.trading_sessions(id);
-    else if (name == "schedule") q.schedule(id);
-    else if (name == "day_ends") q.day_ends();
-    else if (name == "kill_switches") q.kill_switches(id, id_2, d);
-    else if (name == "sessions") q.sessions();
-    else if (name == "order") q.order(a);
-    else if (name == "orders") q.orders(id, id_2, c, d, live);
-    else if (name == "account_orders") q.account_orders(id, id_2, c, d);
-    else if (name == "retired_orders") q.retired_orders(id, id_2, c, d);
-    else if (name == "trade_record") q.trade_record(a);
-    else if (name == "usage") q.usage();
-    else if (name == "depth") q.depth(id, d);
-    else if (name == "queue") q.queue(id, static_cast<int>(id_2), d);
-    else if (name == "positions") q.positions(id);
-    else if (name == "limits") q.limits(id);
-    else if (name == "balances") q.balances(id);
-    else if (name == "cash") q.cash();
-    else if (name == "holdings") q.holdings(id);
-    else if (name == "trade") q.trade(a);
-    else if (name == "account_limits") q.all_account_limits(id, d);
-    else if (name == "member_limits") q.all_member_limits(id, d);
-    else if (name == "fee_schedules") q.fees(id, id_2, d);
-    else if (name == "references") q.references(id, d);
-    else if (name == "restrictions") q.restrictions(id, id_2, id_3, d);
-    else if (name == "instrument_risk") q.instrument_risk(id);
-    else if (name == "obligations") q.obligations(id);
-    else if (name == "runaway") q.runaway();
-    else if (name == "perpetual") q.perpetual(id);
-    else if (name == "fund_covers") q.fund_covers();
-    else if (name == "wallets") q.wallets(id);
-    else if (name == "perpetual_positions") q.perpetual_positions(id, b);
-    else if (name == "venue_cash") q.venue_cash();
-    else known = false;
+    if (name == "instruments")
+      q.instruments();
+    else if (name == "instrument")
+      q.instrument(id);
+    else if (name == "members")
+      q.members();
+    else if (name == "accounts")
+      q.accounts();
+    else if (name == "trading_rules")
+      q.trading_rules(id);
+    else if (name == "auction")
+      q.auction(id);
+    else if (name == "dark")
+      q.dark(id);
+    else if (name == "trading_sessions")
+      q.trading_sessions(id);
+    else if (name == "schedule")
+      q.schedule(id);
+    else if (name == "day_ends")
+      q.day_ends();
+    else if (name == "kill_switches")
+      q.kill_switches(id, id_2, d);
+    else if (name == "sessions")
+      q.sessions();
+    else if (name == "order")
+      q.order(a);
+    else if (name == "orders")
+      q.orders(id, id_2, c, d, live);
+    else if (name == "account_orders")
+      q.account_orders(id, id_2, c, d);
+    else if (name == "retired_orders")
+      q.retired_orders(id, id_2, c, d);
+    else if (name == "trade_record")
+      q.trade_record(a);
+    else if (name == "usage")
+      q.usage();
+    else if (name == "depth")
+      q.depth(id, d);
+    else if (name == "queue")
+      q.queue(id, static_cast<int>(id_2), d);
+    else if (name == "positions")
+      q.positions(id);
+    else if (name == "limits")
+      q.limits(id);
+    else if (name == "balances")
+      q.balances(id);
+    else if (name == "cash")
+      q.cash();
+    else if (name == "holdings")
+      q.holdings(id);
+    else if (name == "trade")
+      q.trade(a);
+    else if (name == "account_limits")
+      q.all_account_limits(id, d);
+    else if (name == "member_limits")
+      q.all_member_limits(id, d);
+    else if (name == "fee_schedules")
+      q.fees(id, id_2, d);
+    else if (name == "references")
+      q.references(id, d);
+    else if (name == "restrictions")
+      q.restrictions(id, id_2, id_3, d);
+    else if (name == "instrument_risk")
+      q.instrument_risk(id);
+    else if (name == "obligations")
+      q.obligations(id);
+    else if (name == "runaway")
+      q.runaway();
+    else if (name == "perpetual")
+      q.perpetual(id);
+    else if (name == "fund_covers")
+      q.fund_covers();
+    else if (name == "wallets")
+      q.wallets(id);
+    else if (name == "perpetual_positions")
+      q.perpetual_positions(id, b);
+    else if (name == "venue_cash")
+      q.venue_cash();
+    else
+      known = false;
   });
   return known ? std::move(rows) : py::Ref(PyErr_Format(PyExc_ValueError, "no query is named %S", given[0]));
 }
@@ -207,7 +248,8 @@ PyMethodDef methods[] = {
     py::def<apply<256>>("apply_directly", "The same, keeping the GIL for a small entry."),
     py::def<port>("port", "A capsule of its EnginePort, valid while this object lives."),
     py::def<snapshot>("snapshot", "The whole state, canonically encoded."),
-    py::def<begin_snapshot>("begin_snapshot", "Have a child process write the snapshot; None with fewer ids of orders than that."),
+    py::def<begin_snapshot>("begin_snapshot",
+                            "Have a child process write the snapshot; None with fewer ids of orders than that."),
     py::def<restore>("restore", "Replace the whole state; SnapshotError if it is none."),
     py::def<digest>("digest", "xxh3_128 over the snapshot."),
     py::def<events_digest>("events_digest", "Running digest over all batches."),
@@ -226,8 +268,15 @@ PyMethodDef methods[] = {
 }  // namespace
 
 PyMODINIT_FUNC PyInit__core() {
-  static PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_core", "The native engine: entries in, event batches out.",
-                                   -1, lockstep::arithmetic::functions, {}, {}, {}, {}};
+  static PyModuleDef definition = {PyModuleDef_HEAD_INIT,
+                                   "_core",
+                                   "The native engine: entries in, event batches out.",
+                                   -1,
+                                   lockstep::arithmetic::functions,
+                                   {},
+                                   {},
+                                   {},
+                                   {}};
   return py::guarded([] {
     py::Ref module(PyModule_Create(&definition));
     py::check(PyModule_AddStringConstant(module, "SOURCES_ID", SOURCES_ID));

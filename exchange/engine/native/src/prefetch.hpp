@@ -10,7 +10,9 @@ namespace lockstep {
 class Lookahead {
  public:
   Lookahead(const State& s, const uint8_t* begin, const uint8_t* end)
-      : s_(s), at_(begin), end_(end),
+      : s_(s),
+        at_(begin),
+        end_(end),
         are_lines_cached_(s.accounts.size() * s.listings.size() < 1'024),
         are_books_cached_(s.open_count < 8'192 && s.accounts.size() * s.listings.size() < 256) {
     for (unsigned i = 0; i < kRing; ++i) hint(i + kStep).earlier = &hint(i);
@@ -22,11 +24,13 @@ class Lookahead {
   // The key of the client order id in a record of `length` bytes, 0 = not known. Asks for its bucket.
   [[gnu::always_inline]] static uint64_t reach_for_id(const State& s, const uint8_t* record, size_t length) {
     size_t name_at = record[2] < sizeof kNameAt ? kNameAt[record[2]] : 0;
-    if (!name_at || length <= name_at || record[name_at] == kExtensionMark || length < name_at + 1 + record[name_at]) return 0;
+    if (!name_at || length <= name_at || record[name_at] == kExtensionMark || length < name_at + 1 + record[name_at])
+      return 0;
     auto* name = reinterpret_cast<const char*>(record + name_at + 1);
     NameKey id(load<uint32_t>(record + kHead), {name, record[name_at]});
     s.ids.prefetch(id.key);
-    if (s.has_former_keys()) [[unlikely]] reach_for_former_id(s, id.member_id, id.text);
+    if (s.has_former_keys()) [[unlikely]]
+      reach_for_former_id(s, id.member_id, id.text);
     return id.key;
   }
   // Moves on to the next command, number `no`; the key of its name, 0 = not known.
@@ -48,8 +52,7 @@ class Lookahead {
   static constexpr unsigned kFirst = 9, kStep = 2, kRing = 16;
   static constexpr size_t kHead = 8;
   // Where a command of a kind has its name; 0 = it is not looked at. Terms stand behind it.
-  static constexpr uint8_t kNameAt[] = {0, kHead + 42, kHead + 12, kHead + 28,
-                                        0, kHead + 42, kHead + 28};
+  static constexpr uint8_t kNameAt[] = {0, kHead + 42, kHead + 12, kHead + 28, 0, kHead + 42, kHead + 28};
 
   struct Found {
     uint64_t key = 0;
@@ -72,8 +75,7 @@ class Lookahead {
     s.ids.prefetch(NameKey(member_id, name).former_key());
   }
   static void lines(const void* at, unsigned count) {
-    for (unsigned i = 0; i < count; ++i)
-      prefetch(static_cast<const char*>(at) + 64 * i);
+    for (unsigned i = 0; i < count; ++i) prefetch(static_cast<const char*>(at) + 64 * i);
   }
   [[gnu::always_inline]] void look(Found& h) {
     h = {};
@@ -110,8 +112,7 @@ class Lookahead {
     if (const Order* o = h.order) {
       lines(o->name, 2);
       o->level.prefetch(0);
-      for (const Ref<Order>* near : {&o->prev, &o->next, &o->prev_open, &o->next_open})
-        near->prefetch(1);
+      for (const Ref<Order>* near : {&o->prev, &o->next, &o->prev_open, &o->next_open}) near->prefetch(1);
       reach_for_account(o->account_id, o->instrument_id);
       lines(&s_.at(o), kListingLines);
     } else if (const Listing* l = h.listing) {
@@ -124,8 +125,7 @@ class Lookahead {
     }
   }
   [[gnu::always_inline]] void reach_for_met(Hint& h) const {
-    if (const Order* o = h.order)
-      h.valued = reach_for_line(o->account_id, o->instrument_id, o->is_buy());
+    if (const Order* o = h.order) h.valued = reach_for_line(o->account_id, o->instrument_id, o->is_buy());
     if (!h.level) return;
     h.order = h.trades ? h.level->queue.head : h.level->queue.tail;
     if (h.order) prefetch_whole(h.order);
@@ -142,8 +142,7 @@ class Lookahead {
   }
   // What an account has reserved on a side: the first cache line of two is that of buying.
   // One with limits is valued, which reads all of the line: it is returned unless headroom spares that.
-  [[gnu::always_inline]]
-  const Line* reach_for_line(uint32_t account_id, uint32_t instrument_id, bool buys) const {
+  [[gnu::always_inline]] const Line* reach_for_line(uint32_t account_id, uint32_t instrument_id, bool buys) const {
     if (are_lines_cached_) return nullptr;
     const AccountEntry* a = s_.account(account_id);
     const Line* line = a ? a->find(instrument_id) : nullptr;

@@ -32,8 +32,7 @@ class Queries {
     if (!l) return;
     const SessionState& t = l->session;
     row(AuctionViewRow{l->phase, t.call_end_ns, t.reopen_ns, t.indicated.price, t.indicated.volume,
-                       t.indicated.imbalance_side, t.indicated.imbalance_qty, t.is_extended,
-                       t.is_barred, t.holds});
+                       t.indicated.imbalance_side, t.indicated.imbalance_qty, t.is_extended, t.is_barred, t.holds});
   }
   void dark(uint32_t id) {
     if (Listing* l = s_.listing(id)) row(dark_row(l->dark));
@@ -71,8 +70,7 @@ class Queries {
     if (!known->is_refused()) return;
     row(OrderViewRow{known->refused(), uint16_t(known->reason), known->ts_ns, known->ts_ns, 0, kNoTerms});
   }
-  void orders(uint32_t member_id, uint32_t instrument_id, uint64_t after, int64_t limit,
-              bool live) {
+  void orders(uint32_t member_id, uint32_t instrument_id, uint64_t after, int64_t limit, bool live) {
     std::vector<Order*> found;
     if (live && s_.open_within(member_id, instrument_id) <= kSorted) {
       found = s_.select(member_id, 0, instrument_id, 0);
@@ -126,8 +124,7 @@ class Queries {
       for (size_t i = side->rungs.size(); i-- > 0;) {
         Level* level = side->rungs[i].level;
         if (!level->queue.head) continue;
-        row(LevelViewRow{static_cast<uint8_t>(side->side), level->price, level->qty,
-                         level->queue.count});
+        row(LevelViewRow{static_cast<uint8_t>(side->side), level->price, level->qty, level->queue.count});
         if (++shown == levels) break;
       }
     }
@@ -156,7 +153,8 @@ class Queries {
     std::set<std::string> currencies;
     for (auto& [id, amount] : a->cash)
       if (amount) currencies.insert(s_.currencies[id]);
-    for (auto& [pool, amount] : s_.perpetuals.balances_of(account_id)) currencies.insert(s_.at(pool.wallet_id).currency);
+    for (auto& [pool, amount] : s_.perpetuals.balances_of(account_id))
+      currencies.insert(s_.at(pool.wallet_id).currency);
     for (auto& [id, dues] : a->dues) currencies.insert(s_.currencies[id]);
     for (Line* line : a->lines()) {
       const Listing& l = s_.at(line->instrument_id);
@@ -165,8 +163,7 @@ class Queries {
     for (auto& [key, deadline] : s_.calls)
       if (key.first == account_id) currencies.insert(key.second);
     if (a->limits.account_type == AccountType::MARGIN_)
-      for (auto& currency : currencies)
-        currencies.insert(s_.currencies[root_of(s_, s_.currency_id(currency))]);
+      for (auto& currency : currencies) currencies.insert(s_.currencies[root_of(s_, s_.currency_id(currency))]);
     for (auto& currency : currencies) balance(account_id, a->limits, currency);
   }
   void cash() {
@@ -186,9 +183,8 @@ class Queries {
       if (!is_held(*l)) continue;
       Listing& listing = *s_.listing(l->instrument_id);
       auto most = a->position_limits.find(listing.id());
-      row(HoldingViewRow{l->instrument_id, Int256(l->qty), l->cost, l->realised,
-                         position_value(listing, *l) - l->cost, listing.quoted_mark(),
-                         Int256(l->buy_qty), Int256(l->sell_qty), margin(*a, listing, kInitial),
+      row(HoldingViewRow{l->instrument_id, Int256(l->qty), l->cost, l->realised, position_value(listing, *l) - l->cost,
+                         listing.quoted_mark(), Int256(l->buy_qty), Int256(l->sell_qty), margin(*a, listing, kInitial),
                          margin(*a, listing, kMaintenance), most == a->position_limits.end() ? 0 : most->second});
     }
   }
@@ -201,23 +197,22 @@ class Queries {
   void trade(uint64_t id) {
     std::optional<TradeRecord> r = s_.trades.find(id);
     if (r)
-      row(TradeViewRow{r->trade_id, r->instrument_id, r->price, r->qty, r->buy_account_id,
-                       r->sell_account_id, r->buy_fee, r->sell_fee, r->status, r->currency});
+      row(TradeViewRow{r->trade_id, r->instrument_id, r->price, r->qty, r->buy_account_id, r->sell_account_id,
+                       r->buy_fee, r->sell_fee, r->status, r->currency});
   }
   void all_account_limits(uint32_t after, int64_t limit) { limits(s_.accounts, after, limit); }
   void all_member_limits(uint32_t after, int64_t limit) { limits(s_.members, after, limit); }
   // `next_tier` is one more than that of the row before, so that 0, 0 is before all.
   void fees(uint32_t instrument_id, uint32_t next_tier, int64_t limit) {
     auto tier = static_cast<uint16_t>(std::min(next_tier, 0xFFFFu));
-    page(s_.fees.lower_bound({instrument_id, tier}), s_.fees.end(), limit,
-         [&](auto& entry) { row(entry.second); });
+    page(s_.fees.lower_bound({instrument_id, tier}), s_.fees.end(), limit, [&](auto& entry) { row(entry.second); });
   }
   void references(uint32_t after, int64_t limit) {
-    page(s_.adv_qty.upper_bound(after), s_.adv_qty.end(), limit,
-         [&](auto& entry) { row(RiskReference{entry.first, entry.second}); });
+    page(s_.adv_qty.upper_bound(after), s_.adv_qty.end(), limit, [&](auto& entry) {
+      row(RiskReference{entry.first, entry.second});
+    });
   }
-  void restrictions(uint32_t member_id, uint32_t account_id, uint32_t instrument_id,
-                    int64_t limit) {
+  void restrictions(uint32_t member_id, uint32_t account_id, uint32_t instrument_id, int64_t limit) {
     auto from = s_.restrictions.upper_bound({member_id, account_id, instrument_id});
     page(from, s_.restrictions.end(), limit, [&](auto& entry) {
       auto& [m, a, i] = entry;
@@ -229,9 +224,10 @@ class Queries {
   }
   void instrument_risk(uint32_t id) {
     if (const Listing* l = s_.listing(id))
-      row(InstrumentRiskRow{l->margin, l->quoted_mark(), l->supplied, l->matching.rules, l->matching.band, l->matching.is_ipo,
-                            l->guard.valuation, source_of(*l).first, source_of(*l).second, protection_price(*l, Side::SELL_),
-                            protection_price(*l, Side::BUY_), far_lending_price(s_, *l)});
+      row(InstrumentRiskRow{l->margin, l->quoted_mark(), l->supplied, l->matching.rules, l->matching.band,
+                            l->matching.is_ipo, l->guard.valuation, source_of(*l).first, source_of(*l).second,
+                            protection_price(*l, Side::SELL_), protection_price(*l, Side::BUY_),
+                            far_lending_price(s_, *l)});
   }
   void obligations(uint32_t account_id) {
     auto show = [&](const ObligationChanged& r) { row(r); };
@@ -284,16 +280,12 @@ class Queries {
     for (Line* l : a.lines())
       if (l->qty) row(PositionViewRow{a.row.account_id, l->instrument_id, Int256(l->qty)});
   }
-  static bool is_held(const Line& l) {
-    return l.qty || l.buy_qty || l.sell_qty || l.has_holding;
-  }
+  static bool is_held(const Line& l) { return l.qty || l.buy_qty || l.sell_qty || l.has_holding; }
   template <class Row>
   void row(const Row& r) {
     put_row(out_, r);
   }
-  void instrument_row(const Listing& l) {
-    row(InstrumentViewRow{l.instrument, l.phase, l.last_price, l.last_qty});
-  }
+  void instrument_row(const Listing& l) { row(InstrumentViewRow{l.instrument, l.phase, l.last_price, l.last_qty}); }
   void order_row(Order* o) {
     row(OrderViewRow{o->state(), 0, o->entry_ts_ns, o->last_ts_ns, o->is_waiting, o->terms()});
   }

@@ -91,7 +91,7 @@ struct State {
   std::unique_ptr<Names> names = std::make_unique<Names>(ids);
   EarlierIds earlier_ids;
   std::set<std::pair<uint64_t, uint64_t>> moved_orders;  // first order id, and one that it got here
-  bool has_independent = false;                          // an account is or was
+  bool has_independent = false;  // an account is or was
   std::map<Key, RememberedRequest> remembered_requests;
   Sorted<Timer> timers;
   Sorted<Reducer> reduce_only;
@@ -116,7 +116,7 @@ struct State {
   std::map<std::pair<uint32_t, std::string>, uint64_t> calls;  // -> deadline
   std::set<uint32_t> margin_accounts;
   std::set<uint32_t> reducing;  // derived: the accounts that can only reduce
-  uint32_t shares = 1;          // derived: among how many shards a limit is divided
+  uint32_t shares = 1;  // derived: among how many shards a limit is divided
   std::map<Key, u128> withdrawal_holds;  // by account and currency
   std::map<uint64_t, uint64_t> changed_seqs;  // by instrument, 0 = all: its last change (R12.2)
   FenceBook fences;
@@ -125,10 +125,10 @@ struct State {
   QuoteBook quotes;
   std::optional<AssetLinks> asset_links;  // derived on demand
   // Each is set for good by the first use of what it names, to keep that off the path of plain orders.
-  bool has_cross_margin = false;    // a spot pair, an option with terms, margin terms or an obligation
+  bool has_cross_margin = false;  // a spot pair, an option with terms, margin terms or an obligation
   bool has_commissions = false;
   bool has_fees_or_guards = false;  // a fee schedule, runaway limits, commissions or accrued interest
-  bool may_sweep = false;           // a margin account, a margin call or runaway limits
+  bool may_sweep = false;  // a margin account, a margin call or runaway limits
 
   // R16, R9.5
   uint64_t obligation_count = 0;
@@ -146,7 +146,7 @@ struct State {
   WindowRow window{{kIdsPerMember, kHorizonS, kRecent}, 0, 0, 1, 1};
   Ring<RecentId> recent;
   std::deque<PairRow> trade_marks;  // a second, and its first trade id
-  TradesRetired retiring_trades;    // kept for its memory only
+  TradesRetired retiring_trades;  // kept for its memory only
   RetiredIds retired{ids};
 
   State() {
@@ -156,21 +156,15 @@ struct State {
 
   uint64_t now_ns() const { return head.now_ns; }
 
-  Listing* listing(uint32_t id) const {
-    return id - 1 < listings.size() ? listings[id - 1].get() : nullptr;
-  }
+  Listing* listing(uint32_t id) const { return id - 1 < listings.size() ? listings[id - 1].get() : nullptr; }
   bool is_moved(uint32_t id) const { return listing(id) && listing(id)->is_moved(); }
   // An instrument that there is.
   Listing& at(uint32_t id) const { return *listings[id - 1]; }
   // The instrument and the account of an order.
   Listing& at(const Order* o) const { return at(o->instrument_id); }
   AccountEntry& owner(const Order* o) const { return *accounts[o->account_id - 1]; }
-  MemberEntry* member(uint32_t id) const {
-    return id - 1 < members.size() ? members[id - 1].get() : nullptr;
-  }
-  AccountEntry* account(uint32_t id) const {
-    return id - 1 < accounts.size() ? accounts[id - 1].get() : nullptr;
-  }
+  MemberEntry* member(uint32_t id) const { return id - 1 < members.size() ? members[id - 1].get() : nullptr; }
+  AccountEntry* account(uint32_t id) const { return id - 1 < accounts.size() ? accounts[id - 1].get() : nullptr; }
   // The parent of a sub-account; any other account itself.
   AccountEntry& main_account(uint32_t id) const {
     AccountEntry& a = *accounts[id - 1];
@@ -289,7 +283,8 @@ struct State {
   }
   [[gnu::noinline]] void review_guard_soon(Listing& l) {
     uint64_t due_ns = later(now_ns(), kGuardReviewNs);
-    if (!l.guard.review_ns && due_ns > now_ns()) timers.insert({l.guard.review_ns = due_ns, TimerKind::GUARD_REVIEW, l.id()});
+    if (!l.guard.review_ns && due_ns > now_ns())
+      timers.insert({l.guard.review_ns = due_ns, TimerKind::GUARD_REVIEW, l.id()});
   }
 
   void put_contract(const Contract& contract) {
@@ -306,7 +301,9 @@ struct State {
     return sum;
   }
   // The balance that events report.
-  Int256 total_cash(uint32_t account_id, uint32_t currency) { return balance(account_id, currency) + in_perpetuals(account_id, currency); }
+  Int256 total_cash(uint32_t account_id, uint32_t currency) {
+    return balance(account_id, currency) + in_perpetuals(account_id, currency);
+  }
 
   // The timer is the caller's.
   void put_supplied(const MarkChanged& row) {
@@ -437,7 +434,8 @@ struct State {
   }
   // Counts an order that begins to live if it is contingent, and indexes it by what moves it.
   [[gnu::always_inline]] void watch(Order* o) {
-    if (o->is_contingent()) [[unlikely]] watch_contingent(o);
+    if (o->is_contingent()) [[unlikely]]
+      watch_contingent(o);
   }
   [[gnu::noinline]] void watch_contingent(Order* o) {
     ++line(o->account_id, o->instrument_id).contingent;
@@ -482,7 +480,8 @@ struct State {
   }
   // Ends an order; returns the quantity that was open.
   [[gnu::always_inline]] int64_t leave(Order* o, int status) {
-    if (!o->is_plain()) [[unlikely]] return leave_special(o, status);
+    if (!o->is_plain()) [[unlikely]]
+      return leave_special(o, status);
     Listing& l = at(o);
     AccountEntry& a = owner(o);
     if (o->is_resting) l.book.remove(o, true);
@@ -493,8 +492,10 @@ struct State {
   }
   [[gnu::noinline]] int64_t leave_special(Order* o, int status) {
     withdraw(o);
-    if (o->linked_id()) [[unlikely]] unlink(o);
-    if (o->is_contingent()) [[unlikely]] unwatch(o);
+    if (o->linked_id()) [[unlikely]]
+      unlink(o);
+    if (o->is_contingent()) [[unlikely]]
+      unwatch(o);
     o->is_waiting = false;
     int64_t open_qty = o->leaves_qty;
     amend(o, [=] { o->leaves_qty = 0; });
@@ -511,21 +512,25 @@ struct State {
   template <class F>
   [[gnu::always_inline]] void amend(Order* o, F&& change) {
     bool is_linked = o->linked_id();
-    if (is_linked) [[unlikely]] count_shared(o, 1);
+    if (is_linked) [[unlikely]]
+      count_shared(o, 1);
     int64_t qty = o->leaves_qty, price = o->reserved_price();
     change();
     reserve(o, qty, price);
-    if (is_linked) [[unlikely]] count_shared(o, -1);
+    if (is_linked) [[unlikely]]
+      count_shared(o, -1);
   }
   // The same for an order that may be suspended.
   template <class F>
   [[gnu::always_inline]] void amend_any(Order* o, F&& change) {
-    if (o->is_suspended()) [[unlikely]] return change();
+    if (o->is_suspended()) [[unlikely]]
+      return change();
     amend(o, change);
   }
 
   [[gnu::always_inline]] void fill(Listing& l, Order* o, int64_t price, int64_t qty) {
-    if (!o->is_plain()) [[unlikely]] return amend(o, [&] { o->fill(price, qty, now_ns()); });
+    if (!o->is_plain()) [[unlikely]]
+      return amend(o, [&] { o->fill(price, qty, now_ns()); });
     o->fill(price, qty, now_ns());
     release_plain(l, owner(o), o, qty);
   }
@@ -589,8 +594,8 @@ struct State {
     return times(u128{static_cast<uint64_t>(qty)} * static_cast<uint64_t>(o->price), l.scale64);
   }
   // `value` is the signed change of its open notional.
-  [[gnu::always_inline]] void reserve_more(Listing& l, AccountEntry& a, const Order* o,
-                                           int64_t more_qty, const Int256& value) {
+  [[gnu::always_inline]] void reserve_more(Listing& l, AccountEntry& a, const Order* o, int64_t more_qty,
+                                           const Int256& value) {
     l.open_qty += static_cast<uint64_t>(more_qty);
     Line& line = line_of(a, o->instrument_id);
     stakes.orders_change(a, l, line, o, more_qty, value);
@@ -622,11 +627,10 @@ struct State {
     }
   }
 
-  Line& line(uint32_t account_id, uint32_t instrument_id) {
-    return line_of(*account(account_id), instrument_id);
-  }
+  Line& line(uint32_t account_id, uint32_t instrument_id) { return line_of(*account(account_id), instrument_id); }
   [[gnu::always_inline]] Line& line_of(AccountEntry& a, uint32_t instrument_id) {
-    if (Line* found = a.find(instrument_id)) [[likely]] return *found;
+    if (Line* found = a.find(instrument_id)) [[likely]]
+      return *found;
     return add_line(a, instrument_id);
   }
   [[gnu::noinline]] Line& add_line(AccountEntry& a, uint32_t instrument_id) {
@@ -660,7 +664,8 @@ struct State {
   }
   // The signed position that a reduce-only order of a side works on.
   i128 closed_by(uint32_t account_id, uint32_t instrument_id, int side) const {
-    if (!is_hedged(account_id, instrument_id)) [[likely]] return position(account_id, instrument_id);
+    if (!is_hedged(account_id, instrument_id)) [[likely]]
+      return position(account_id, instrument_id);
     return side_qty(account_id, instrument_id, position_side_of(side, OrderFlag::REDUCE_ONLY_));
   }
   void move_position(uint32_t account_id, Line& line, i128 qty) {
@@ -691,8 +696,7 @@ struct State {
       if (id == currency) return amount;
     return {};
   }
-  [[gnu::always_inline]]
-  void add_cash(uint32_t account_id, uint32_t currency, const Int256& amount) {
+  [[gnu::always_inline]] void add_cash(uint32_t account_id, uint32_t currency, const Int256& amount) {
     if (amount.zero()) return;
     stakes.needs_sweep(purse(account_id));
     auto& cash = purse(account_id).cash;
@@ -769,8 +773,7 @@ struct State {
     return std::min(most, of_member);
   }
   // Open orders that pass every filter (0 = any), by order_id.
-  std::vector<Order*> select(uint32_t member_id, uint32_t account_id, uint32_t instrument_id,
-                             int side) {
+  std::vector<Order*> select(uint32_t member_id, uint32_t account_id, uint32_t instrument_id, int side) {
     std::vector<Order*> found;
     auto take = [&](Order* o) {
       if ((!member_id || o->member_id == member_id) && (!account_id || o->account_id == account_id) &&
@@ -825,7 +828,8 @@ struct State {
   void hide_retired(const NameKey& name) {
     bool is_newest = rules_version >= kRules10;
     if (is_newest) retired.hide(name.member_id, name.key);
-    if (has_former_keys() && !(is_newest && name.former_key() == name.key)) retired.hide(name.member_id, name.former_key());
+    if (has_former_keys() && !(is_newest && name.former_key() == name.key))
+      retired.hide(name.member_id, name.former_key());
   }
   // Queues an id for retirement, with the finished order that goes by it.
   [[gnu::always_inline]] void queue_id(const Remembered* name, Order* finished = nullptr) {
@@ -865,8 +869,8 @@ struct State {
     l.derive_flags();
   }
 
-  [[gnu::noinline]] static void add_currency(std::vector<std::pair<uint32_t, Int256>>& cash,
-                                             uint32_t currency, const Int256& amount) {
+  [[gnu::noinline]] static void add_currency(std::vector<std::pair<uint32_t, Int256>>& cash, uint32_t currency,
+                                             const Int256& amount) {
     cash.push_back({currency, amount});
   }
   [[gnu::noinline]] void unwatch(Order* o) {

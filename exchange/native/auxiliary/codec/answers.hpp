@@ -15,9 +15,9 @@ struct Fault {
 struct Answer {
   const uint64_t* request_nos = nullptr;
   size_t count = 0;
-  std::vector<Fault> faults;           // by position
+  std::vector<Fault> faults;  // by position
   std::vector<uint32_t> mass_cancels;  // ascending
-  const BatchIndex* batch = nullptr;   // null: nothing reached the log
+  const BatchIndex* batch = nullptr;  // null: nothing reached the log
   uint32_t first_command_no = 0;
   size_t part_bytes = 0;
 };
@@ -55,8 +55,7 @@ inline void write_fault(const Fault& fault, Out& out) {
 
 // Writes the results one after the other into `out`; `ends` gets where each part ends.
 // False: something in it is not told here.
-inline bool write_answer(const Answer& answer, ReportWriter& reports, Out& out,
-                         std::vector<size_t>& ends) {
+inline bool write_answer(const Answer& answer, ReportWriter& reports, Out& out, std::vector<size_t>& ends) {
   auto fault = answer.faults.begin();
   auto mass = answer.mass_cancels.begin();
   uint32_t submitted = answer.first_command_no;
@@ -71,8 +70,8 @@ inline bool write_answer(const Answer& answer, ReportWriter& reports, Out& out,
       ++fault;
     } else if (answer.batch) {
       MassReport mass_report;
-      bool known = answer.batch->each(
-          submitted++, [&](int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end) {
+      bool known =
+          answer.batch->each(submitted++, [&](int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end) {
             if (is_mass && !mass_report.given) {
               if (!reports.mass_report(kind, seq, begin, end, true, mass_report)) return false;
               if (mass_report.given) return true;

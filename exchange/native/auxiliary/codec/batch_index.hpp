@@ -13,8 +13,7 @@ class BatchIndex {
   bool build(std::string_view raw) {
     data_ = reinterpret_cast<const uint8_t*>(raw.data());
     first_.clear();
-    if (raw.size() < kBatchHead || load<uint16_t>(data_) != 1 ||
-        load<uint32_t>(data_ + 32) != raw.size() - kBatchHead)
+    if (raw.size() < kBatchHead || load<uint16_t>(data_) != 1 || load<uint32_t>(data_ + 32) != raw.size() - kBatchHead)
       return false;
     log_index = load<uint64_t>(data_ + 8);
     ts_ns = load<uint64_t>(data_ + 16);

@@ -162,8 +162,8 @@ Ref ouch_reports(py::Buffer batch, uint32_t member_id, Utf8 prefix, Template acc
   Ref list = py::list();
   auto emit = [&](std::string_view packet) { py::append(list, py::bytes(packet)); };
   auto defer = [&](size_t offset) { py::append(list, py::make(offset)); };
-  ouch::Reporter<Template, decltype(emit), decltype(defer)> reporter{
-      member_id, prefix, codes, accepted_of, emit, defer};
+  ouch::Reporter<Template, decltype(emit), decltype(defer)> reporter{member_id,   prefix, codes,
+                                                                     accepted_of, emit,   defer};
   reporter.write(batch.bytes());
   return list;
 }
@@ -190,8 +190,8 @@ Ref ouch_fanout(py::Buffer batch, PyObject* logins, std::string_view codes) {
     if (share->is_deferred || std::exchange(share->event_at, at) == at) return;
     auto emit = [&](std::string_view packet) { share->packets += packet, ++share->count; };
     auto defer = [&](size_t) { share->is_deferred = true; };
-    ouch::Reporter<Template, decltype(emit), decltype(defer)> reporter{
-        member_id, prefix, codes, accepted_of, emit, defer};
+    ouch::Reporter<Template, decltype(emit), decltype(defer)> reporter{member_id,   prefix, codes,
+                                                                       accepted_of, emit,   defer};
     reporter.write(batch.bytes(), at, content);
   };
   ouch::each_event(batch.bytes(), [&](size_t at, std::string_view content) {

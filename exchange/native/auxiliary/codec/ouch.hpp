@@ -28,10 +28,10 @@ namespace command {
 constexpr size_t qty = 26, price = 34, id = 50;
 }
 namespace state {
-constexpr size_t member = 8, session = 20, side = 24, type = 25, qty = 31, leaves = 47, price = 55,
-                 expiry = 63, id = 87;
+constexpr size_t member = 8, session = 20, side = 24, type = 25, qty = 31, leaves = 47, price = 55, expiry = 63,
+                 id = 87;
 constexpr int inner_mark = 0xFF, inner_fixed = 12, inner_texts = 2;
-}
+}  // namespace state
 namespace trade {
 constexpr size_t price = 12, qty = 20, aggressor = 28, buy = 29;
 }
@@ -155,9 +155,7 @@ struct Reporter {
   bool owns(View order) const {
     return little<uint32_t>(order, state::member) == member_id && id(order).starts_with(prefix);
   }
-  bool is_reduced(View order) const {
-    return owns(order) && id(order).size() > prefix.size() + kToken;
-  }
+  bool is_reduced(View order) const { return owns(order) && id(order).size() > prefix.size() + kToken; }
 
   void send(std::string& packet, char kind, View order) {
     std::string token(id(order).substr(prefix.size()));
@@ -168,8 +166,7 @@ struct Reporter {
   }
 
   bool accepted(View order) {
-    if (!owns(order) || is_reduced(order) || order[state::type] != kLimit ||
-        little<uint64_t>(order, state::expiry))
+    if (!owns(order) || is_reduced(order) || order[state::type] != kLimit || little<uint64_t>(order, state::expiry))
       return false;
     std::string key(order.substr(0, state::qty));
     key.resize(state::id + 1);

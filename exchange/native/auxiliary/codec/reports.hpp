@@ -13,7 +13,7 @@
 namespace lockstep::codec {
 
 constexpr size_t kReportRoom = 4096;  // of a report with everything in it, and of a result's head
-constexpr uint64_t kDarkBook = 2;     // BookKind of the API
+constexpr uint64_t kDarkBook = 2;  // BookKind of the API
 constexpr uint8_t kMaker = 1, kTaker = 2;
 
 // The sentence for each reject reason.
@@ -38,8 +38,15 @@ class ReasonTexts {
 
 // ExecType of the API (FIX 150).
 enum class ExecType : uint8_t {
-  fresh = 1, trade = 2, canceled = 3, replaced = 4, rejected = 5, expired = 6, restated = 8,
-  triggered = 12, cancel_rejected = 13
+  fresh = 1,
+  trade = 2,
+  canceled = 3,
+  replaced = 4,
+  rejected = 5,
+  expired = 6,
+  restated = 8,
+  triggered = 12,
+  cancel_rejected = 13
 };
 
 struct ReportFields {
@@ -64,13 +71,13 @@ struct MassReport {
 inline uint64_t average_price(const OrderState& o) {
   auto qty = static_cast<uint64_t>(o.cum_qty);
   if (!qty) return 0;
-  return o.cum_notional >> 64 == 0 ? static_cast<uint64_t>(o.cum_notional) / qty : static_cast<uint64_t>(o.cum_notional / qty);
+  return o.cum_notional >> 64 == 0 ? static_cast<uint64_t>(o.cum_notional) / qty
+                                   : static_cast<uint64_t>(o.cum_notional / qty);
 }
 
 class ReportWriter {
  public:
-  ReportWriter(const Names& names, ReasonTexts& texts, uint32_t member_id, Out& out,
-               uint32_t reports_max)
+  ReportWriter(const Names& names, ReasonTexts& texts, uint32_t member_id, Out& out, uint32_t reports_max)
       : names_(names), texts_(texts), member_id_(member_id), reports_max_(reports_max), out_(out) {}
 
   // Reports are bounded by command: beyond the bound the newest of the order that the first is
@@ -113,15 +120,24 @@ class ReportWriter {
 
   // The acknowledgement of a mass cancel, if this event is it; `refusals_too` where the caller
   // knows that a refusal answers one.
-  bool mass_report(int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end,
-                   bool refusals_too, MassReport& to) {
+  bool mass_report(int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end, bool refusals_too,
+                   MassReport& to) {
     In in(begin, end);
     if (kind == EventKind::MASS_CANCELED_) {
       MassCanceled e;
       if (!read(in, e)) return false;
       if (e.member_id != member_id_) return true;
-      to = {true,          false, seq, e.cl_ord_id, names_.symbol(e.instrument_id),
-            names_.account_name(e.account_id), {}, e.side, e.canceled_count, 0, e.id_scope};
+      to = {true,
+            false,
+            seq,
+            e.cl_ord_id,
+            names_.symbol(e.instrument_id),
+            names_.account_name(e.account_id),
+            {},
+            e.side,
+            e.canceled_count,
+            0,
+            e.id_scope};
     } else if (kind == EventKind::CANCEL_REJECTED_ && refusals_too) {
       CancelRejected e;
       if (!read(in, e)) return false;
@@ -184,8 +200,7 @@ class ReportWriter {
   static bool read(In& in, T& event) {
     return get(in, event) && in.left() == 0;
   }
-  void refused(uint64_t seq, std::string_view id, uint32_t reason, bool again, uint32_t id_scope,
-               MassReport& to) {
+  void refused(uint64_t seq, std::string_view id, uint32_t reason, bool again, uint32_t id_scope, MassReport& to) {
     to = {true, again, seq, id, {}, {}, texts_.of(reason), 0, 0, reason, id_scope};
   }
 

@@ -65,18 +65,18 @@ class RequestReader {
   Taken put(const WireNewOrder& w) {
     bool dark_flag = w.flags & OrderFlag::DARK_BOOK_;
     bool fine = is_id(w.cl_ord_id) && is_Side(w.side) && is_OrdType(w.ord_type) &&
-                (!w.time_in_force || is_TimeInForce(w.time_in_force)) &&
-                (!w.stp_mode || is_StpMode(w.stp_mode)) && w.order_qty >= 0 && w.price >= 0 &&
-                w.flags <= 0xFFFF && w.book >= 0 && w.book <= kDark &&
-                !(w.book == kLit && dark_flag) && is_scope(w.id_scope) &&
-                is_id(w.source, kSourceMax) && w.tags.size() <= kTagsMax;
+                (!w.time_in_force || is_TimeInForce(w.time_in_force)) && (!w.stp_mode || is_StpMode(w.stp_mode)) &&
+                w.order_qty >= 0 && w.price >= 0 && w.flags <= 0xFFFF && w.book >= 0 && w.book <= kDark &&
+                !(w.book == kLit && dark_flag) && is_scope(w.id_scope) && is_id(w.source, kSourceMax) &&
+                w.tags.size() <= kTagsMax;
     NewOrder r;
     if (!fine || (w.expire_time_given && !expiry(w.expire_time, r.expire_ts_ns))) return Taken::odd;
     r.member_id = member_id_;
     r.account_id = accounts_.id(w.account);
     r.instrument_id = instrument_id(w.symbol);
     if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
-    if (refers_unscaled_prices && !(w.flags & OrderFlag::PRICE_SCALED_) && names_.is_scaled(r.instrument_id)) return Taken::odd;
+    if (refers_unscaled_prices && !(w.flags & OrderFlag::PRICE_SCALED_) && names_.is_scaled(r.instrument_id))
+      return Taken::odd;
     r.side = static_cast<uint8_t>(w.side);
     r.ord_type = static_cast<uint8_t>(w.ord_type);
     r.time_in_force = static_cast<uint8_t>(w.time_in_force ? w.time_in_force : TimeInForce::DAY_);
@@ -205,8 +205,7 @@ class RequestReader {
   }
   static bool is_scope(uint32_t scope) { return !scope || scope >> 31; }
   static bool names_an_order(const auto& w) {
-    return (w.order_id || !w.orig_cl_ord_id.empty()) && is_id(w.cl_ord_id) &&
-           is_id(w.orig_cl_ord_id);
+    return (w.order_id || !w.orig_cl_ord_id.empty()) && is_id(w.cl_ord_id) && is_id(w.orig_cl_ord_id);
   }
   static bool expiry(const WireTimestamp& w, uint64_t& to) {
     i128 total = static_cast<i128>(w.seconds) * 1'000'000'000 + w.nanos;

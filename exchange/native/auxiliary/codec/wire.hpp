@@ -56,7 +56,8 @@ class Reader {
   }
   // Field number and wire type together, as they stand in the bytes.
   [[gnu::always_inline]] bool key(uint32_t& value) {
-    if (at_ == end_ || *at_ >= 0x80) [[unlikely]] return apart(&Reader::long_key, value);
+    if (at_ == end_ || *at_ >= 0x80) [[unlikely]]
+      return apart(&Reader::long_key, value);
     value = *at_++;
     return value >> 3 != 0;
   }
@@ -76,16 +77,11 @@ class Reader {
     uint64_t number = 0;
     std::string_view content;
     switch (key & 7) {
-      case kVarint:
-        return varint(number);
-      case kFixed64:
-        return advance(8);
-      case kBytes:
-        return bytes(content);
-      case kFixed32:
-        return advance(4);
-      default:
-        return false;
+      case kVarint: return varint(number);
+      case kFixed64: return advance(8);
+      case kBytes: return bytes(content);
+      case kFixed32: return advance(4);
+      default: return false;
     }
   }
 

@@ -82,7 +82,9 @@ Ref frame(PyObject* begin_string, PyObject* fields) {
   if (!latin1(begin_string, version) || !latin1(fields, content)) return none();
   std::string out;
   out.reserve(version.size() + content.size() + 40);
-  out.append("8=").append(version).append("\x01" "9=");
+  out.append("8=").append(version).append(
+      "\x01"
+      "9=");
   add_number(out, content.size());
   (out += kSoh) += content;
   char trailer[kTrailerBytes];
@@ -100,8 +102,10 @@ struct Writer : Layout {
     for (const auto& [slot, field] : slots) {
       PyObject* given = slot(record);
       Value& value = values[field];
-      if (PyLong_Check(given)) value.number = PyLong_AsUnsignedLongLongMask(given);
-      else if (!latin1(given, value.bytes)) return false;
+      if (PyLong_Check(given))
+        value.number = PyLong_AsUnsignedLongLongMask(given);
+      else if (!latin1(given, value.bytes))
+        return false;
       if (!(known >> field & 1) && (value.number || !value.bytes.empty())) return false;
     }
     return true;
@@ -109,7 +113,8 @@ struct Writer : Layout {
 };
 
 Ref compile(PyObject* steps, uint64_t known, PyObject* record_class, PyObject* slots) {
-  constexpr const char* kUsage = "compile(steps, known, record_class, slots), with Latin-1 text and field numbers below 64";
+  constexpr const char* kUsage =
+      "compile(steps, known, record_class, slots), with Latin-1 text and field numbers below 64";
   auto text_of = [&](PyObject* text) {
     std::string_view view;
     require(latin1(text, view), kUsage);

@@ -24,8 +24,13 @@ inline unsigned checksum(std::string_view text) {
 }
 
 inline void write_trailer(unsigned sum, char* to) {
-  const char trailer[] = {'1', '0', '=', static_cast<char>('0' + sum / 100),
-                          static_cast<char>('0' + sum / 10 % 10), static_cast<char>('0' + sum % 10), kSoh};
+  const char trailer[] = {'1',
+                          '0',
+                          '=',
+                          static_cast<char>('0' + sum / 100),
+                          static_cast<char>('0' + sum / 10 % 10),
+                          static_cast<char>('0' + sum % 10),
+                          kSoh};
   std::string_view(trailer, kTrailerBytes).copy(to, kTrailerBytes);
 }
 
@@ -44,12 +49,14 @@ inline std::string_view whole_frame(std::string_view text, size_t body_max) {
   constexpr size_t kVersionAt = 5, kVersionMax = 8;
   if (!text.starts_with("8=FIX")) return {};
   size_t at = text.substr(0, kVersionAt + kVersionMax + 1).find_first_of("\x01=", kVersionAt);
-  if (at == text.npos || at == kVersionAt || !text.substr(at).starts_with("\x01" "9=")) return {};
+  if (at == text.npos || at == kVersionAt ||
+      !text.substr(at).starts_with("\x01"
+                                   "9="))
+    return {};
   std::string_view rest = text.substr(at + 3);
   uint32_t length;
   if (!take_number(rest, kSoh, length) || length > body_max || length < 4) return {};
-  if (rest.size() < length + kTrailerBytes || !rest.starts_with("35=") || rest[length - 1] != kSoh)
-    return {};
+  if (rest.size() < length + kTrailerBytes || !rest.starts_with("35=") || rest[length - 1] != kSoh) return {};
   size_t end = text.size() - rest.size() + length;
   char trailer[kTrailerBytes];
   write_trailer(checksum(text.substr(0, end)), trailer);

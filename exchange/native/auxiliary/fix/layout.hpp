@@ -111,7 +111,7 @@ inline bool add_time(std::string& out, const Value& time) {
 
 struct Layout {
   std::vector<Step> steps;  // each field is below kFields
-  uint64_t known = 0;       // a bit for each field that a message may have
+  uint64_t known = 0;  // a bit for each field that a message may have
 
   // False if the message is not one for this layout.
   bool write(const Values& values, const Units& units, std::span<const std::string_view> arguments,
@@ -132,8 +132,8 @@ struct Layout {
   }
 
  private:
-  static bool add(const Step& step, const Value& value, const Units& units,
-                  std::span<const std::string_view> arguments, std::string& out) {
+  static bool add(const Step& step, const Value& value, const Units& units, std::span<const std::string_view> arguments,
+                  std::string& out) {
     auto amount = static_cast<int64_t>(value.number);
     switch (step.kind) {
       case Kind::literal: return true;

@@ -13,8 +13,8 @@ using Views = std::vector<std::string_view>;
 inline constexpr size_t kSalt = 16;
 
 // False if a batch is damaged, or there is not exactly one salt for each record.
-inline bool hash_leaves(const Views& batches, const Views& labels, const Views& access,
-                        std::string_view salts, sha256::Many& hashes) {
+inline bool hash_leaves(const Views& batches, const Views& labels, const Views& access, std::string_view salts,
+                        sha256::Many& hashes) {
   uint8_t head[1 + kSalt + 1 + 24] = {0};  // 0 marks a leaf
   auto begin = [&](uint8_t mark) {
     if (salts.size() < kSalt) return false;
@@ -32,8 +32,8 @@ inline bool hash_leaves(const Views& batches, const Views& labels, const Views& 
       if (!begin('E')) return false;
       const uint64_t place[] = {r.seq, batch.ts_ns(), batch.log_index()};
       std::memcpy(head + 2 + kSalt, place, sizeof place);
-      bool is_trade = r.kind == EventKind::TRADE_ || r.kind == EventKind::TRADE_BUSTED_ ||
-                      r.kind == EventKind::TRADE_CORRECTED_;
+      bool is_trade =
+          r.kind == EventKind::TRADE_ || r.kind == EventKind::TRADE_BUSTED_ || r.kind == EventKind::TRADE_CORRECTED_;
       std::string_view names = is_trade && label != labels.end() ? *label++ : std::string_view();
       hashes.add({{text, sizeof head}, batch.bytes_of(r), names});
       return ++count != 0;

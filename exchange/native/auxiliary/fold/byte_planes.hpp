@@ -35,10 +35,10 @@ struct Group {
     for (size_t n = 0; n < 16; ++n) std::memcpy(&tile[n], rows[row + n] + column, 16);
     for (size_t pass = 0; pass < 4; ++pass) {
       for (size_t n = 0; n < 8; ++n) {
-        mixed[2 * n] = LOCKSTEP_SHUFFLE(Bytes, tile[n], tile[n + 8], 0, 16, 1, 17, 2, 18, 3, 19, 4,
-                                        20, 5, 21, 6, 22, 7, 23);
-        mixed[2 * n + 1] = LOCKSTEP_SHUFFLE(Bytes, tile[n], tile[n + 8], 8, 24, 9, 25, 10, 26, 11,
-                                            27, 12, 28, 13, 29, 14, 30, 15, 31);
+        mixed[2 * n] =
+            LOCKSTEP_SHUFFLE(Bytes, tile[n], tile[n + 8], 0, 16, 1, 17, 2, 18, 3, 19, 4, 20, 5, 21, 6, 22, 7, 23);
+        mixed[2 * n + 1] =
+            LOCKSTEP_SHUFFLE(Bytes, tile[n], tile[n + 8], 8, 24, 9, 25, 10, 26, 11, 27, 12, 28, 13, 29, 14, 30, 15, 31);
       }
       std::memcpy(tile, mixed, sizeof tile);
     }

@@ -15,9 +15,7 @@ namespace lockstep::orders {
 inline constexpr int kOrderBits = 5, kTradeBits = 7;
 inline constexpr size_t kDocHead = 10, kOrderHead = kDocHead + 39, kTradeHead = kDocHead + 16;
 
-inline const uint8_t* begin_of(std::string_view data) {
-  return reinterpret_cast<const uint8_t*>(data.data());
-}
+inline const uint8_t* begin_of(std::string_view data) { return reinterpret_cast<const uint8_t*>(data.data()); }
 
 // Memory for documents, which keep their addresses.
 class Arena {

@@ -61,8 +61,7 @@ class Fold {
   Blocks<kTradeBits> trades;
 
   // `base` is the shard's id base, and `listing_base` its part of a listing.
-  Fold(int64_t shard, int64_t base, int64_t listing_base)
-      : shard_(shard), base_(base), listing_base_(listing_base) {}
+  Fold(int64_t shard, int64_t base, int64_t listing_base) : shard_(shard), base_(base), listing_base_(listing_base) {}
 
   // False if the batches need the Python fold.
   bool apply(const std::vector<std::string_view>& batches) {
@@ -75,8 +74,7 @@ class Fold {
 
   // The fields of `Rows` in fold.py.
   py::Ref rows() const {
-    return py::tuple(order_rows(), trade_rows(), run_rows(), name_rows(), alias_rows(),
-                     py::bytes(undo_));
+    return py::tuple(order_rows(), trade_rows(), run_rows(), name_rows(), alias_rows(), py::bytes(undo_));
   }
 
  private:
@@ -191,8 +189,7 @@ class Fold {
   }
   bool on(const TradeFees& e) {
     if (!trade_place_) return false;
-    if (trade_.buy_fee == e.buy_fee && trade_.sell_fee == e.sell_fee && trade_.currency == e.currency)
-      return true;
+    if (trade_.buy_fee == e.buy_fee && trade_.sell_fee == e.sell_fee && trade_.currency == e.currency) return true;
     trade_.buy_fee = e.buy_fee, trade_.sell_fee = e.sell_fee, trade_.currency = e.currency;
     store_trade();
     return true;
@@ -220,9 +217,7 @@ class Fold {
     for (std::string_view doc : block) at += doc.copy(at, doc.size());
     return data;
   }
-  static py::Ref or_none(std::optional<uint64_t> value) {
-    return value ? py::make(*value) : py::make(Py_None);
-  }
+  static py::Ref or_none(std::optional<uint64_t> value) { return value ? py::make(*value) : py::make(Py_None); }
 
   py::Ref order_rows() const {
     py::Ref rows = py::list();
@@ -230,15 +225,13 @@ class Fold {
       std::optional<uint64_t> done_ns[2];  // unfilled, executed
       for (std::string_view doc : block) {
         int status = doc.empty() ? int{OrdStatus::NEW_} : doc[OrderDoc::kStatusAt];
-        if (status == OrdStatus::NEW_ || status == OrdStatus::PARTIALLY_FILLED_ ||
-            status == OrdStatus::SUSPENDED_)
+        if (status == OrdStatus::NEW_ || status == OrdStatus::PARTIALLY_FILLED_ || status == OrdStatus::SUSPENDED_)
           continue;
         auto& first = done_ns[load<int64_t>(doc.data() + OrderDoc::kCumQtyAt) != 0];
         first = std::min(first.value_or(UINT64_MAX), load<uint64_t>(doc.data() + OrderDoc::kChangedAt));
       }
       py::Ref data = joined(block);
-      if (PyBytes_Size(data))
-        py::append(rows, py::tuple(id, or_none(done_ns[0]), or_none(done_ns[1]), data));
+      if (PyBytes_Size(data)) py::append(rows, py::tuple(id, or_none(done_ns[0]), or_none(done_ns[1]), data));
     }
     return rows;
   }
@@ -260,8 +253,8 @@ class Fold {
     for (const auto& [key, entries] : runs_)
       for (size_t at = 0; at < entries.size(); at += kRunBytes) {
         std::string_view run = std::string_view(entries).substr(at, kRunBytes);
-        py::append(rows, py::tuple(key[0], key[1], key[2], load<int64_t>(run.data()),
-                                   load<int64_t>(run.data() + 8), py::bytes(run)));
+        py::append(rows, py::tuple(key[0], key[1], key[2], load<int64_t>(run.data()), load<int64_t>(run.data() + 8),
+                                   py::bytes(run)));
       }
     return rows;
   }
@@ -271,16 +264,14 @@ class Fold {
     for (const auto& [key, entries] : names_)
       for (size_t at = 0; at < entries.size(); at += kNameBytes) {
         std::string_view run = std::string_view(entries).substr(at, kNameBytes);
-        py::append(rows, py::tuple(key.first, py::text(key.second), load<int64_t>(run.data()),
-                                   py::bytes(run)));
+        py::append(rows, py::tuple(key.first, py::text(key.second), load<int64_t>(run.data()), py::bytes(run)));
       }
     return rows;
   }
 
   py::Ref alias_rows() const {
     py::Ref rows = py::list();
-    for (const Alias& one : aliases_)
-      py::append(rows, py::tuple(one.order_id, one.place, py::text(one.cl_ord_id)));
+    for (const Alias& one : aliases_) py::append(rows, py::tuple(one.order_id, one.place, py::text(one.cl_ord_id)));
     return rows;
   }
 

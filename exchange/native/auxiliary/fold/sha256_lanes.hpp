@@ -29,8 +29,7 @@ inline constexpr uint32_t kRounds[64] = {
     0x748f82ee, 0x78a5636f, 0x84c87814, 0x8cc70208, 0x90befffa, 0xa4506ceb, 0xbef9a3f7, 0xc67178f2};
 
 // `padded` holds kLanes messages of `blocks` blocks each. Word n of lane k goes to state[n][k].
-LOCKSTEP_WIDEST_VECTORS static void compress(const uint8_t* padded, size_t blocks,
-                                             uint32_t (*state)[kLanes]) {
+LOCKSTEP_WIDEST_VECTORS static void compress(const uint8_t* padded, size_t blocks, uint32_t (*state)[kLanes]) {
   using Words = uint32_t __attribute__((vector_size(4 * kLanes)));
 #define ROTATED(x, n) ((x) >> (n) | (x) << (32 - (n)))
   Words sum[8], w[16];
@@ -43,10 +42,9 @@ LOCKSTEP_WIDEST_VECTORS static void compress(const uint8_t* padded, size_t block
       Words mixed[16];
 #pragma GCC unroll 8
       for (size_t n = 0; n < 8; ++n) {
-        mixed[2 * n] = LOCKSTEP_SHUFFLE(Words, w[n], w[n + 8], 0, 16, 1, 17, 2, 18, 3, 19, 4, 20, 5,
-                                        21, 6, 22, 7, 23);
-        mixed[2 * n + 1] = LOCKSTEP_SHUFFLE(Words, w[n], w[n + 8], 8, 24, 9, 25, 10, 26, 11, 27, 12,
-                                            28, 13, 29, 14, 30, 15, 31);
+        mixed[2 * n] = LOCKSTEP_SHUFFLE(Words, w[n], w[n + 8], 0, 16, 1, 17, 2, 18, 3, 19, 4, 20, 5, 21, 6, 22, 7, 23);
+        mixed[2 * n + 1] =
+            LOCKSTEP_SHUFFLE(Words, w[n], w[n + 8], 8, 24, 9, 25, 10, 26, 11, 27, 12, 28, 13, 29, 14, 30, 15, 31);
       }
       std::memcpy(w, mixed, sizeof w);
     }
@@ -58,11 +56,11 @@ LOCKSTEP_WIDEST_VECTORS static void compress(const uint8_t* padded, size_t block
       for (size_t n = 0; n < 16; ++n) {
         if (first) {
           Words x = w[(n + 1) % 16], y = w[(n + 14) % 16];
-          w[n] += (ROTATED(x, 7) ^ ROTATED(x, 18) ^ x >> 3) + w[(n + 9) % 16] +
-                  (ROTATED(y, 17) ^ ROTATED(y, 19) ^ y >> 10);
+          w[n] +=
+              (ROTATED(x, 7) ^ ROTATED(x, 18) ^ x >> 3) + w[(n + 9) % 16] + (ROTATED(y, 17) ^ ROTATED(y, 19) ^ y >> 10);
         }
-        Words t1 = h + (ROTATED(e, 6) ^ ROTATED(e, 11) ^ ROTATED(e, 25)) + ((e & f) ^ (~e & g)) +
-                   kRounds[first + n] + w[n];
+        Words t1 =
+            h + (ROTATED(e, 6) ^ ROTATED(e, 11) ^ ROTATED(e, 25)) + ((e & f) ^ (~e & g)) + kRounds[first + n] + w[n];
         Words t2 = (ROTATED(a, 2) ^ ROTATED(a, 13) ^ ROTATED(a, 22)) + ((a & b) ^ (c & (a ^ b)));
         h = g, g = f, f = e, e = d + t1, d = c, c = b, b = a, a = t1 + t2;
       }
@@ -131,8 +129,7 @@ class Many {
     uint32_t state[8][kLanes];
     compress(group.padded.data(), blocks, state);
     for (size_t lane = 0; lane < group.count; ++lane)
-      for (size_t n = 0; n < 8; ++n)
-        digests_[group.numbers[lane]][n] = __builtin_bswap32(state[n][lane]);
+      for (size_t n = 0; n < 8; ++n) digests_[group.numbers[lane]][n] = __builtin_bswap32(state[n][lane]);
     group.count = 0;
   }
 

@@ -35,8 +35,7 @@ class TapeScan {
     py::Ref touched = py::list();
     for (const auto& [id, own] : touched_) {
       const auto& q = own.quote;
-      py::Ref quote =
-          q ? py::tuple(q->bid_price, q->bid_qty, q->ask_price, q->ask_qty) : py::make(Py_None);
+      py::Ref quote = q ? py::tuple(q->bid_price, q->bid_qty, q->ask_price, q->ask_qty) : py::make(Py_None);
       py::append(touched, py::tuple(id, own.seq, own.ts_ns, quote, own.print_seq, own.is_lit));
     }
     return py::tuple(prints_, touched);
@@ -76,8 +75,8 @@ class TapeScan {
     }
     int dark = (e.buy.flags & OrderFlag::DARK_BOOK_) != 0;
     own.print_seq = own.seq, own.is_lit |= !dark;
-    py::append(prints_, py::tuple(e.instrument_id, own.seq, own.ts_ns, e.trade_id, exec_type_,
-                                  e.price, e.qty, e.aggressor, dark, spread));
+    py::append(prints_, py::tuple(e.instrument_id, own.seq, own.ts_ns, e.trade_id, exec_type_, e.price, e.qty,
+                                  e.aggressor, dark, spread));
     return true;
   }
 

@@ -53,8 +53,7 @@ class Watch {
   bool take(const Batch& batch, const Record& r) {
     Event event;
     if (!batch.read(r, event)) return false;
-    if (auto ts_ns = static_cast<int64_t>(batch.ts_ns()); ts_ns != ts_ns_)
-      ts_ = make(ts_ns_ = ts_ns);
+    if (auto ts_ns = static_cast<int64_t>(batch.ts_ns()); ts_ns != ts_ns_) ts_ = make(ts_ns_ = ts_ns);
     seq_ = static_cast<int64_t>(r.seq);
     if (ts_ns_ >= minute_end_ns_) call(close_minute_, seq_, ts_), read_marks();
     if (seq_ >= sweep_seq_) call(sweep_, seq_, ts_), read_marks(), sides_.clear();
@@ -107,8 +106,7 @@ class Watch {
     constexpr i128 exact = i128{1} << 53;
     if (base > exact || change > exact || change < -exact)
       return real(call(attribute(market, "move_bp"), side, start, end));
-    return static_cast<double>(static_cast<int64_t>(change)) /
-           static_cast<double>(static_cast<int64_t>(base));
+    return static_cast<double>(static_cast<int64_t>(change)) / static_cast<double>(static_cast<int64_t>(base));
   }
 
   void on_order(const OrderState& o, bool is_entry, bool is_replace, int why, int64_t canceled) {
@@ -138,8 +136,7 @@ class Watch {
     int64_t withdrawn = is_near ? std::max<int64_t>(left - o.leaves_qty, 0) : left;
     Ref cancel = act(cancel_word_, integer(price_(entry_(old))), withdrawn);
     count(trader, kCancels, 1);
-    if (bait_(trader) != Py_None && withdrawn)
-      report(market, call(spoofing_cancel_, limits_, market, trader, cancel));
+    if (bait_(trader) != Py_None && withdrawn) report(market, call(spoofing_cancel_, limits_, market, trader, cancel));
     if (is_replace || has(one_by_one_, why)) {
       if (ts_ns_ - entered_ns < kSecond) report(market, call(stuffing_, limits_, trader, cancel));
     } else if (why == CancelReason::SELF_TRADE_PREVENTION_ && entered_ns < ts_ns_) {
@@ -156,8 +153,7 @@ class Watch {
     return made;
   }
 
-  void enter(PyObject* market, PyObject* trader, PyObject* entry, const OrderState& o,
-             bool is_near) {
+  void enter(PyObject* market, PyObject* trader, PyObject* entry, const OrderState& o, bool is_near) {
     int64_t qty = o.leaves_qty;
     bool is_agency = o.flags & OrderFlag::AGENCY_;
     auto elapsed = static_cast<double>(integer(volume_ns_(trader)) - ts_ns_);
@@ -171,7 +167,7 @@ class Watch {
     check(PyDict_SetItem(orders, order_id_(entry), order));
     if (auto known = sides_.find(trader); known != sides_.end()) known->second |= integer(side_(entry));
     Py_ssize_t at = 0;
-    if (PyObject* first; PyDict_Size(orders) > kept_ && PyDict_Next(orders, &at, &first, nullptr))
+    if (PyObject * first; PyDict_Size(orders) > kept_ && PyDict_Next(orders, &at, &first, nullptr))
       check(PyDict_DelItem(orders, make(first)));
     int64_t seen = integer(order_count_(market));
     if (seen < typical_orders_) order_count_.set(market, ++seen);
@@ -179,8 +175,7 @@ class Watch {
     log_size_.set(market, log_size + step);
     count(trader, kOrders, 1);
     count(trader, kVolume, qty);
-    if (largest_(trader) == Py_None || qty > integer(qty_(largest_(trader))))
-      largest_.set(trader, entry);
+    if (largest_(trader) == Py_None || qty > integer(qty_(largest_(trader)))) largest_.set(trader, entry);
   }
 
   void on(const Trade& e) {
@@ -188,29 +183,27 @@ class Watch {
     Ref buy_account = make(e.buy.account_id), sell_account = make(e.sell.account_id);
     Ref buyer = trader_of(market, buy_account), seller = trader_of(market, sell_account);
     bool is_same = buyer == static_cast<PyObject*>(seller), is_wash = is_same;
-    if (e.buy.account_id == e.sell.account_id || !find(groups_, buy_account) ||
-        !find(groups_, sell_account))
+    if (e.buy.account_id == e.sell.account_id || !find(groups_, buy_account) || !find(groups_, sell_account))
       is_wash = (is_same || (wash_same_member_ && main_of(buy_account) == main_of(sell_account))) &&
                 !((e.buy.flags | e.sell.flags) & OrderFlag::AGENCY_);
     Ref seq = make(seq_), price = make(e.price), qty = make(e.qty), id = make(e.trade_id);
     auto act = [&](PyObject* account, const OrderState& o, int side, PyObject* other) {
       bool is_passive = e.aggressor == Side::BUY_ + Side::SELL_ - side;
-      return call(act_, fill_word_, seq, ts_, account, o.order_id, side, price, qty, id,
-                  owner_(other), is_passive, is_wash);
+      return call(act_, fill_word_, seq, ts_, account, o.order_id, side, price, qty, id, owner_(other), is_passive,
+                  is_wash);
     };
     Ref buy = act(buy_account, e.buy, Side::BUY_, seller);
     Ref sell = act(sell_account, e.sell, Side::SELL_, buyer);
     if (!(e.buy.flags & OrderFlag::DARK_BOOK_)) append(tape_(market), tuple(buy, sell));
     Ref bid = fill(market, buyer, buy, e.buy), ask = fill(market, seller, sell, e.sell);
     if (is_wash) {
-      double typical = bid && ask ? std::min(real(typical_(bid)), real(typical_(ask)))
-                                  : std::exp(real(log_size_(market)));
+      double typical =
+          bid && ask ? std::min(real(typical_(bid)), real(typical_(ask))) : std::exp(real(log_size_(market)));
       report(market, call(self_trade_, limits_, market, buyer, sell, typical));
     } else if (!is_same && bid && ask) {
       PyObject *one = entry_(bid), *other = entry_(ask);
       if (std::abs(integer(ts_of_(one)) - integer(ts_of_(other))) <= matched_ns_ &&
-          may_be_alike(real(qty_(one)), real(qty_(other))) &&
-          is_true(call(are_alike_, qty_(one), qty_(other)))) {
+          may_be_alike(real(qty_(one)), real(qty_(other))) && is_true(call(are_alike_, qty_(one), qty_(other)))) {
         if (may_be_in_ring(buyer, static_cast<double>(e.qty)))
           report(market, call(matched_trade_, limits_, market, buyer, buy));
         else
@@ -258,10 +251,8 @@ class Watch {
     append(fills, act);
     if (size(fills) > kept_) check(PyList_SetSlice(fills, 0, size(fills) - kept_, nullptr));
     count(trader, kFills, 1);
-    if (may_be_baited(trader, act))
-      report(market, call(spoofing_fill_, limits_, market, trader, act));
-    if (has_relatives_(trader) == Py_True && !(o.flags & OrderFlag::AGENCY_))
-      call(related_fill_, market, trader, act);
+    if (may_be_baited(trader, act)) report(market, call(spoofing_fill_, limits_, market, trader, act));
+    if (has_relatives_(trader) == Py_True && !(o.flags & OrderFlag::AGENCY_)) call(related_fill_, market, trader, act);
     follow_run(market, trader, act);
     if (o.flags & (OrderFlag::PRINCIPAL_ | OrderFlag::AGENCY_)) {
       Ref member = make(o.member_id);
@@ -286,9 +277,7 @@ class Watch {
     for (Py_ssize_t at = 0; is_new && PyDict_Next(orders_(trader), &at, nullptr, &order);)
       known->second |= integer(side_(entry_(order)));
     if (!(known->second & ~integer(side))) return false;
-    auto is_opposite = [&](PyObject* entry) {
-      return side_(entry) != side && integer(side_(entry)) != integer(side);
-    };
+    auto is_opposite = [&](PyObject* entry) { return side_(entry) != side && integer(side_(entry)) != integer(side); };
     double shown = 0;
     bool has_shown = false;
     for (Py_ssize_t at = 0; PyDict_Next(orders_(trader), &at, nullptr, &order);)

@@ -21,7 +21,11 @@ struct Instrument {
   int64_t lot, latest_ns = 0, arrival_ns = 0, lag_ns = 0;
 
   Instrument(Venue&& made, int64_t tick, int64_t block_lot, PyObject* orders, PyObject* query)
-      : venue(std::move(made)), mirror(venue, tick), waiting(py::make(orders)), depth_query(py::make(query)), lot(block_lot) {}
+      : venue(std::move(made)),
+        mirror(venue, tick),
+        waiting(py::make(orders)),
+        depth_query(py::make(query)),
+        lot(block_lot) {}
 };
 
 struct Player {
@@ -41,8 +45,15 @@ Ref attach(Player& player, PyObject* port, PyObject* context, PyObject* venue, u
   auto* engine = static_cast<EnginePort*>(PyCapsule_GetPointer(port, EnginePort::kCapsule));
   if (!engine) throw py::Raised();
   Ref clock = py::attribute(venue, "clock"), queue = py::attribute(clock, "queue");
-  player.host = {engine, py::make(context), std::move(clock), std::move(queue), py::attribute(venue, "watchers"),
-                 py::attribute(venue, "listeners"), maker, taker, taker_account};
+  player.host = {engine,
+                 py::make(context),
+                 std::move(clock),
+                 std::move(queue),
+                 py::attribute(venue, "watchers"),
+                 py::attribute(venue, "listeners"),
+                 maker,
+                 taker,
+                 taker_account};
   return py::none();
 }
 
@@ -55,7 +66,8 @@ Ref detach(Player& player) {
 Ref add(Player& player, PyObject* twin, PyObject* depth_query, uint32_t instrument, uint32_t account, int64_t tick,
         int64_t lot, int64_t lot_size) {
   Venue venue(player.host, twin, instrument, account, lot_size);
-  player.instruments.push_back(std::make_unique<Instrument>(std::move(venue), tick, lot, py::attribute(twin, "waiting"), depth_query));
+  player.instruments.push_back(
+      std::make_unique<Instrument>(std::move(venue), tick, lot, py::attribute(twin, "waiting"), depth_query));
   return py::none();
 }
 
@@ -124,7 +136,8 @@ Ref depth(Player& player, size_t number, size_t count) {
     player.entered.clear();
     for (std::string_view rows = py::view(answer); rows.size() >= kRowSize; rows.remove_prefix(kRowSize))
       if (const char* row = rows.data(); row[kRowSide] == side)
-        player.entered.push_back({load<int64_t>(row + kRowPrice), load<int64_t>(row + kRowQty), load<uint32_t>(row + kRowOrders)});
+        player.entered.push_back(
+            {load<int64_t>(row + kRowPrice), load<int64_t>(row + kRowQty), load<uint32_t>(row + kRowOrders)});
     Ref list(PyList_New(0));
     one.mirror.view(side, player.entered, count ? count : SIZE_MAX,
                     [&](const Shown& level) { py::append(list, py::tuple(level.price, level.qty, level.orders)); });
@@ -138,10 +151,11 @@ Ref stop_deferring(Player& player) {
   return py::none();
 }
 
-PyMethodDef methods[] = {py::def<prepare>("prepare"),   py::def<depth>("depth"),     py::def<stop_deferring>("stop_deferring"),
-                         py::def<attach>("attach"),     py::def<detach>("close"),    py::def<add>("add"),
-                         py::def<play>("play"),         py::def<prices>("prices"),   py::def<watch>("watch"),
-                         py::def<arrivals>("arrivals"), py::def<unknown>("unknown"), {}};
+PyMethodDef methods[] = {
+    py::def<prepare>("prepare"),   py::def<depth>("depth"),     py::def<stop_deferring>("stop_deferring"),
+    py::def<attach>("attach"),     py::def<detach>("close"),    py::def<add>("add"),
+    py::def<play>("play"),         py::def<prices>("prices"),   py::def<watch>("watch"),
+    py::def<arrivals>("arrivals"), py::def<unknown>("unknown"), {}};
 
 }  // namespace
 }  // namespace lockstep::replay

@@ -17,8 +17,19 @@
 namespace lockstep::replay {
 
 enum Kind : int64_t {
-  kAdd, kReduce, kExecute, kLevel, kTrade, kHidden, kClear, kHalt, kResume, kFill,
-  kSnapshot, kSnapshotEnd, kOpen  // this and later kinds are followed in Python
+  kAdd,
+  kReduce,
+  kExecute,
+  kLevel,
+  kTrade,
+  kHidden,
+  kClear,
+  kHalt,
+  kResume,
+  kFill,
+  kSnapshot,
+  kSnapshotEnd,
+  kOpen  // this and later kinds are followed in Python
 };
 
 struct Message {
@@ -45,11 +56,16 @@ class Mirror {
       venue_.report(m.side, m.price, m.qty);
     }
     switch (m.kind) {
-      case kAdd: case kLevel:
-        if (in_snapshot_) snapshot_.push_back(m);
-        else set(m);
+      case kAdd:
+      case kLevel:
+        if (in_snapshot_)
+          snapshot_.push_back(m);
+        else
+          set(m);
         break;
-      case kReduce: case kExecute: case kFill: apply_to_order(m); break;
+      case kReduce:
+      case kExecute:
+      case kFill: apply_to_order(m); break;
       case kTrade: trade(m.side, m.price, m.qty); break;
       case kHidden:
         execute_fills(m.side, m.price);
@@ -59,7 +75,8 @@ class Mirror {
         clear(kBid, 0);
         clear(kAsk, kNoAsk);
         break;
-      case kHalt: case kResume:
+      case kHalt:
+      case kResume:
         if ((is_halted_ = m.kind == kHalt)) close();
         break;
       case kSnapshot:
@@ -137,9 +154,7 @@ class Mirror {
     std::list<Order> orders{};
   };
 
-  int64_t best(int side) const {
-    return levels_[side].empty() ? farthest(side) : levels_[side].begin()->second.price;
-  }
+  int64_t best(int side) const { return levels_[side].empty() ? farthest(side) : levels_[side].begin()->second.price; }
   size_t bucket_of(int side, int64_t price) const {
     constexpr uint64_t kOdd = 0x9E3779B97F4A7C15;
     uint64_t mixed = (uint64_t(price) + uint64_t(side)) * kOdd;  // prices are multiples of a tick
@@ -205,7 +220,8 @@ class Mirror {
   static void each(Level* level, auto&& visit) {
     if (!level) return;
     Place next = level->orders.begin();
-    for (size_t left = level->orders.size(); left && visit(next++); --left) {}
+    for (size_t left = level->orders.size(); left && visit(next++); --left) {
+    }
   }
 
   void set(const Message& m) {
@@ -259,8 +275,10 @@ class Mirror {
           return std::binary_search(kept_.begin(), kept_.end(), Kept{side, price, reference});
         };
         each(&level, [&, has_level = has({})](Place order) {
-          if (has_level) forget_name(*order);
-          else if (!has(order->reference)) reduce(order, order->left);
+          if (has_level)
+            forget_name(*order);
+          else if (!has(order->reference))
+            reduce(order, order->left);
           return true;
         });
       }
@@ -305,8 +323,10 @@ class Mirror {
     forget_name(gone);
     spare_.splice(spare_.begin(), level.orders, order);
     if (!level.qty) retire(level);
-    if (gone.waiting_no) waiting_.erase(gone.waiting_no);
-    else if (!gone.is_deferred) venue_.cancel(gone.handle);
+    if (gone.waiting_no)
+      waiting_.erase(gone.waiting_no);
+    else if (!gone.is_deferred)
+      venue_.cancel(gone.handle);
   }
   void execute(Place order, int64_t qty) {
     int side = order->level->side;

@@ -49,7 +49,8 @@ class Venue {
     return {send(price, lots, order(host_.maker, account, side, TimeInForce::GTC_, flags, price, lots)), account};
   }
   void resize(Handle handle, int64_t lots) {
-    send(0, 0, ReplaceOrder{.member_id = host_.maker, .order_id = handle.order_id, .order_qty = lots * lot_size_}, false);
+    send(0, 0, ReplaceOrder{.member_id = host_.maker, .order_id = handle.order_id, .order_qty = lots * lot_size_},
+         false);
   }
   void cancel(Handle handle) {
     if (!account_) free_.push_back(handle.account);
@@ -92,7 +93,9 @@ class Venue {
 
  private:
   template <class... Values>
-  Ref call(const char* method, const Values&... values) { return host_.call(twin_, method, values...); }
+  Ref call(const char* method, const Values&... values) {
+    return host_.call(twin_, method, values...);
+  }
   Ref call(const char* method, const char* word) { return call(method, py::text(word).get()); }
 
   const std::vector<int64_t>& own_prices(int side) {
@@ -103,7 +106,8 @@ class Venue {
     }
     return own_[side];
   }
-  NewOrder order(uint32_t member, uint32_t account, int side, uint8_t tif, uint16_t flags, int64_t price, int64_t lots) {
+  NewOrder order(uint32_t member, uint32_t account, int side, uint8_t tif, uint16_t flags, int64_t price,
+                 int64_t lots) {
     return {member, account, instrument_, uint8_t(side), 0, tif, 0, flags, lots * lot_size_, price};
   }
   uint32_t free_account() {
@@ -148,7 +152,11 @@ class Venue {
         return is_other(trade.buy) || is_other(trade.sell);
       }
       case CANCELED_: return is_other(sim::event_of<Canceled>(batch, r).order);
-      case ACCEPTED_: case REPLACED_: case EXPIRED_: case RESTATED_: case TRIGGERED_: return true;
+      case ACCEPTED_:
+      case REPLACED_:
+      case EXPIRED_:
+      case RESTATED_:
+      case TRIGGERED_: return true;
     }
     return false;
   }

@@ -130,8 +130,7 @@ Ref number(const Int256& value) {
   char digits[80];
   std::snprintf(digits, sizeof digits, "%s%016llx%016llx%016llx%016llx", negative ? "-" : "",
                 static_cast<unsigned long long>(size[3]), static_cast<unsigned long long>(size[2]),
-                static_cast<unsigned long long>(size[1]),
-                static_cast<unsigned long long>(size[0]));
+                static_cast<unsigned long long>(size[1]), static_cast<unsigned long long>(size[0]));
   return Ref(PyLong_FromString(digits, nullptr, 16));
 }
 
@@ -174,16 +173,13 @@ Ref overview(std::string_view raw) {
     if (found.kinds[kind]) kinds[kind / 8] |= static_cast<uint8_t>(1u << (kind % 8));
   Ref rejected = py::list(found.rejected, [](const auto& one) { return py::tuple(one.first, one.second); });
   Ref counts = py::tuple(found.accepted, found.trades, found.traded_qty, found.canceled, found.filled, rejected);
-  Ref trades = py::list(found.first_trades, [](const FirstTrade& one) {
-    return py::tuple(one.seq, one.instrument_id, one.trade_id);
-  });
+  Ref trades = py::list(found.first_trades,
+                        [](const FirstTrade& one) { return py::tuple(one.seq, one.instrument_id, one.trade_id); });
   return py::tuple(py::packed(kinds), counts, py::tuple(py::list(found.members), trades, py::list(found.accounts)),
                    found.is_bookable ? rows_of(found.bookings) : none());
 }
 
-packing::Stretch stretch(std::string_view data) {
-  return {reinterpret_cast<const uint8_t*>(data.data()), data.size()};
-}
+packing::Stretch stretch(std::string_view data) { return {reinterpret_cast<const uint8_t*>(data.data()), data.size()}; }
 
 Ref pack(std::string_view raw) {
   std::unique_ptr<uint8_t[]> packed(new uint8_t[packing::room_for(raw.size())]);
@@ -221,7 +217,8 @@ Ref columns(py::Views batches, std::string_view steps, std::string_view widths) 
   if (!found.plan(steps, widths)) return none();
   for (std::string_view raw : batches)
     if (!found.scan(raw)) return none();
-  return py::list(found.columns, [](const Column& one) { return py::tuple(py::bytes(one.data()), py::packed(one.offsets)); });
+  return py::list(found.columns,
+                  [](const Column& one) { return py::tuple(py::bytes(one.data()), py::packed(one.offsets)); });
 }
 
 PyMethodDef functions[] = {

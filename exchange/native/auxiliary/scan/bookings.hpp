@@ -38,8 +38,7 @@ class Bookings {
   [[gnu::always_inline]] bool add(const Trade& e) {
     if (trades_.empty()) first_ = e.trade_id;
     if (!e.trade_id || e.trade_id != first_ + trades_.size()) return false;
-    if (e.buy.instrument_id != e.instrument_id || e.sell.instrument_id != e.instrument_id)
-      return false;
+    if (e.buy.instrument_id != e.instrument_id || e.sell.instrument_id != e.instrument_id) return false;
     trades_.push_back({e.price, e.qty, e.buy.account_id, e.sell.account_id, {}, {}});
     Int256 notional(static_cast<i128>(e.price) * e.qty);
     Moved& bought = moved_of(e.buy.account_id, e.instrument_id);
@@ -56,8 +55,7 @@ class Bookings {
     uint64_t place = e.trade_id - first_;
     if (place >= trades_.size()) return false;
     BookedTrade& of = trades_[place];
-    if (of.buyer != e.buy_account_id || of.seller != e.sell_account_id || of.buy_fee || of.sell_fee)
-      return false;
+    if (of.buyer != e.buy_account_id || of.seller != e.sell_account_id || of.buy_fee || of.sell_fee) return false;
     of.buy_fee = e.buy_fee;
     of.sell_fee = e.sell_fee;
     paid_[{of.buyer, e.currency}] -= e.buy_fee;

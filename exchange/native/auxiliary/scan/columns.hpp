@@ -30,10 +30,14 @@ class Column {
     size_t end = used_ + std::max(size, width);
     if (end > buffer_.size()) buffer_.resize(2 * end);
     char* to = buffer_.data() + std::exchange(used_, end);
-    if (size == 8) std::memcpy(to, from, 8);  // a constant size needs no call
-    else if (size == 4) std::memcpy(to, from, 4);
-    else if (size == 1) *to = *from;
-    else if (size) std::memcpy(to, from, size);
+    if (size == 8)
+      std::memcpy(to, from, 8);  // a constant size needs no call
+    else if (size == 4)
+      std::memcpy(to, from, 4);
+    else if (size == 1)
+      *to = *from;
+    else if (size)
+      std::memcpy(to, from, size);
     if (!width) offsets.push_back(static_cast<int64_t>(end));
   }
 
@@ -63,8 +67,7 @@ class ColumnScan {
     return batch.each([&](const Record& r) {
       const auto& steps = steps_[static_cast<size_t>(r.kind)];
       if (steps.empty()) return true;
-      const uint64_t head[] = {r.seq, batch.ts_ns(), batch.log_index(), r.command_no,
-                               static_cast<uint64_t>(r.kind)};
+      const uint64_t head[] = {r.seq, batch.ts_ns(), batch.log_index(), r.command_no, static_cast<uint64_t>(r.kind)};
       size_t base = r.begin;  // offsets count from the end of the previous string
       bool is_absent = false;  // the steps are of an inner extension that the record lacks
       for (const ColumnStep& step : steps) {

@@ -32,8 +32,7 @@ class IdTable {
     size_t hole = place(id), mask = slots_.size() - 1;
     free_.push_back(slots_[hole].value);
     for (size_t at = (hole + 1) & mask; slots_[at].value; at = (at + 1) & mask)
-      if (((at - hash(slots_[at].id)) & mask) >= ((at - hole) & mask))
-        slots_[std::exchange(hole, at)] = slots_[at];
+      if (((at - hash(slots_[at].id)) & mask) >= ((at - hole) & mask)) slots_[std::exchange(hole, at)] = slots_[at];
     slots_[hole] = {};
   }
 

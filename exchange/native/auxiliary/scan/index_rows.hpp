@@ -37,8 +37,7 @@ class IndexRows {
     };
     if (!batch.each(take) || !marks.scan(batch)) return false;
     first_seq_ = load<uint64_t>(raw.data() + 24);
-    for (const FirstTrade& one : found.first_trades)
-      put('T', one.instrument_id, one.trade_id, big(one.seq));
+    for (const FirstTrade& one : found.first_trades) put('T', one.instrument_id, one.trade_id, big(one.seq));
     for (uint32_t id : found.members) put('M', id, first_seq_, "");
     for (uint32_t id : found.accounts) put('A', id, first_seq_, "");
     for (auto& [no, page] : marks.pages)
@@ -82,8 +81,8 @@ class IndexRows {
     if (!group.count) return;
     bool is_single = group.count == 1;
     char kind = is_single ? whose.first : static_cast<char>(whose.first - 'A' + 'a');
-    stored.push_back({group.batch, kind + big(whose.second) + big(group.number),
-                      group.rows.substr(is_single ? kRowHead : 0)});
+    stored.push_back(
+        {group.batch, kind + big(whose.second) + big(group.number), group.rows.substr(is_single ? kRowHead : 0)});
     group = {};
   }
 

@@ -41,38 +41,30 @@ class ItchEncoder {
       return;
     }
     if (fits(c.price) && former_qty <= UINT32_MAX) return write_as(BookChange::kCancel);
-    if (c.action == BookChange::kExecute && fits(c.trade_price) && c.qty <= UINT32_MAX)
-      write_as(BookChange::kPrint);
+    if (c.action == BookChange::kExecute && fits(c.trade_price) && c.qty <= UINT32_MAX) write_as(BookChange::kPrint);
     c.qty = c.remaining;
     if (fits(c.price) && c.qty && c.qty <= UINT32_MAX) write_as(BookChange::kAdd);
   }
 
   void write(const BookChange& c) {
-    uint64_t stock = __builtin_bswap64(
-        load<uint64_t>(reinterpret_cast<const uint8_t*>(symbols_.data()) + c.instrument_id * 8));
+    uint64_t stock =
+        __builtin_bswap64(load<uint64_t>(reinterpret_cast<const uint8_t*>(symbols_.data()) + c.instrument_id * 8));
     int64_t price = c.price / kPriceUnit, traded = c.trade_price / kPriceUnit;
     int64_t reference = options_ & kOrderIds ? c.order_id : c.reference;
     switch (c.action) {
       case BookChange::kAdd:
-        return message<8, 1, 4, 8, 4>('A', c, reference, c.side == Side::BUY_ ? 'B' : 'S', c.qty,
-                                      stock, price);
+        return message<8, 1, 4, 8, 4>('A', c, reference, c.side == Side::BUY_ ? 'B' : 'S', c.qty, stock, price);
       case BookChange::kExecute: return message<8, 4, 8>('E', c, reference, c.qty, c.trade_id);
       case BookChange::kCancel:
-        return c.remaining ? message<8, 4>('X', c, reference, c.qty)
-                           : message<8>('D', c, reference);
-      case BookChange::kCrossExecute:
-        return message<8, 4, 8, 1, 4>('C', c, reference, c.qty, c.trade_id, 'N', traded);
-      case BookChange::kPrint:
-        return message<8, 1, 4, 8, 4, 8>('P', c, 0, 'B', c.qty, stock, traded, c.trade_id);
-      case BookChange::kCross:
-        return message<8, 8, 4, 8, 1>('Q', c, c.qty, stock, traded, c.trade_id, cross_type(c));
+        return c.remaining ? message<8, 4>('X', c, reference, c.qty) : message<8>('D', c, reference);
+      case BookChange::kCrossExecute: return message<8, 4, 8, 1, 4>('C', c, reference, c.qty, c.trade_id, 'N', traded);
+      case BookChange::kPrint: return message<8, 1, 4, 8, 4, 8>('P', c, 0, 'B', c.qty, stock, traded, c.trade_id);
+      case BookChange::kCross: return message<8, 8, 4, 8, 1>('Q', c, c.qty, stock, traded, c.trade_id, cross_type(c));
       default: return message<8>('B', c, c.trade_id);
     }
   }
 
-  static bool fits(int64_t price) {
-    return price >= 0 && price % kPriceUnit == 0 && price / kPriceUnit <= UINT32_MAX;
-  }
+  static bool fits(int64_t price) { return price >= 0 && price % kPriceUnit == 0 && price / kPriceUnit <= UINT32_MAX; }
   static char cross_type(const BookChange& c) {
     if (c.phase == Phase::CLOSING_AUCTION_) return 'C';
     return c.phase == Phase::OPENING_AUCTION_ || c.phase == Phase::PRE_OPEN_ ? 'O' : 'H';

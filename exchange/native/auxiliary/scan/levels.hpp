@@ -37,8 +37,7 @@ class LevelTable {
   template <class Visit>
   void take(Visit&& visit) {
     if (levels_.empty()) return;
-    std::sort(levels_.begin(), levels_.end(),
-              [](const NotedLevel& a, const NotedLevel& b) { return a.seq < b.seq; });
+    std::sort(levels_.begin(), levels_.end(), [](const NotedLevel& a, const NotedLevel& b) { return a.seq < b.seq; });
     for (const NotedLevel& level : levels_) visit(level);
     levels_.clear();
     std::fill(slots_.begin(), slots_.end(), kFree);

@@ -72,8 +72,8 @@ class OrderQueues {
     std::vector<BookChange> found;
     books[instrument_id].orders.each([&](const QueuedOrder& o) {
       if (o.reference)
-        found.push_back({0, ts_ns, instrument_id, BookChange::kAdd, o.reference, o.side, o.price,
-                         o.shown, o.shown, 0, 0, 0, o.order_id});
+        found.push_back({0, ts_ns, instrument_id, BookChange::kAdd, o.reference, o.side, o.price, o.shown, o.shown, 0,
+                         0, 0, o.order_id});
     });
     std::sort(found.begin(), found.end(), [](const BookChange& a, const BookChange& b) {
       if (a.side != b.side) return a.side < b.side;
@@ -96,9 +96,9 @@ class OrderQueues {
     auto id = static_cast<int64_t>(s.order_id);
     QueuedOrder& o = book.orders[id];
     o = {s.instrument_id, id, s.account_id, s.side, 0, 0, 0, 0, 0, 0};
-    if (s.ord_type == OrdType::STOP_ || s.ord_type == OrdType::STOP_LIMIT_ ||
-        s.ord_type == OrdType::TRAILING_STOP_ || s.ord_type == OrdType::TRAILING_STOP_LIMIT_ ||
-        s.ord_type == OrdType::MARKET_IF_TOUCHED_ || s.ord_type == OrdType::LIMIT_IF_TOUCHED_)
+    if (s.ord_type == OrdType::STOP_ || s.ord_type == OrdType::STOP_LIMIT_ || s.ord_type == OrdType::TRAILING_STOP_ ||
+        s.ord_type == OrdType::TRAILING_STOP_LIMIT_ || s.ord_type == OrdType::MARKET_IF_TOUCHED_ ||
+        s.ord_type == OrdType::LIMIT_IF_TOUCHED_)
       o.holds |= QueuedOrder::kStop;
     if (s.time_in_force == TimeInForce::AT_THE_CLOSE_ && book.phase != Phase::CLOSING_AUCTION_)
       o.holds |= QueuedOrder::kParked;
@@ -116,8 +116,7 @@ class OrderQueues {
   void on(const Restated& e) {
     QueuedOrder* o = find(e.order);
     if (!o) return;
-    bool stays = e.order.price == o->price && e.order.leaves_qty <= o->leaves &&
-                 !(o->holds & QueuedOrder::kSuspended);
+    bool stays = e.order.price == o->price && e.order.leaves_qty <= o->leaves && !(o->holds & QueuedOrder::kSuspended);
     stays ? reduce(*o, e.order) : enter(*o, e.order);
   }
   void on(const Requeued& e) {
@@ -220,13 +219,13 @@ class OrderQueues {
   }
 
   void emit(BookChange::Action action, const QueuedOrder& o, int64_t qty) {
-    changes.push_back({seq_, ts_ns_, o.instrument_id, action, o.reference, o.side, o.price, qty,
-                       o.shown, 0, 0, 0, o.order_id});
+    changes.push_back(
+        {seq_, ts_ns_, o.instrument_id, action, o.reference, o.side, o.price, qty, o.shown, 0, 0, 0, o.order_id});
   }
   template <class Event>
   void print(BookChange::Action action, const Event& e, int64_t qty) {
-    changes.push_back({seq_, ts_ns_, e.instrument_id, action, 0, 0, 0, qty, 0,
-                       static_cast<int64_t>(e.trade_id), e.price, books[e.instrument_id].phase, 0});
+    changes.push_back({seq_, ts_ns_, e.instrument_id, action, 0, 0, 0, qty, 0, static_cast<int64_t>(e.trade_id),
+                       e.price, books[e.instrument_id].phase, 0});
   }
 
   std::vector<QueuedOrder*> pending_;

@@ -20,7 +20,8 @@ class Ids {
   // Whether it is new.
   bool add(uint32_t id) {
     uint64_t& recent = recent_[id % recent_.size()];
-    if (recent == uint64_t{id} + 1) [[likely]] return false;
+    if (recent == uint64_t{id} + 1) [[likely]]
+      return false;
     recent = uint64_t{id} + 1;
     return add_if_new(id);
   }
@@ -50,8 +51,8 @@ class Overview {
   uint64_t accepted = 0, trades = 0, canceled = 0, filled = 0;
   int64_t traded_qty = 0;
   std::map<uint32_t, size_t> rejected;  // by reason
-  Ids members;                          // whom an event concerns
-  Ids accounts;                         // that something other than a trade moves
+  Ids members;  // whom an event concerns
+  Ids accounts;  // that something other than a trade moves
   std::vector<FirstTrade> first_trades;  // of each instrument
   Bookings bookings;
   bool is_bookable = true;  // trades and fees fit each other
@@ -94,8 +95,7 @@ class Overview {
     if (!batch.read(r, e)) return false;
     members.add(e.buy.member_id);
     members.add(e.sell.member_id);
-    if (instruments_.add(e.instrument_id))
-      first_trades.push_back({r.seq, e.instrument_id, e.trade_id});
+    if (instruments_.add(e.instrument_id)) first_trades.push_back({r.seq, e.instrument_id, e.trade_id});
     ++trades;
     filled += (e.buy.leaves_qty == 0) + (e.sell.leaves_qty == 0);
     is_bookable = is_bookable && bookings.add(e);

@@ -64,8 +64,7 @@ constexpr Closing make_closing() {
 inline constexpr Closing kClosing = make_closing();
 
 // Writes the lower group of `changed`: its mask, and the bytes that the mask names.
-__attribute__((target("ssse3"))) inline uint8_t* close_up(__m128i changed, uint32_t mask,
-                                                          uint8_t* to) {
+__attribute__((target("ssse3"))) inline uint8_t* close_up(__m128i changed, uint32_t mask, uint8_t* to) {
   auto order = _mm_cvtsi64_si128(static_cast<int64_t>(kClosing.order[mask]));
   *to = static_cast<uint8_t>(mask);
   _mm_storel_epi64(reinterpret_cast<__m128i*>(to + 1), _mm_shuffle_epi8(changed, order));
@@ -73,16 +72,14 @@ __attribute__((target("ssse3"))) inline uint8_t* close_up(__m128i changed, uint3
 }
 
 // Writes two groups, of which the bytes in `wanted` count.
-__attribute__((target("ssse3"))) inline uint8_t* two_groups(__m128i changed, uint32_t wanted,
-                                                            uint8_t* to) {
+__attribute__((target("ssse3"))) inline uint8_t* two_groups(__m128i changed, uint32_t wanted, uint8_t* to) {
   auto same = static_cast<uint32_t>(_mm_movemask_epi8(_mm_cmpeq_epi8(changed, __m128i{})));
   uint32_t mask = ~same & wanted;
   return close_up(_mm_srli_si128(changed, 8), mask >> 8, close_up(changed, mask & 0xff, to));
 }
 
 // `before` stands before `one` in one batch, and fifteen bytes after `one` may be read.
-__attribute__((target("ssse3"))) inline uint8_t* by_vectors(Stretch one, Stretch before,
-                                                            uint8_t* to) {
+__attribute__((target("ssse3"))) inline uint8_t* by_vectors(Stretch one, Stretch before, uint8_t* to) {
   size_t at = 0;
   for (size_t both = std::min(one.size, before.size); at + 16 <= both; at += 16) {
     __m128i other = load<__m128i>(before.data + at);
@@ -92,8 +89,7 @@ __attribute__((target("ssse3"))) inline uint8_t* by_vectors(Stretch one, Stretch
   for (; at < one.size; at += 16) {  // one of the two ends here, or has ended
     size_t left = std::min<size_t>(one.size - at, 16);
     auto its_left = static_cast<char>(std::clamp(before.size, at, at + 16) - at);
-    __m128i other = _mm_and_si128(load<__m128i>(before.data + at),
-                                  _mm_cmplt_epi8(places, _mm_set1_epi8(its_left)));
+    __m128i other = _mm_and_si128(load<__m128i>(before.data + at), _mm_cmplt_epi8(places, _mm_set1_epi8(its_left)));
     to = two_groups(_mm_xor_si128(load<__m128i>(one.data + at), other), (1u << left) - 1, to);
     to -= left <= 8;  // there was no second group
   }
@@ -164,8 +160,7 @@ class Unpacking {
       uint64_t head = 0;
       if (!group(before.group(0), head)) return false;
       Stretch one{to + at, head & 0xffff};
-      if (one.size < kRecordHead || one.size > size_ - at || (head >> 16 & 0xff) != kind)
-        return false;
+      if (one.size < kRecordHead || one.size > size_ - at || (head >> 16 & 0xff) != kind) return false;
       std::memcpy(to + at, &head, 8);
       if (!groups(one, before, to + at, 8)) return false;
       before = one;
@@ -187,8 +182,7 @@ class Unpacking {
     if (at_ == end_) return false;
     uint32_t mask = *at_++;
     if (end_ - at_ < __builtin_popcount(mask)) return false;
-    for (v = before; mask; mask &= mask - 1)
-      v ^= static_cast<uint64_t>(*at_++) << 8 * __builtin_ctz(mask);
+    for (v = before; mask; mask &= mask - 1) v ^= static_cast<uint64_t>(*at_++) << 8 * __builtin_ctz(mask);
     return true;
   }
 

@@ -33,8 +33,7 @@ inline Ref position(OrderQueues& self, uint64_t order_id) {
       if (o.reference && o.reference < own.reference && o.side == own.side && o.price == own.price)
         ++place, ahead += o.shown;
     });
-    return packed(std::vector{instrument_id, own.account_id, own.reference, own.price, own.shown,
-                              place, ahead});
+    return packed(std::vector{instrument_id, own.account_id, own.reference, own.price, own.shown, place, ahead});
   }
   return none();
 }

@@ -43,7 +43,8 @@ struct Shortcut {
     general = Py_NewRef(method);
     doc = Py_NewRef(text);
     context_name = checked(PyUnicode_InternFromString("_context"));
-    definition = {PyEval_GetFuncName(general), py::untyped(&call), METH_FASTCALL | METH_KEYWORDS, PyUnicode_AsUTF8(doc)};
+    definition = {PyEval_GetFuncName(general), py::untyped(&call), METH_FASTCALL | METH_KEYWORDS,
+                  PyUnicode_AsUTF8(doc)};
     return Ref(PyDescr_NewMethod(reinterpret_cast<PyTypeObject*>(owner), &definition));
   }
 };
@@ -63,10 +64,13 @@ Ref bind_context(PyObject* context) {
   return calls;
 }
 
-PyMethodDef functions[] = {py::def<bind_context>("bind"), py::def<events>("events"),
-                           py::def<counted<factorize, 2>>("factorize"), py::def<Shortcut<submit, 8>::make>("submit_method"),
+PyMethodDef functions[] = {py::def<bind_context>("bind"),
+                           py::def<events>("events"),
+                           py::def<counted<factorize, 2>>("factorize"),
+                           py::def<Shortcut<submit, 8>::make>("submit_method"),
                            py::def<Shortcut<cancel, 2>::make>("cancel_method"),
-                           py::def<Shortcut<replace, 4>::make>("replace_method"), {}};
+                           py::def<Shortcut<replace, 4>::make>("replace_method"),
+                           {}};
 
 }  // namespace
 }  // namespace lockstep::sim

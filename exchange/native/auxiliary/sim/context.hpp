@@ -11,8 +11,23 @@
 namespace lockstep::sim {
 
 enum ContextItem {
-  kApply, kPosition, kRecorded, kDirectory, kMembers, kMemberNames, kBySymbol, kById,
-  kSides, kTifs, kFlags, kSideNames, kReasons, kResult, kTrade, kFeeOf, kContextSize
+  kApply,
+  kPosition,
+  kRecorded,
+  kDirectory,
+  kMembers,
+  kMemberNames,
+  kBySymbol,
+  kById,
+  kSides,
+  kTifs,
+  kFlags,
+  kSideNames,
+  kReasons,
+  kResult,
+  kTrade,
+  kFeeOf,
+  kContextSize
 };
 enum ListingItem { kInstrumentId, kSymbol, kUnits };
 enum UnitsItem { kPrice, kQty, kShownPrice, kShownQty, kOrderFlags, kQtyDecimals };
@@ -20,18 +35,14 @@ enum UnitsItem { kPrice, kQty, kShownPrice, kShownQty, kOrderFlags, kQtyDecimals
 using py::checked, py::Raised, py::Ref;
 
 inline PyObject* item(PyObject* tuple, Py_ssize_t at) { return PyTuple_GET_ITEM(tuple, at); }
-inline uint32_t id_at(PyObject* tuple, Py_ssize_t at) {
-  return static_cast<uint32_t>(PyLong_AsLong(item(tuple, at)));
-}
+inline uint32_t id_at(PyObject* tuple, Py_ssize_t at) { return static_cast<uint32_t>(PyLong_AsLong(item(tuple, at))); }
 inline PyObject* integer(uint64_t value) { return checked(PyLong_FromUnsignedLongLong(value)); }
 // `dict[key]` as a new reference, or null; only a miss takes the slow way through `__missing__`.
 inline PyObject* look_up(PyObject* dict, PyObject* key) {
   if (PyObject* found = PyDict_GetItemWithError(dict, key)) return Py_NewRef(found);
   return PyErr_Occurred() ? nullptr : PyObject_GetItem(dict, key);
 }
-inline PyObject* by_number(PyObject* dict, uint64_t key) {
-  return checked(look_up(dict, py::make(key)));
-}
+inline PyObject* by_number(PyObject* dict, uint64_t key) { return checked(look_up(dict, py::make(key))); }
 
 // Owned positional arguments of a call.
 template <size_t N>
@@ -83,7 +94,8 @@ class Entry {
     return {reinterpret_cast<char*>(out_.data()), out_.size()};
   }
   void count_as_applied(std::string_view batch) {
-    if (batch.size() < kBatchHead || batch[2]) py::raise(PyExc_RuntimeError, "the engine was changed outside its Market");
+    if (batch.size() < kBatchHead || batch[2])
+      py::raise(PyExc_RuntimeError, "the engine was changed outside its Market");
     ++position_[0];
   }
   // The event batch, as a new reference.

@@ -7,10 +7,12 @@ namespace lockstep::sim {
 
 constexpr size_t width_of(char code) {
   switch (code) {
-    case 'B': case 'S': return 1;
+    case 'B':
+    case 'S': return 1;
     case 'H': return 2;
     case 'I': return 4;
-    case 'Q': case 'q': return 8;
+    case 'Q':
+    case 'q': return 8;
     case 'W': return 16;
     case 'V': return 32;
   }

@@ -72,9 +72,8 @@ inline PyObject* submit(PyObject* context, PyObject* const* args) {
   if (!listing) return decline();
   PyObject* units = item(listing.get(), kUnits);
   NewOrder c{id_at(ids, 0), id_at(ids, 1), id_at(listing.get(), kInstrumentId)};
-  bool is_plain = convert_word<kSides>(context, args[2], c.side) &&
-                  read_amounts(units, args[3], args[4], c) && c.order_qty &&
-                  convert_word<kTifs>(context, args[5], c.time_in_force) &&
+  bool is_plain = convert_word<kSides>(context, args[2], c.side) && read_amounts(units, args[3], args[4], c) &&
+                  c.order_qty && convert_word<kTifs>(context, args[5], c.time_in_force) &&
                   (args[6] == Py_None || convert_word<kFlags>(context, args[6], c.flags)) &&
                   (args[7] == Py_None || read_id(args[7], c.cl_ord_id));
   if (!is_plain) return decline();

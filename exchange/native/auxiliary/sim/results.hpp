@@ -80,14 +80,13 @@ inline PyObject* result_of(PyObject* context, PyObject* batches) {
   size_t commands = 0;
   bool is_one = PyBytes_Check(batches);
   for (Py_ssize_t i = 0; i < (is_one ? 1 : PyTuple_GET_SIZE(batches)); ++i)
-    scan(is_one ? batches : item(batches, i),
-         [&](uint32_t, Outcome outcome) {
-           if (!commands++) first = outcome;
-           if (!first.reason) first.reason = outcome.reason;
-         },
-         [&](const Trade& t, uint64_t ts_ns) {
-           py::append(trades, Ref(trade_object(context, t, ts_ns)));
-         });
+    scan(
+        is_one ? batches : item(batches, i),
+        [&](uint32_t, Outcome outcome) {
+          if (!commands++) first = outcome;
+          if (!first.reason) first.reason = outcome.reason;
+        },
+        [&](const Trade& t, uint64_t ts_ns) { py::append(trades, Ref(trade_object(context, t, ts_ns))); });
   Ref order_id(integer(first.order_id));
   Ref reason(first.reason ? by_number(item(context, kReasons), first.reason) : PyUnicode_New(0, 0));
   PyObject* fields[] = {order_id.get(), reason.get(), trades.get(), batches, item(context, kDirectory)};

@@ -51,8 +51,8 @@ inline PyObject* apply_rows(PyObject* context, PyObject* const* args) {
     std::string_view id = id_of(get(name), args[1], digits[0]);
     if (get(action) == CommandKind::NEW_ORDER_) {
       entry.add(NewOrder{member_id, uint32_t(get(account)), uint32_t(get(instrument)), uint8_t(get(side)), 0,
-                         uint8_t(get(tif)), uint8_t(get(stp)), uint16_t(get(flags) | get(scaled)), get(qty),
-                         get(price), 0, id});
+                         uint8_t(get(tif)), uint8_t(get(stp)), uint16_t(get(flags) | get(scaled)), get(qty), get(price),
+                         0, id});
       continue;
     }
     std::string_view orig_id = id_of(get(orig), args[1], digits[1]);
@@ -62,16 +62,16 @@ inline PyObject* apply_rows(PyObject* context, PyObject* const* args) {
       entry.add(ReplaceOrder{member_id, uint64_t(get(order)), get(qty), get(price), id, orig_id}, get(scaled));
   }
   std::vector<uint64_t> trades;
-  scan(Ref(entry.apply()),
-       [&](uint32_t command_no, Outcome outcome) {
-         views[2 * count].set(start + command_no, outcome.order_id);
-         views[2 * count + 1].set(start + command_no, outcome.reason);
-       },
-       [&](const Trade& t, uint64_t ts_ns) {
-         trades.insert(trades.end(), {t.trade_id, ts_ns, t.instrument_id, uint64_t(t.price), uint64_t(t.qty),
-                                      t.aggressor, t.buy.member_id, t.sell.member_id, t.buy.order_id,
-                                      t.sell.order_id});
-       });
+  scan(
+      Ref(entry.apply()),
+      [&](uint32_t command_no, Outcome outcome) {
+        views[2 * count].set(start + command_no, outcome.order_id);
+        views[2 * count + 1].set(start + command_no, outcome.reason);
+      },
+      [&](const Trade& t, uint64_t ts_ns) {
+        trades.insert(trades.end(), {t.trade_id, ts_ns, t.instrument_id, uint64_t(t.price), uint64_t(t.qty),
+                                     t.aggressor, t.buy.member_id, t.sell.member_id, t.buy.order_id, t.sell.order_id});
+      });
   return py::packed(trades).release();
 }
 
@@ -119,11 +119,9 @@ inline PyObject* factorize(PyObject*, PyObject* const* args) {
       Py_hash_t cached = reinterpret_cast<PyASCIIObject*>(at(row))->hash;
       return uint64_t(cached != -1 ? cached : PyObject_Hash(at(row)));
     };
-    return assign_codes(
-        size, codes, hash_of,
-        [&](int32_t a, int32_t b) {
-          return at(a) == at(b) || (is_text(a) && is_text(b) && !PyUnicode_Compare(at(a), at(b)));
-        });
+    return assign_codes(size, codes, hash_of, [&](int32_t a, int32_t b) {
+      return at(a) == at(b) || (is_text(a) && is_text(b) && !PyUnicode_Compare(at(a), at(b)));
+    });
   }
   auto hash_of = [&](int32_t row) {
     uint64_t hash = 0;

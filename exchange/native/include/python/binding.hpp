@@ -30,19 +30,24 @@ inline void expect_arguments(Py_ssize_t given, Py_ssize_t count) {
 // An argument as the parameter's type. A string_view takes bytes; unsigned numbers wrap around.
 template <class T>
 T argument(PyObject* object) {
-  if constexpr (std::same_as<T, bool>) return is_true(object);
-  else if constexpr (std::signed_integral<T>) return static_cast<T>(integer(object));
-  else if constexpr (std::integral<T>) return static_cast<T>(unless_raised(PyLong_AsUnsignedLongLongMask(object)));
-  else if constexpr (std::same_as<T, std::string_view>) return view(object);
-  else if constexpr (std::same_as<T, Views>) return views(object);
-  else return T(object);
+  if constexpr (std::same_as<T, bool>)
+    return is_true(object);
+  else if constexpr (std::signed_integral<T>)
+    return static_cast<T>(integer(object));
+  else if constexpr (std::integral<T>)
+    return static_cast<T>(unless_raised(PyLong_AsUnsignedLongLongMask(object)));
+  else if constexpr (std::same_as<T, std::string_view>)
+    return view(object);
+  else if constexpr (std::same_as<T, Views>)
+    return views(object);
+  else
+    return T(object);
 }
 
 // The Python object of a class that `add_class` made.
 template <class State>
 struct Instance {
-  PyObject_HEAD
-  State* state;
+  PyObject_HEAD State* state;
 
   static State*& of(PyObject* self) { return reinterpret_cast<Instance*>(self)->state; }
 };
@@ -53,9 +58,8 @@ using Arguments = std::span<PyObject* const>;
 template <auto function, class... Parameters>
 Ref convert_and_call(Arguments given, auto&... self) {
   expect_arguments(std::ssize(given), sizeof...(Parameters));
-  return [&]<size_t... at>(std::index_sequence<at...>) {
-    return function(self..., argument<Parameters>(given[at])...);
-  }(std::index_sequence_for<Parameters...>());
+  return [&]<size_t... at>(std::index_sequence<at...>) { return function(self..., argument<Parameters>(given[at])...); }
+  (std::index_sequence_for<Parameters...>());
 }
 
 // The three forms of a bound function: plain, a method of a class, and one that reads its own arguments.

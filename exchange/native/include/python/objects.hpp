@@ -51,12 +51,8 @@ inline Ref none() { return make(Py_None); }
 inline Ref make(bool value) { return make(value ? Py_True : Py_False); }
 inline Ref make(double value) { return Ref(PyFloat_FromDouble(value)); }
 inline Ref make(std::signed_integral auto value) { return Ref(PyLong_FromLongLong(value)); }
-inline Ref make(std::unsigned_integral auto value) {
-  return Ref(PyLong_FromUnsignedLongLong(value));
-}
-inline Ref bytes(std::string_view data) {
-  return Ref(PyBytes_FromStringAndSize(data.data(), std::ssize(data)));
-}
+inline Ref make(std::unsigned_integral auto value) { return Ref(PyLong_FromUnsignedLongLong(value)); }
+inline Ref bytes(std::string_view data) { return Ref(PyBytes_FromStringAndSize(data.data(), std::ssize(data))); }
 // The memory of a vector or array, as bytes.
 Ref packed(const auto& rows) {
   return bytes({reinterpret_cast<const char*>(rows.data()), rows.size() * sizeof rows[0]});
@@ -67,9 +63,7 @@ inline uint8_t* writable(PyObject* blank) { return reinterpret_cast<uint8_t*>(Py
 inline Ref text(std::string_view data) {
   return Ref(PyUnicode_FromStringAndSize(data.empty() ? "" : data.data(), std::ssize(data)));
 }
-inline Ref attribute(PyObject* object, const char* name) {
-  return Ref(PyObject_GetAttrString(object, name));
-}
+inline Ref attribute(PyObject* object, const char* name) { return Ref(PyObject_GetAttrString(object, name)); }
 
 template <class T>
 T unless_raised(T value) {
@@ -80,7 +74,8 @@ inline int64_t integer(PyObject* object) { return unless_raised(PyLong_AsLongLon
 inline double real(PyObject* object) { return unless_raised(PyFloat_AsDouble(object)); }
 inline bool is_true(PyObject* object) { return unless_raised(PyObject_IsTrue(object)); }
 inline std::string_view view(PyObject* object) {
-  if (!PyBytes_Check(object)) checked(PyErr_Format(PyExc_TypeError, "expected bytes, %s found", Py_TYPE(object)->tp_name));
+  if (!PyBytes_Check(object))
+    checked(PyErr_Format(PyExc_TypeError, "expected bytes, %s found", Py_TYPE(object)->tp_name));
   return {PyBytes_AS_STRING(object), static_cast<size_t>(PyBytes_GET_SIZE(object))};
 }
 // Reads the items of a tuple by a format of PyArg_ParseTuple.
@@ -135,7 +130,9 @@ Ref list(const auto& all, auto&& convert) {
   for (const auto& one : all) append(made, convert(one));
   return made;
 }
-Ref list(const auto& numbers) { return list(numbers, [](auto one) { return make(one); }); }
+Ref list(const auto& numbers) {
+  return list(numbers, [](auto one) { return make(one); });
+}
 // Borrowed.
 inline PyObject* item(PyObject* list, Py_ssize_t at) { return checked(PyList_GetItem(list, at)); }
 // Borrowed; null if the key is absent.

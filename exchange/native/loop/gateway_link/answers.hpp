@@ -29,8 +29,8 @@ struct Posted {
 struct Vocabulary {
   codec::Names names;
   codec::ReasonTexts texts;
-  std::string header;                     // a response with only the cluster's and the node's name
-  std::string source_rules;               // RULES of source_filter.py
+  std::string header;  // a response with only the cluster's and the node's name
+  std::string source_rules;  // RULES of source_filter.py
   std::vector<std::string> forced_marks;  // likewise
 };
 
@@ -67,7 +67,8 @@ class Answers {
         if (r.kind == EventKind::RETIRED_RETRY_ || has_moved<Rejected>(r, EventKind::REJECTED_) ||
             has_moved<CancelRejected>(r, EventKind::CANCEL_REJECTED_))
           return false;
-        if (is_plain && member_id == permit.member_id) is_plain = permit.is_streamed ? r.kind != EventKind::REPEATED_ : reports.add(r);
+        if (is_plain && member_id == permit.member_id)
+          is_plain = permit.is_streamed ? r.kind != EventKind::REPEATED_ : reports.add(r);
       }
     }
     if (is_plain) return put_frame(out, FrameHead::kRecords, posted.lane, posted.request_nos[0], records), true;
@@ -84,7 +85,8 @@ class Answers {
     for (const Found& one : all) {
       char rule = words_.source_rules.at(static_cast<size_t>(one.record.kind));
       bool is_of_source = is_forced || has(one, prefix);
-      if (is_of_source || rule == kKeep || (rule == kKeepIfRequested && batch_.bytes_of(one.record).back())) kept.push_back(one);
+      if (is_of_source || rule == kKeep || (rule == kKeepIfRequested && batch_.bytes_of(one.record).back()))
+        kept.push_back(one);
       is_own |= is_of_source;
     }
     return is_own;
@@ -113,7 +115,8 @@ class Answers {
 
   // Timers come first, and have the highest number.
   Events of_command(uint32_t command_no) {
-    return std::ranges::equal_range(events(), command_no + 1, {}, [](const Found& one) { return one.record.command_no + 1; });
+    return std::ranges::equal_range(events(), command_no + 1, {},
+                                    [](const Found& one) { return one.record.command_no + 1; });
   }
 
   template <class Event>
@@ -132,7 +135,8 @@ class Answers {
 
   bool message(const Posted& posted, uint64_t epoch, std::string& out) {
     if (!index_ && !index_.emplace().build(raw_)) throw std::runtime_error("the engine gave malformed events");
-    codec::Answer answer{posted.request_nos.data(), posted.request_nos.size(), {}, {}, &*index_, posted.first_command_no, SIZE_MAX};
+    codec::Answer answer{
+        posted.request_nos.data(), posted.request_nos.size(), {}, {}, &*index_, posted.first_command_no, SIZE_MAX};
     Out written;
     written.room(codec::kReportRoom + words_.header.size());
     written.raw(words_.header.data(), words_.header.size());

@@ -29,7 +29,7 @@ class LinkMachine {
     std::vector<uint64_t> cut_tails;
     uint64_t arrived_ns = 0;
     bool has_frames = false;  // `input` may hold a whole one
-    bool is_due = false;      // somebody waits for `output`
+    bool is_due = false;  // somebody waits for `output`
     bool is_slow = false, is_stopped = false;
     bool has_news = false;  // for Python
   };
@@ -69,7 +69,8 @@ class LinkMachine {
   }
 
   void pass_all() {
-    for (auto& [_, link] : links) each_frame(link, [&](const FrameHead& head, View content) { return pass(link, head, content); });
+    for (auto& [_, link] : links)
+      each_frame(link, [&](const FrameHead& head, View content) { return pass(link, head, content); });
   }
 
   // A frame waits for the results of its lane's earlier ones, which Python's answer must not overtake.
@@ -92,7 +93,8 @@ class LinkMachine {
     if (!has_work()) return;
     if (answered_index + 1 != next.index || !in_flight.empty()) return pass_all();
     epoch_ = epoch, flight_origins_.clear();
-    size_t commands_end = (next.count + market.entry_commands + 1) / 2, bytes_end = (next.entry.size() + market.entry_bytes) / 2;
+    size_t commands_end = (next.count + market.entry_commands + 1) / 2,
+           bytes_end = (next.entry.size() + market.entry_bytes) / 2;
     double now_s = static_cast<double>(now_ns) / 1e9;
     auto at = std::next(links.begin(), static_cast<ptrdiff_t>(next.index % links.size()));
     for (size_t turns = links.size(); turns--; at = ++at == links.end() ? links.begin() : at) {
@@ -105,13 +107,15 @@ class LinkMachine {
         if (next.count + count > commands_end || next.entry.size() + body_.size() > bytes_end)
           return in_flight.empty() && pass(link, head, content);
         int64_t meter = permit->account_id ? -int64_t{permit->account_id} : permit->member_id;
-        if (market.command_s && market.meters.charge(meter, now_s, 0) >= market.burst_s) return pass(link, head, content);
+        if (market.command_s && market.meters.charge(meter, now_s, 0) >= market.burst_s)
+          return pass(link, head, content);
         market.meters.charge(meter, now_s, count * market.command_s);
         uint64_t arrived_ns = std::min(link.arrived_ns, now_ns);
         Origin origin{next.index, next.ts_ns, unix_ns - (now_ns - arrived_ns), 0, permit->member_id, next.count, count};
         next.origins.push_back(origin), next.arrived_ns.push_back(arrived_ns);
         flight_origins_.emplace_back(origin).session_id = permit->key;
-        in_flight.push_back({at->first, head.lane, *permit, head.kind == FrameHead::kRecords, next.count, request_.request_nos});
+        in_flight.push_back(
+            {at->first, head.lane, *permit, head.kind == FrameHead::kRecords, next.count, request_.request_nos});
         next.entry += Answers::view(body_), next.count += count;
         return true;
       });
@@ -185,7 +189,8 @@ class LinkMachine {
 
   const Permit* permit_of(const Link& link, uint64_t lane, uint64_t now_ns) const {
     auto found = link.permits.find(lane);
-    bool holds = found != link.permits.end() && found->second.checked_index >= changed_index_ && now_ns < found->second.until_ns;
+    bool holds =
+        found != link.permits.end() && found->second.checked_index >= changed_index_ && now_ns < found->second.until_ns;
     return holds ? &found->second : nullptr;
   }
 
@@ -196,9 +201,11 @@ class LinkMachine {
     reader.refers_unknown_symbols = true, reader.refers_unscaled_prices = !permit.session_id;
     View account = words.names.account_name(permit.account_id);
     if (content.size() > kTranslatedBytesMax || (permit.account_id && account.empty())) return false;
-    bool is_read = head.kind == FrameHead::kRecords ? read_commands(content, head.number, account, reader, request_)
-                                                    : head.kind == FrameHead::kMessage && account.empty() && reader.read(content, request_);
-    return is_read && request_.record_count && !request_.has_logon && request_.odd.empty() && request_.mass_cancels.empty();
+    bool is_read = head.kind == FrameHead::kRecords
+                       ? read_commands(content, head.number, account, reader, request_)
+                       : head.kind == FrameHead::kMessage && account.empty() && reader.read(content, request_);
+    return is_read && request_.record_count && !request_.has_logon && request_.odd.empty() &&
+           request_.mass_cancels.empty();
   }
 
   bool give_results(const Batch& batch, Answers* answers, std::vector<Posted>* left) {
@@ -207,12 +214,15 @@ class LinkMachine {
     if (flight_origins_[0].log_index != batch.log_index() || flight_origins_[0].ts_ns != batch.ts_ns()) return true;
     std::vector<std::string> frames(in_flight.size());
     bool is_left = !answers;  // with one frame all later ones, to keep each lane's order
-    for (size_t at = 0; at < frames.size() && !is_left; ++at) is_left = !answers->results(in_flight[at], epoch_, frames[at]);
+    for (size_t at = 0; at < frames.size() && !is_left; ++at)
+      is_left = !answers->results(in_flight[at], epoch_, frames[at]);
     if (is_left && !left) return false;
     for (size_t at = 0; at < frames.size(); ++at) {
       Link* link = landed(in_flight[at], !frames[at].empty());
-      if (frames[at].empty()) left->push_back(std::move(in_flight[at]));
-      else if (link) link->output += frames[at], link->is_due = true;
+      if (frames[at].empty())
+        left->push_back(std::move(in_flight[at]));
+      else if (link)
+        link->output += frames[at], link->is_due = true;
     }
     origins.insert(origins.end(), flight_origins_.begin(), flight_origins_.end());
     return in_flight.clear(), true;
@@ -230,7 +240,8 @@ class LinkMachine {
   // Only a stream marks the reports whose instrument has had other terms.
   void give_reports(Answers& answers, bool changes_terms) {
     std::vector<Answers::Found> all, kept;
-    std::ranges::copy_if(answers.events(), std::back_inserter(all), [&](const auto& one) { return tails_.contains(one.member_id); });
+    std::ranges::copy_if(answers.events(), std::back_inserter(all),
+                         [&](const auto& one) { return tails_.contains(one.member_id); });
     std::ranges::stable_sort(all, {}, &Answers::Found::member_id);
     for (Answers::Events rest = all, own; !rest.empty(); rest = rest.subspan(own.size())) {
       own = std::ranges::equal_range(rest, rest[0].member_id, {}, &Answers::Found::member_id);
@@ -238,7 +249,8 @@ class LinkMachine {
         Link& link = links.at(at->second.link);
         kept.clear();
         link.is_due |= answers.select(own, at->second.prefix, kept);
-        bool goes_on = kept.empty() || (!changes_terms && !link.is_slow && answers.reports(at->second.lane, kept, link.output));
+        bool goes_on =
+            kept.empty() || (!changes_terms && !link.is_slow && answers.reports(at->second.lane, kept, link.output));
         at = goes_on ? std::next(at) : cut(at);
       }
     }

@@ -20,7 +20,8 @@ inline void put_frame(std::string& to, FrameHead::Kind kind, uint64_t lane, uint
 
 // Translates command records. False leaves them to Python, which explains what is wrong.
 // A caller that is confined to an `own_account` may only enter orders here.
-inline bool read_commands(View records, uint64_t first_no, View own_account, codec::RequestReader& reader, codec::Request& to) {
+inline bool read_commands(View records, uint64_t first_no, View own_account, codec::RequestReader& reader,
+                          codec::Request& to) {
   enum : uint8_t { kOrder = 2, kCancel, kReplace };
   struct [[gnu::packed]] {
     uint16_t size;
@@ -34,7 +35,8 @@ inline bool read_commands(View records, uint64_t first_no, View own_account, cod
     std::memcpy(&head, records.data(), sizeof head);
     if (head.size < sizeof head || head.size > records.size()) return false;
     View rest = records.substr(sizeof head, head.size - sizeof head), texts[6];
-    if (std::ranges::count(rest, '\0') != std::ssize(texts) - 1 || std::ranges::any_of(rest, [](char one) { return one & 0x80; }))
+    if (std::ranges::count(rest, '\0') != std::ssize(texts) - 1 ||
+        std::ranges::any_of(rest, [](char one) { return one & 0x80; }))
       return false;
     for (View& text : texts) {
       text = rest.substr(0, rest.find('\0'));
@@ -42,24 +44,44 @@ inline bool read_commands(View records, uint64_t first_no, View own_account, cod
     }
     auto [id, former, symbol, account, source, tags] = texts;
     if (!own_account.empty()) {
-      if (head.kind != kOrder || head.id_scope || !source.empty() || !(account.empty() || account == own_account)) return false;
+      if (head.kind != kOrder || head.id_scope || !source.empty() || !(account.empty() || account == own_account))
+        return false;
       account = own_account;
     }
     auto taken = codec::Taken::odd;
     if (head.kind == kOrder)
-      taken = reader.put(codec::WireNewOrder{.cl_ord_id = id, .symbol = symbol, .side = head.side, .ord_type = head.ord_type,
-                                             .time_in_force = head.time_in_force, .order_qty = head.order_qty,
-                                             .price = head.price, .account = account, .stp_mode = head.stp_mode,
-                                             .flags = head.flags, .id_scope = head.id_scope, .source = source, .tags = tags});
+      taken = reader.put(codec::WireNewOrder{.cl_ord_id = id,
+                                             .symbol = symbol,
+                                             .side = head.side,
+                                             .ord_type = head.ord_type,
+                                             .time_in_force = head.time_in_force,
+                                             .order_qty = head.order_qty,
+                                             .price = head.price,
+                                             .account = account,
+                                             .stp_mode = head.stp_mode,
+                                             .flags = head.flags,
+                                             .id_scope = head.id_scope,
+                                             .source = source,
+                                             .tags = tags});
     if (head.kind == kCancel)
-      taken = reader.put(codec::WireCancelOrder{.cl_ord_id = id, .orig_cl_ord_id = former, .order_id = head.order_id,
-                                                .id_scope = head.id_scope, .account = account, .symbol = symbol,
+      taken = reader.put(codec::WireCancelOrder{.cl_ord_id = id,
+                                                .orig_cl_ord_id = former,
+                                                .order_id = head.order_id,
+                                                .id_scope = head.id_scope,
+                                                .account = account,
+                                                .symbol = symbol,
                                                 .side = head.side});
     if (head.kind == kReplace)
-      taken = reader.put(codec::WireReplaceOrder{.cl_ord_id = id, .orig_cl_ord_id = former, .order_id = head.order_id,
-                                                 .order_qty = head.order_qty, .price = head.price,
-                                                 .terms = {.price_scaled = head.flags != 0}, .id_scope = head.id_scope,
-                                                 .account = account, .symbol = symbol, .side = head.side});
+      taken = reader.put(codec::WireReplaceOrder{.cl_ord_id = id,
+                                                 .orig_cl_ord_id = former,
+                                                 .order_id = head.order_id,
+                                                 .order_qty = head.order_qty,
+                                                 .price = head.price,
+                                                 .terms = {.price_scaled = head.flags != 0},
+                                                 .id_scope = head.id_scope,
+                                                 .account = account,
+                                                 .symbol = symbol,
+                                                 .side = head.side});
     if (taken != codec::Taken::record) return false;
     to.request_nos.push_back(first_no++);
   }
@@ -80,7 +102,8 @@ class PlainReports {
   bool add(const Record& r) {
     using enum codec::ExecType;
     if (Accepted e; r.kind == EventKind::ACCEPTED_) return batch_.read(r, e) && put(r, e.order, {fresh});
-    if (Replaced e; r.kind == EventKind::REPLACED_) return batch_.read(r, e) && put(r, e.order, {replaced, {}, e.orig_cl_ord_id});
+    if (Replaced e; r.kind == EventKind::REPLACED_)
+      return batch_.read(r, e) && put(r, e.order, {replaced, {}, e.orig_cl_ord_id});
     if (Canceled e; r.kind == EventKind::CANCELED_) {
       if (!batch_.read(r, e)) return false;
       View former = e.request_cl_ord_id.empty() ? View() : e.order.cl_ord_id;
@@ -100,15 +123,16 @@ class PlainReports {
 
   bool put(const Record& r, const OrderState& o, const Change& change, const Trade& fill = {}) {
     if (o.member_id != member_id_ || (account_id_ && o.account_id != account_id_)) return true;
-    if (o.expire_ts_ns || o.flags & OrderFlag::DARK_BOOK_ || o.tags.find('\0') != View::npos || count_ == kMost) return false;
+    if (o.expire_ts_ns || o.flags & OrderFlag::DARK_BOOK_ || o.tags.find('\0') != View::npos || count_ == kMost)
+      return false;
     bool buys = &o == &fill.buy;
     Int256 fee = fill.currency.empty() ? Int256{} : buys ? fill.buy_fee : fill.sell_fee;
     uint8_t liquidity = !fill.aggressor ? 0 : buys == (fill.aggressor == Side::BUY_) ? codec::kTaker : codec::kMaker;
     size_t start = out_.size();
-    append(out_, uint16_t{}, r.seq, o.order_id, o.first_order_id, fill.trade_id, batch_.log_index(), batch_.ts_ns(), o.order_qty,
-           o.cum_qty, o.leaves_qty, fill.qty, change.canceled_qty, o.price, fill.price, codec::average_price(o), o.session_id,
-           o.id_scope, o.flags, change.exec_type, o.ord_status, o.side, o.ord_type, o.time_in_force, liquidity,
-           change.cancel_reason);
+    append(out_, uint16_t{}, r.seq, o.order_id, o.first_order_id, fill.trade_id, batch_.log_index(), batch_.ts_ns(),
+           o.order_qty, o.cum_qty, o.leaves_qty, fill.qty, change.canceled_qty, o.price, fill.price,
+           codec::average_price(o), o.session_id, o.id_scope, o.flags, change.exec_type, o.ord_status, o.side,
+           o.ord_type, o.time_in_force, liquidity, change.cancel_reason);
     codec::Digits notional, cash;
     for (View text : {change.id.empty() ? o.cl_ord_id : change.id, change.former_id, names_.symbol(o.instrument_id),
                       names_.account_name(o.account_id), notional.whole(o.cum_notional), fee ? cash.cash(fee) : View(),

@@ -58,7 +58,8 @@ class Gateways {
     news_.clear();
     std::vector<News> found;
     for (auto& [id, link] : machine_.links)
-      if (std::exchange(link.has_news, false)) found.push_back({id, std::exchange(link.cut_tails, {}), sockets_.at(id).is_at_end});
+      if (std::exchange(link.has_news, false))
+        found.push_back({id, std::exchange(link.cut_tails, {}), sockets_.at(id).is_at_end});
     return found;
   }
 
@@ -93,8 +94,10 @@ class Gateways {
       link.is_slow = wire.queued() > kUnsentBytesMax;
       bool is_wanted = !(socket.is_at_end || link.is_stopped || link.is_slow || link.passed_bytes > kPassedBytesMax);
       if (std::exchange(socket.is_watched, is_wanted) != is_wanted) {
-        if (!is_wanted) poller_.remove(wire.fd());
-        else if (!poller_.add(wire.fd(), id)) fail("the socket cannot be watched");
+        if (!is_wanted)
+          poller_.remove(wire.fd());
+        else if (!poller_.add(wire.fd(), id))
+          fail("the socket cannot be watched");
       }
       if (link.has_news) news_.set();
     }

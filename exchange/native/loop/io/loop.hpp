@@ -44,7 +44,8 @@ class Loop {
       uint64_t key = kFirstLink + links_.size();
       bool is_lent = link && link->lend();
       if (is_lent) links_.push_back(link);
-      if (!is_lent || !everything_.add(link->fd(), key) || !only_links_.add(link->fd(), key)) log().end("a link is busy");
+      if (!is_lent || !everything_.add(link->fd(), key) || !only_links_.add(link->fd(), key))
+        log().end("a link is busy");
     }
     settle();
   }
@@ -156,11 +157,14 @@ class Loop {
 
  private:
   using Lock = std::unique_lock<std::mutex>;
-  static constexpr uint64_t kWake = uint64_t{1} << 32, kGateways = kWake + 1, kFirstLink = kWake + 2;  // lower keys are sessions
+  static constexpr uint64_t kWake = uint64_t{1} << 32, kGateways = kWake + 1,
+                            kFirstLink = kWake + 2;  // lower keys are sessions
   static constexpr uint64_t kHeldUpNs = 5'000'000, kNoteAfterNs = 25'000'000, kLongestWaitNs = 1'000'000'000;
 
   LogMachine& log() { return log_.value(); }
-  uint64_t unix_ns() const { return static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(boot_ns()) + clock_offset_ns_, 0)); }
+  uint64_t unix_ns() const {
+    return static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(boot_ns()) + clock_offset_ns_, 0));
+  }
   void wake() {
     if (is_waiting_) wake_.set();
   }
@@ -233,8 +237,10 @@ class Loop {
   void read_session(uint32_t id, uint64_t now_ns) {
     OrderMachine::Lent* lent = orders_->find(id);
     if (!lent || lent->is_ready) return;
-    if (sockets_.at(id)->read(lent->session->input)) orders_->on_input(*lent, now_ns);
-    else orders_->give_back(*lent);
+    if (sockets_.at(id)->read(lent->session->input))
+      orders_->on_input(*lent, now_ns);
+    else
+      orders_->give_back(*lent);
   }
 
   void put(const WalFramer::Write& part) const {
@@ -314,7 +320,8 @@ class Loop {
 
   bool has_work() {
     if (orders_->has_work()) return true;
-    return gateways_ && !orders_->is_ring_full() && gateways_->look([](LinkMachine& machine) { return machine.has_work(); });
+    return gateways_ && !orders_->is_ring_full() &&
+           gateways_->look([](LinkMachine& machine) { return machine.has_work(); });
   }
 
   uint64_t until_timer_ns() const {
@@ -339,9 +346,12 @@ class Loop {
     for (const epoll_event& event : events) {
       uint64_t key = event.data.u64;
       if (!log().is_on()) break;
-      if (key >= kFirstLink) read_link(key - kFirstLink);
-      else if (key == kGateways) gateways_->read();
-      else if (key != kWake) read_session(static_cast<uint32_t>(key), now_ns);
+      if (key >= kFirstLink)
+        read_link(key - kFirstLink);
+      else if (key == kGateways)
+        gateways_->read();
+      else if (key != kWake)
+        read_session(static_cast<uint32_t>(key), now_ns);
     }
     settle();
   }
@@ -353,7 +363,8 @@ class Loop {
     timer_ns_ = market_->engine->next_timer_ns();
     uint64_t log_ns = unix_ns(), now_ns = monotonic_ns();
     auto admit_gateways = [&](OrderMachine::Draft& next, uint64_t epoch) {
-      if (gateways_) gateways_->change([&](LinkMachine& machine) { machine.admit(*market_, next, epoch, log_ns, now_ns); });
+      if (gateways_)
+        gateways_->change([&](LinkMachine& machine) { machine.admit(*market_, next, epoch, log_ns, now_ns); });
     };
     if (log().may_propose(boot_ns()) && orders_->draft(log().last_index() + 1, log_ns, now_ns, admit_gateways))
       log().propose(orders_->in_flight()->entry);

@@ -35,10 +35,12 @@ inline TlsContext tls_context(const std::string& certificate, const std::string&
   if (!context) throw TlsError();
   SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });  // else it asks at the terminal
   SSL_CTX_set_security_level(context, std::max(SSL_CTX_get_security_level(context), 2));
-  SSL_CTX_set_verify(context, ca.empty() ? SSL_VERIFY_NONE : SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  SSL_CTX_set_verify(context, ca.empty() ? SSL_VERIFY_NONE : SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
+                     nullptr);
   if (!SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) || !SSL_CTX_set_num_tickets(context, 0) ||
       SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1 ||
-      SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1 || SSL_CTX_check_private_key(context) != 1 ||
+      SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1 ||
+      SSL_CTX_check_private_key(context) != 1 ||
       (!ca.empty() && SSL_CTX_load_verify_locations(context, ca.c_str(), nullptr) != 1))
     throw TlsError();
   return made;
@@ -62,12 +64,15 @@ class TlsSession {
   bool decrypt(View received, std::string& plain) {
     size_t size = 0;
     ERR_clear_error();
-    if (!received.empty() && !BIO_write_ex(SSL_get_rbio(ssl()), received.data(), received.size(), &size)) throw TlsError();
+    if (!received.empty() && !BIO_write_ex(SSL_get_rbio(ssl()), received.data(), received.size(), &size))
+      throw TlsError();
     char record[SSL3_RT_MAX_PLAIN_LENGTH];
     int problem = SSL_ERROR_NONE;
     do {
-      if (SSL_read_ex(ssl(), record, sizeof record, &size)) plain.append(record, size), ++received_;
-      else problem = SSL_get_error(ssl(), 0);
+      if (SSL_read_ex(ssl(), record, sizeof record, &size))
+        plain.append(record, size), ++received_;
+      else
+        problem = SSL_get_error(ssl(), 0);
     } while (!problem && (BIO_ctrl_pending(SSL_get_rbio(ssl())) || SSL_pending(ssl())));
     if (problem && problem != SSL_ERROR_WANT_READ && problem != SSL_ERROR_ZERO_RETURN)
       throw TlsError(SSL_get_verify_result(ssl()));
@@ -79,7 +84,8 @@ class TlsSession {
     ERR_clear_error();
     for (size_t size; !plain.empty(); plain.remove_prefix(size), ++sent_) {
       renew_keys_if_due();
-      if (!SSL_write_ex(ssl(), plain.data(), std::min<size_t>(plain.size(), SSL3_RT_MAX_PLAIN_LENGTH), &size)) throw TlsError();
+      if (!SSL_write_ex(ssl(), plain.data(), std::min<size_t>(plain.size(), SSL3_RT_MAX_PLAIN_LENGTH), &size))
+        throw TlsError();
     }
   }
 
@@ -103,7 +109,8 @@ class TlsSession {
     auto* to = reinterpret_cast<uint8_t*>(der.data());
     if (der.empty() || i2d_X509(shown, &to) < 0) throw TlsError();
     std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
-        static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(shown, NID_subject_alt_name, nullptr, nullptr)), GENERAL_NAMES_free);
+        static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(shown, NID_subject_alt_name, nullptr, nullptr)),
+        GENERAL_NAMES_free);
     std::vector<std::string> uris;
     for (int at = 0; at < sk_GENERAL_NAME_num(names.get()); ++at) {
       const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), at);

@@ -46,8 +46,10 @@ class Wire {
     Lock held(lock_);
     if (!closed_.empty() || unsent_.size() - unsent_at_ + data.size() > queue_bytes_max_) return false;
     sent_ns = monotonic_ns();
-    if (tls_) with_tls([&] { tls_->encrypt(data); });
-    else unsent_ += data;
+    if (tls_)
+      with_tls([&] { tls_->encrypt(data); });
+    else
+      unsent_ += data;
     push();
     return closed_.empty();
   }
@@ -162,9 +164,12 @@ class Wire {
     if (!is_open()) return;
     char chunk[64 << 10];
     ssize_t size = recv(fd_, chunk, sizeof chunk, MSG_DONTWAIT);
-    if (size < 0) fail_unless_busy("connection lost: ");
-    else if (size) received_ns = monotonic_ns();
-    else is_at_end_ = true;
+    if (size < 0)
+      fail_unless_busy("connection lost: ");
+    else if (size)
+      received_ns = monotonic_ns();
+    else
+      is_at_end_ = true;
     View data(chunk, size < 0 ? 0 : static_cast<size_t>(size));
     if (!tls_) to += data;
     if (!tls_ || !is_open() || (data.empty() && tls_->is_established())) return;
@@ -176,11 +181,15 @@ class Wire {
   void push() {
     if (unsent_.empty()) return;
     ssize_t size = ::send(fd_, unsent_.data() + unsent_at_, unsent_.size() - unsent_at_, MSG_DONTWAIT | MSG_NOSIGNAL);
-    if (size < 0) fail_unless_busy("cannot send: ");
-    else unsent_at_ += static_cast<size_t>(size);
+    if (size < 0)
+      fail_unless_busy("cannot send: ");
+    else
+      unsent_at_ += static_cast<size_t>(size);
     if (2 * unsent_at_ >= unsent_.size()) unsent_.erase(0, std::exchange(unsent_at_, 0));
-    if (!unsent_.empty()) writable_.notify_all();
-    else if (unsent_.capacity() > 4 << 20) unsent_.shrink_to_fit();
+    if (!unsent_.empty())
+      writable_.notify_all();
+    else if (unsent_.capacity() > 4 << 20)
+      unsent_.shrink_to_fit();
   }
 
   std::mutex lock_;

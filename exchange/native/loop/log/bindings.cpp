@@ -28,12 +28,18 @@ Ref frames(Held& self) {
 }
 
 PyMethodDef methods[] = {
-    py::def<begin>("begin"),       py::def<end>("end"),
-    py::def<take>("take"),         py::def<committed>("committed"),
-    py::def<propose>("propose"),   py::def<may_propose>("may_propose"),
-    py::def<on_frame>("on_frame"), py::def<begin_write>("begin_write"),
-    py::def<flushed>("flushed"),   py::def<renew>("renew"),
-    py::def<frames>("frames"),     py::def<ended>("ended"),
+    py::def<begin>("begin"),
+    py::def<end>("end"),
+    py::def<take>("take"),
+    py::def<committed>("committed"),
+    py::def<propose>("propose"),
+    py::def<may_propose>("may_propose"),
+    py::def<on_frame>("on_frame"),
+    py::def<begin_write>("begin_write"),
+    py::def<flushed>("flushed"),
+    py::def<renew>("renew"),
+    py::def<frames>("frames"),
+    py::def<ended>("ended"),
     {},
 };
 

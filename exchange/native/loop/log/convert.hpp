@@ -10,8 +10,10 @@ namespace lockstep::loop {
 template <class T>
 T field(PyObject* object, const char* name) {
   py::Ref value = py::attribute(object, name);
-  if constexpr (std::same_as<T, std::string>) return T(py::view(value));
-  else return py::argument<T>(value);
+  if constexpr (std::same_as<T, std::string>)
+    return T(py::view(value));
+  else
+    return py::argument<T>(value);
 }
 
 template <class T>

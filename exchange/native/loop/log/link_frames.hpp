@@ -38,11 +38,14 @@ class LinkFrames {
     View rest = received, why;
     while (rest.size() > kHead && why.empty()) {
       size_t size = size_of(rest);
-      if (size > kWriteBytes) why = "large batches";
-      else if (for_python.size() > kWriteBytes) why = "the replica lags";
+      if (size > kWriteBytes)
+        why = "large batches";
+      else if (for_python.size() > kWriteBytes)
+        why = "the replica lags";
       if (!why.empty() || size > rest.size()) break;
       View content = rest.substr(kHead, size - kHead);
-      if (!load<uint32_t>(rest.data()) || crc_of(content) != load<uint32_t>(rest.data() + sizeof(uint32_t))) why = "a damaged frame";
+      if (!load<uint32_t>(rest.data()) || crc_of(content) != load<uint32_t>(rest.data() + sizeof(uint32_t)))
+        why = "a damaged frame";
       if (!why.empty() || content[0] != kData || !take(content.substr(1))) for_python += rest.substr(0, size);
       rest.remove_prefix(size);
     }

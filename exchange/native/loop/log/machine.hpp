@@ -28,7 +28,7 @@ class LogMachine {
  public:
   struct Grant {
     bool leads;
-    std::string envelope;            // a frame up to its body: cluster, generation, epoch and primary
+    std::string envelope;  // a frame up to its body: cluster, generation, epoch and primary
     std::vector<uint64_t> sync_ids;  // of each counted member; on a follower, of the primary
     uint64_t last_index;
     Digest last_digest;
@@ -55,8 +55,12 @@ class LogMachine {
   std::vector<Frame> outbox;
 
   explicit LogMachine(const Grant& grant)
-      : leads_(grant.leads), envelope_(grant.envelope), last_index_(grant.last_index),
-        durable_index_(grant.last_index), committed_(grant.committed), last_digest_(grant.last_digest) {
+      : leads_(grant.leads),
+        envelope_(grant.envelope),
+        last_index_(grant.last_index),
+        durable_index_(grant.last_index),
+        committed_(grant.committed),
+        last_digest_(grant.last_digest) {
     for (uint64_t sync_id : grant.sync_ids) peers_.push_back({sync_id, last_index_, last_digest_});
   }
 
@@ -109,8 +113,10 @@ class LogMachine {
   void flushed(uint64_t index, const Digest& digest) {
     if (!is_on()) return;
     durable_index_ = index;
-    if (leads_) advance();
-    else send(0, Ack{peers_.at(0).sync_id, index, digest.view(), echo_ns_, applied_index_});
+    if (leads_)
+      advance();
+    else
+      send(0, Ack{peers_.at(0).sync_id, index, digest.view(), echo_ns_, applied_index_});
   }
 
   // What has happened since the last call.

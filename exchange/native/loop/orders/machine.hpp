@@ -67,7 +67,7 @@ class OrderMachine {
     uint32_t rules_version;
   };
   struct Returned {
-    size_t place;                    // before this entry of the page
+    size_t place;  // before this entry of the page
     uint32_t session_id, in_flight;  // its commands in that entry
   };
   struct Page {
@@ -78,7 +78,7 @@ class OrderMachine {
   };
 
   std::vector<uint32_t> released;  // sessions whose sockets the driver has yet to let go
-  bool is_urgent = false;          // somebody in Python waits for the ring
+  bool is_urgent = false;  // somebody in Python waits for the ring
 
   OrderMachine(Market& market, uint64_t epoch, uint64_t last_ts_ns)
       : market_(market), epoch_(epoch), last_ts_ns_(last_ts_ns) {}
@@ -93,7 +93,8 @@ class OrderMachine {
 
   // Queues Python's commands; false if they would leave the sessions less than half an entry.
   bool submit(View body, uint32_t count) {
-    if (2 * (queue_.count + count) > market_.entry_commands || 2 * (queue_.entry.size() + body.size()) > market_.entry_bytes)
+    if (2 * (queue_.count + count) > market_.entry_commands ||
+        2 * (queue_.entry.size() + body.size()) > market_.entry_bytes)
       return false;
     queue_.entry += body, queue_.count += count, ++queue_.submissions;
     return true;
@@ -143,7 +144,8 @@ class OrderMachine {
     Draft& next = in_flight_.emplace(std::exchange(queue_, {}));
     next.index = index, next.ts_ns = std::max(unix_ns, last_ts_ns_), next.times.sequenced = now_ns;
     if (!is_ring_full()) admit_gateways(next, epoch_), admit(next, unix_ns, now_ns);
-    if (!next.count && !next.submissions && market_.engine->next_timer_ns() > next.ts_ns) return in_flight_.reset(), false;
+    if (!next.count && !next.submissions && market_.engine->next_timer_ns() > next.ts_ns)
+      return in_flight_.reset(), false;
     std::string head;
     append(head, uint32_t{}, uint16_t{1}, uint16_t{}, index, epoch_, next.ts_ns, next.count,
            static_cast<uint32_t>(next.entry.size()));
@@ -171,7 +173,8 @@ class OrderMachine {
     measure(*in_flight_, now_ns());
     bool follows_return = !ring_.returned.empty() || std::exchange(is_awaited_, false);
     ring_.bytes += batch.size();
-    ring_.entries.push_back({std::move(*in_flight_), std::string(batch), Digest(result.events_digest), result.rules_version});
+    ring_.entries.push_back(
+        {std::move(*in_flight_), std::string(batch), Digest(result.events_digest), result.rules_version});
     in_flight_.reset();
     is_urgent |= follows_return || ring_.entries.back().draft.submissions || is_ring_full();
     for (Lent* lent : slow) give_back(*lent);
@@ -198,7 +201,8 @@ class OrderMachine {
       ready_.pop_front();
       uint32_t count = 0;
       bool is_over_rate = market_.command_s && market_.meters.charge(session.member_id, now_s, 0) >= market_.burst_s;
-      auto stop = is_over_rate || !room ? Session::Stop::kUnusual : session.read(*market_.engine, room, next.entry, count);
+      auto stop =
+          is_over_rate || !room ? Session::Stop::kUnusual : session.read(*market_.engine, room, next.entry, count);
       if (count) {
         market_.meters.charge(session.member_id, now_s, count * market_.command_s);
         uint64_t arrival_ns = unix_ns - (now_ns - lent.arrived_ns);

@@ -17,8 +17,8 @@ namespace lockstep::loop {
 // Tables of exchange/node_api/ouch, one byte for each number.
 struct OuchTables {
   std::string cancel_codes, reject_codes;  // by reason; reject code 0 = it is not answered
-  std::string reported_kinds;              // events that can give a packet
-  std::string recalling_kinds;             // events that outdate templates or concern every login
+  std::string reported_kinds;  // events that can give a packet
+  std::string recalling_kinds;  // events that outdate templates or concern every login
 };
 
 struct Session {
@@ -113,7 +113,8 @@ struct Session {
     if (message[0] == 'O') return touched_.push_back(token), enter(packet, body);
     bool is_cancel = message[0] == 'X' && message.size() == kCancelSize && !ouch::big(message, 15);
     if (!is_cancel && (message[0] != 'U' || message.size() != kReplaceSize)) return Stop::kUnusual;
-    if (has(replaced_, token) || (!is_cancel && (is_strict || checks_replaces) && has(touched_, token))) return Stop::kNextEntry;
+    if (has(replaced_, token) || (!is_cancel && (is_strict || checks_replaces) && has(touched_, token)))
+      return Stop::kNextEntry;
     std::string target = id_of(token);
     EnginePort::Named order = engine.order_named(member_id, target);
     // The engine would take an order's earlier id, while OUCH ignores a replaced token.
@@ -163,7 +164,8 @@ struct Session {
 
   // The padded token of an id that is the login's prefix and a token alone; otherwise empty.
   std::string token_of(uint32_t owner, View cl_ord_id) const {
-    if (owner != member_id || !cl_ord_id.starts_with(prefix) || cl_ord_id.size() > prefix.size() + ouch::kToken) return {};
+    if (owner != member_id || !cl_ord_id.starts_with(prefix) || cl_ord_id.size() > prefix.size() + ouch::kToken)
+      return {};
     std::string token(cl_ord_id.substr(prefix.size()));
     token.resize(ouch::kToken, ' ');
     return token;
@@ -200,8 +202,10 @@ struct Session {
       return reject(event.reason, token_of(event.order.member_id, event.order.cl_ord_id));
     if (CancelRejected event; kind == EventKind::CANCEL_REJECTED_ && get(in, event)) {
       if (event.is_replace) return reject(event.reason, token_of(event.member_id, event.cl_ord_id));
-      if (event.reason != RejectReason::NO_CANCEL_PERIOD_ || !View(event.cl_ord_id).starts_with(kCancelPrefix)) return true;
-      std::string packet{'\0', ouch::report::fields - 2, 'S', 'I'}, token = token_of(event.member_id, event.orig_cl_ord_id);
+      if (event.reason != RejectReason::NO_CANCEL_PERIOD_ || !View(event.cl_ord_id).starts_with(kCancelPrefix))
+        return true;
+      std::string packet{'\0', ouch::report::fields - 2, 'S', 'I'},
+          token = token_of(event.member_id, event.orig_cl_ord_id);
       if (token.empty()) return false;
       append(packet, reporter.time);
       reporter.emit(packet + token);

@@ -35,7 +35,8 @@ bool are_pages_sound() {
       if (uint64_t id = chance() % 16'384; model.emplace(id, round + left).second) pages.put(id, model[id], 1);
     if (round % 2) {
       auto next = model.begin();
-      pages.each_from(0, 0, [&](uint32_t value) { return next != model.end() && value == next->second && (++next, true); });
+      pages.each_from(0, 0,
+                      [&](uint32_t value) { return next != model.end() && value == next->second && (++next, true); });
       if (next != model.end()) return false;
     }
     for (auto [id, value] : std::map(model)) {

@@ -20,10 +20,10 @@ struct Stake;  // valuation_cache.hpp
 struct Sums {
   Int256 equity, gross, worst, buys, fees, buy_fees;
   Int256 owed;  // what securities that it owes cost, beyond the buys that are open there
-  Int256 exposure;     // at least `worst`, and never raised by a cancel
+  Int256 exposure;  // at least `worst`, and never raised by a cancel
   int64_t shorts = 0;  // short positions
   int64_t unbounded = 0;  // stakes that headroom cannot cover
-  i128 slack = 0;         // what headroom takes off `equity` for options (option_bounds.hpp)
+  i128 slack = 0;  // what headroom takes off `equity` for options (option_bounds.hpp)
 
   // One of its parts becomes another.
   void exchange(const Sums& former, const Sums& now) {
@@ -99,9 +99,9 @@ struct alignas(64) Line {
   uint32_t instrument_id = 0;
   bool has_holding = false;
   bool has_reducers = false;  // live reduce-only orders
-  bool is_stale = false;      // its stake is in `stale` of its account
-  uint32_t contingent = 0;    // live contingent orders (R3.5)
-  int32_t buy_orders = 0;     // those in `buy_qty`: each reserves the fee per order
+  bool is_stale = false;  // its stake is in `stale` of its account
+  uint32_t contingent = 0;  // live contingent orders (R3.5)
+  int32_t buy_orders = 0;  // those in `buy_qty`: each reserves the fee per order
   Stake* stake = nullptr;
   uint64_t watched_in = 0;  // the era in which its stake is among the instrument's `watchers`
 };
@@ -111,7 +111,7 @@ struct RiskGroup {
   std::vector<const Line*> lines;
   std::optional<Int256> relief[2];  // by MarginLevel
   std::optional<Int256> uncovered;  // of a cash account
-  bool has_extras = false;          // it depends on lines of other groups, so nothing stays known
+  bool has_extras = false;  // it depends on lines of other groups, so nothing stays known
 };
 
 // The open orders of an account that came over one session (0 = none).
@@ -130,9 +130,10 @@ struct AccountEntry {
   std::vector<OpenOrders> open;  // by session_id; one that is empty goes when room is needed
   uint32_t open_count = 0;
   bool has_limits = false;
-  bool is_disabled = false;       // itself or its main account
-  bool has_owner_checks = false;  // it has had an obligation, a fence, commissions, a family, hedge mode or the reduce-only setting
-  bool is_swept = false;   // the margin sweep may skip it
+  bool is_disabled = false;  // itself or its main account
+  bool has_owner_checks =
+      false;  // it has had an obligation, a fence, commissions, a family, hedge mode or the reduce-only setting
+  bool is_swept = false;  // the margin sweep may skip it
   uint64_t valued_in = 0;  // the era of `Stakes` in which `totals` hold
   Account row;
   Headroom headroom;
@@ -144,16 +145,16 @@ struct AccountEntry {
   Bucket* rate_bucket = nullptr;
   // Kept with `totals`:
   Lazy<std::map<uint32_t, PairFlows>> pair_flows;  // by instrument
-  Lazy<std::map<uint32_t, Flow>> flows;            // their sums, by asset
-  Lazy<std::map<uint32_t, const Line*>> written;   // options that it is short of or offers
-  Lazy<std::map<uint32_t, OwnSums>> own_totals;    // by currency
+  Lazy<std::map<uint32_t, Flow>> flows;  // their sums, by asset
+  Lazy<std::map<uint32_t, const Line*>> written;  // options that it is short of or offers
+  Lazy<std::map<uint32_t, OwnSums>> own_totals;  // by currency
   Lazy<std::map<std::pair<uint32_t, uint32_t>, RiskGroup>> groups;  // by currency and group
   int64_t highest_bp[2] = {};  // of the instruments' own rates, by MarginLevel
   Lazy<std::map<std::pair<std::string, std::string>, Int256>> obligations;  // by name and currency
-  Lazy<std::map<uint32_t, Dues>> dues;                                      // their sums, by currency
-  Lazy<std::map<uint32_t, int64_t>> position_limits;                        // after splits, by instrument
+  Lazy<std::map<uint32_t, Dues>> dues;  // their sums, by currency
+  Lazy<std::map<uint32_t, int64_t>> position_limits;  // after splits, by instrument
   Bucket bucket;  // of an independent account
-  AccountLimits stated;             // as they were set
+  AccountLimits stated;  // as they were set
   Lazy<std::set<uint32_t>> sub_accounts;
   std::string name;
 
@@ -181,8 +182,10 @@ struct AccountEntry {
       by_id.resize(listings);
       for (auto [key, known] : std::exchange(sparse_, {})) by_id[key - 1] = known;
     }
-    if (id <= by_id.size()) by_id[id - 1] = line;
-    else sparse_.insert(sparse_place(id), {id, line});
+    if (id <= by_id.size())
+      by_id[id - 1] = line;
+    else
+      sparse_.insert(sparse_place(id), {id, line});
     if (!lines_.empty() && lines_.back()->instrument_id > id) is_sorted_ = false;
     lines_.push_back(line);
   }
@@ -209,7 +212,8 @@ struct AccountEntry {
   }
   // Their head, to be changed.
   [[gnu::always_inline]] Order*& open_head(uint32_t session_id) {
-    if (!open.empty() && open.back().session_id == session_id) [[likely]] return open.back().head;
+    if (!open.empty() && open.back().session_id == session_id) [[likely]]
+      return open.back().head;
     return find_open_head(session_id);
   }
   [[gnu::noinline]] Order*& find_open_head(uint32_t session_id) {

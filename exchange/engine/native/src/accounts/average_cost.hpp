@@ -7,8 +7,7 @@ namespace lockstep {
 
 // Moves the cost of a holding by a signed quantity at a price; `value` is the product of both and
 // `scale`. Returns what was realised.
-[[gnu::flatten]] inline Int256 close_out(Line& held, int64_t qty, int64_t price, uint64_t scale,
-                        const Int256& value) {
+[[gnu::flatten]] inline Int256 close_out(Line& held, int64_t qty, int64_t price, uint64_t scale, const Int256& value) {
   if (opens(held.qty, qty)) {
     held.cost += value;
     return {};

@@ -19,8 +19,7 @@ Verdict judge_trade(State& s, const Command& c) {
     return refuse(R::TRADE_RETIRED_, std::to_string(c.trade_id));
   if (!r) return refuse(R::UNKNOWN_TRADE_, std::to_string(c.trade_id));
   if (r->status != kStands)
-    return refuse(r->status == kFinal ? R::TRADE_FINAL_ : R::TRADE_BUSTED_,
-                  std::to_string(c.trade_id));
+    return refuse(r->status == kFinal ? R::TRADE_FINAL_ : R::TRADE_BUSTED_, std::to_string(c.trade_id));
   return permit();
 }
 // Publishes a revised trade: both events tell the trade as it is now, and who revised it.
@@ -64,8 +63,8 @@ inline uint64_t last_liquidation(State& s, uint32_t account_id, const Listing& l
 
 // Taking back what a liquidation has closed since would open the opposite position.
 [[gnu::cold]] inline Verdict judge_liquidated(State& s, const TradeRecord& r, int64_t qty) {
-  for (auto [who, account_id, order_id, sign] :
-       {std::tuple{"the buyer", r.buy_account_id, r.buy_order_id, 1}, {"the seller", r.sell_account_id, r.sell_order_id, -1}}) {
+  for (auto [who, account_id, order_id, sign] : {std::tuple{"the buyer", r.buy_account_id, r.buy_order_id, 1},
+                                                 {"the seller", r.sell_account_id, r.sell_order_id, -1}}) {
     uint64_t last = last_liquidation(s, account_id, s.at(r.instrument_id));
     if (r.trade_id >= last || s.orders.find(order_id)->name->identity().source == "liquidation") continue;
     if (i128 held = sign * held_qty(s, account_id, s.at(r.instrument_id)); 0 <= held && held < r.qty - qty)
@@ -149,8 +148,7 @@ inline Verdict judge(State& s, const CorrectTrade& c) {
   int64_t price = c.price ? c.price : r.price, qty = c.qty ? c.qty : r.qty;
   // What is, or was executed, may lie between two ticks: midpoints do.
   bool is_price = price >= 1 && price <= kPriceMax && price % i.tick_size == 0;
-  if (price != r.price && price != r.executed_price && !is_price)
-    return refuse(R::INVALID_FIELD_, "price");
+  if (price != r.price && price != r.executed_price && !is_price) return refuse(R::INVALID_FIELD_, "price");
   bool is_qty = qty >= 1 && qty <= r.executed_qty && qty % i.lot_size == 0;
   if (qty != r.qty && qty != r.executed_qty && !is_qty) return refuse(R::INVALID_FIELD_, "qty");
   return price == r.price && qty == r.qty ? refuse(R::NO_CHANGE_) : judge_result(s, r, price, qty);

@@ -75,8 +75,7 @@ inline Verdict judge(State& s, const AdjustPosition& c) {
   if (!is_CashDirection(c.direction)) return refuse(R::INVALID_FIELD_, "direction");
   i128 room = kPositionMax;
   if (c.direction == CashDirection::DEPOSIT_) room -= s.position(c.account_id, l->id());
-  if (c.qty < 1 || c.qty > std::clamp<i128>(room, kQtyMax, l->qty_ceiling()))
-    return refuse(R::INVALID_FIELD_, "qty");
+  if (c.qty < 1 || c.qty > std::clamp<i128>(room, kQtyMax, l->qty_ceiling())) return refuse(R::INVALID_FIELD_, "qty");
   if (c.price < 0 || c.price > kPriceMax) return refuse(R::INVALID_FIELD_, "price");
   if (c.direction == CashDirection::WITHDRAWAL_ && !can_deliver(s, c.account_id, *l, c.qty))
     return refuse(R::INSUFFICIENT_BALANCE_, l->symbol);
@@ -93,16 +92,15 @@ inline void effect(State& s, Emitter& out, const AdjustPosition& c) {
   i128 position = held.qty;
   int64_t qty = c.qty;
   if (c.direction == CashDirection::DEPOSIT_) {
-    Int256 value =
-        Int256(static_cast<i128>(c.price) * c.qty) * s.listing(c.instrument_id)->scale;
+    Int256 value = Int256(static_cast<i128>(c.price) * c.qty) * s.listing(c.instrument_id)->scale;
     close_out(held, qty, c.price, s.listing(c.instrument_id)->scale64, value);
   } else {
     qty = -c.qty;
     held.cost -= floor_div(held.cost * Int256(c.qty), static_cast<u128>(position));
   }
   s.move_position(c.account_id, held, qty);
-  out.emit(PositionAdjusted{c.account_id, c.instrument_id, qty, c.price, Int256(position + qty),
-                            c.operator_, c.reason});
+  out.emit(
+      PositionAdjusted{c.account_id, c.instrument_id, qty, c.price, Int256(position + qty), c.operator_, c.reason});
   schedule_sweep(s);
 }
 

@@ -36,7 +36,8 @@ struct CommissionTerms {
 }
 
 // The most that a number of orders pay on their total value, in whole minor units.
-[[gnu::noinline]] inline Int256 commission_on(const CommissionTerms& terms, const Listing& l, const Int256& value, int64_t orders) {
+[[gnu::noinline]] inline Int256 commission_on(const CommissionTerms& terms, const Listing& l, const Int256& value,
+                                              int64_t orders) {
   Int256 amount = ceil_div(times(value, terms.rate), kCommissionRateScale);
   if (orders) {
     Int256 minimum = l.fixed_fee(0, 0, terms.minimum);
@@ -46,7 +47,8 @@ struct CommissionTerms {
 }
 
 // What the open buys of an account would pay. A sale pays from its proceeds.
-[[gnu::noinline]] inline Int256 commission_reserve(State& s, uint32_t account_id, uint32_t currency, const Change& c = {}) {
+[[gnu::noinline]] inline Int256 commission_reserve(State& s, uint32_t account_id, uint32_t currency,
+                                                   const Change& c = {}) {
   std::optional<CommissionTerms> terms = commission_terms(s, account_id);
   if (!terms) return {};
   if (c.instrument_id) s.line(account_id, c.instrument_id);
@@ -67,7 +69,8 @@ struct CommissionTerms {
   const AccountEntry& a = *s.account(change.account_id);
   auto owed = a.obligations.find({std::string(kAccruedCommission), std::string(change.currency)});
   Int256 total = owed == a.obligations.end() ? change.amount : owed->second + change.amount;
-  ObligationChanged event{{change.account_id, max(min(total, 0), -Int256(kNotionalMax)), change.currency}, kAccruedCommission};
+  ObligationChanged event{{change.account_id, max(min(total, 0), -Int256(kNotionalMax)), change.currency},
+                          kAccruedCommission};
   s.put_obligation(event);
   out.emit(event);
 }
@@ -78,12 +81,14 @@ struct CommissionTerms {
   if (!terms) return;
   const Listing& l = s.at(r.instrument_id);
   Int256 value = min(l.traded_value(r.price, r.qty), Int256(kNotionalMax));
-  bool has_accrued = s.account(o->account_id)->obligations.contains({std::string(kAccruedCommission), std::string(r.currency)});
+  bool has_accrued =
+      s.account(o->account_id)->obligations.contains({std::string(kAccruedCommission), std::string(r.currency)});
   auto paid = s.paid_minimum.find(o->order_id);
   bool has_paid = has_accrued && paid != s.paid_minimum.end() && s.now_ns() < paid->second;
   bool pays_minimum = !(terms->is_per_order && has_paid);
   if (terms->is_per_order && o->leaves_qty) s.paid_minimum[o->order_id] = terms->day_end_ns(s.now_ns());
-  if (Int256 amount = commission_on(*terms, l, value, pays_minimum)) change_accrued(s, out, {o->account_id, -amount, r.currency});
+  if (Int256 amount = commission_on(*terms, l, value, pays_minimum))
+    change_accrued(s, out, {o->account_id, -amount, r.currency});
 }
 
 }  // namespace lockstep

@@ -49,7 +49,8 @@ inline i128 filled_after(const State& s, const ApplyExDate& c, const Order* o) {
 // Rounded down for a buy and after a dividend; otherwise up.
 inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price, bool is_buy, int64_t less) {
   i128 tick = i.tick_size;
-  if (is_buy || less) return on_tick_table(i, std::max<i128>(price * c.den / c.num - less, 0) / tick * tick, Side::BUY_);
+  if (is_buy || less)
+    return on_tick_table(i, std::max<i128>(price * c.den / c.num - less, 0) / tick * tick, Side::BUY_);
   return on_tick_table(i, ceil_div(price * c.den, c.num * tick) * tick, Side::SELL_);
 }
 
@@ -63,7 +64,8 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
   // The dividend comes off orders that wait for the price to fall: it will, by that much.
   bool falls = o->awaits_stop() ? !o->waits_for_rise() : o->is_buy();
   int64_t less = falls ? c.dividend : 0;
-  i128 price = o->price ? adjusted_price(i, c, o->price, o->is_buy(), less) : 0, qty = adjusted_qty(i, c, o->leaves_qty);
+  i128 price = o->price ? adjusted_price(i, c, o->price, o->is_buy(), less) : 0,
+       qty = adjusted_qty(i, c, o->leaves_qty);
   i128 filled = filled_after(s, c, o);
   if ((o->price && (price < 1 || price > o->price)) || filled + qty > l.qty_ceiling()) return {};
   OrderTerms t = o->terms();
@@ -72,8 +74,10 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
     if (stop < 1 || stop > kPriceMax) return {};
     t.stop_price = static_cast<int64_t>(stop);
     if (t.activation_price)
-      t.activation_price = static_cast<int64_t>(std::clamp<i128>(adjusted_price(i, c, t.activation_price, falls, less), tick, kPriceMax));
-    if (t.trail_unit == TrailUnit::PRICE_) t.trail = static_cast<int64_t>(ceil_div(i128{t.trail} * c.den, c.num * tick) * tick);
+      t.activation_price = static_cast<int64_t>(
+          std::clamp<i128>(adjusted_price(i, c, t.activation_price, falls, less), tick, kPriceMax));
+    if (t.trail_unit == TrailUnit::PRICE_)
+      t.trail = static_cast<int64_t>(ceil_div(i128{t.trail} * c.den, c.num * tick) * tick);
   }
   t.display_qty = static_cast<int64_t>(std::min<i128>(adjusted_qty(i, c, t.display_qty), l.qty_ceiling()));
   return Adjusted{static_cast<int64_t>(price), static_cast<int64_t>(qty), t, static_cast<int64_t>(filled)};
@@ -135,7 +139,8 @@ inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
   if (!c.dividend) split_holdings(s, out, as_split(c));
   Listing& l = *s.listing(c.instrument_id);
   bool is_doubtful = l.guard.valuation.is_stale || far_lending_price(s, l);
-  if (c.dividend && (l.session.has_traded || is_doubtful) && s.rules_version >= kRules10) lower_prices(s, out, l, c.dividend);
+  if (c.dividend && (l.session.has_traded || is_doubtful) && s.rules_version >= kRules10)
+    lower_prices(s, out, l, c.dividend);
   std::vector<Order*> orders = queued_orders(l.book);
   // Bids first, so that the book never crosses; best price first, so that priority is kept.
   std::ranges::stable_sort(orders, {}, [](const Order* o) { return o->is_buy() ? -o->price : o->price; });
@@ -145,7 +150,8 @@ inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
     if (BracketExit* row = s.brackets.row_of(o)) {
       row->due_qty = within_position_max(adjusted_qty(l.instrument, c, row->due_qty));
       if (row->limit_qty > o->cum_qty)
-        row->limit_qty = within_position_max(filled_after(s, c, o) + adjusted_qty(l.instrument, c, row->limit_qty - o->cum_qty));
+        row->limit_qty =
+            within_position_max(filled_after(s, c, o) + adjusted_qty(l.instrument, c, row->limit_qty - o->cum_qty));
     }
     std::optional<Adjusted> to = adjusted(s, c, o);
     bool converts = to && o->cum_qty && !c.dividend && s.rules_version >= kRules11;

@@ -47,7 +47,8 @@ inline std::optional<Proceeds> proceeds_of(const State& s, const ExerciseOption&
   const Listing &option = s.at(c.instrument_id), &l = *option.underlying;
   auto size = static_cast<i128>(weight_of(option) / weight_of(l));
   Int256 strike = strike_of(option, l) + l.instrument.price_offset;
-  bool is_live = !option.delivers_any([&](const Listing& one) { return one.is_retired() || one.is_expired(s.now_ns()); });
+  bool is_live =
+      !option.delivers_any([&](const Listing& one) { return one.is_retired() || one.is_expired(s.now_ns()); });
   bool is_whole = weight_of(option) % weight_of(l) == 0;
   if (is_live && l.currency_id == option.currency_id && strike && strike <= kPriceMax && is_whole && !c.cash_settled)
     return Proceeds{&option, &l, option.is_call_option() ? size : -size, static_cast<int64_t>(strike.w[0]), 0};
@@ -90,7 +91,8 @@ inline Verdict judge_limits(State& s, const AccountLimits& limits, const Listing
   if (std::string detail = above_family_position(s, account_id, l, bought); !detail.empty())
     return refuse(R::POSITION_LIMIT_EXCEEDED_, detail);
   u128 most = std::max(magnitude(position_limit(*s.account(account_id), l)), magnitude(held));
-  return limits.max_position && magnitude(held + bought) > most ? refuse(R::POSITION_LIMIT_EXCEEDED_, l.symbol) : permit();
+  return limits.max_position && magnitude(held + bought) > most ? refuse(R::POSITION_LIMIT_EXCEEDED_, l.symbol)
+                                                                : permit();
 }
 
 inline Verdict judge_funds(State& s, const AccountLimits& limits, const Proceeds& p, int64_t qty) {
@@ -109,11 +111,13 @@ inline Verdict judge_funds(State& s, const AccountLimits& limits, const Proceeds
   }
   auto [others, limit] = family_credit(s, account_id, *p.option);
   Int256 used = credit_used(then) + lag.credit, used_now = credit_used(now) + lag_now.credit;
-  if (used > used_now && ((limits.credit_limit && used > Int256(limits.credit_limit)) || (limit && used + others > limit)))
+  if (used > used_now &&
+      ((limits.credit_limit && used > Int256(limits.credit_limit)) || (limit && used + others > limit)))
     return refuse(R::CREDIT_LIMIT_EXCEEDED_, credit_shortfall(s, limits, *p.option, "after it", used));
   if (limits.account_type == AccountType::MARGIN_ && then.spare(limits) - lag.margin < min(spare_now, 0))
-    return refuse(R::INSUFFICIENT_MARGIN_, cash_shortfall(s, limits, "initial margin after it",
-                                                          then.initial(limits) + then.fees + lag.margin, then.equity, root));
+    return refuse(R::INSUFFICIENT_MARGIN_,
+                  cash_shortfall(s, limits, "initial margin after it", then.initial(limits) + then.fees + lag.margin,
+                                 then.equity, root));
   return permit();
 }
 
@@ -175,7 +179,8 @@ inline std::map<uint32_t, int64_t> assignments(const State& s, uint32_t instrume
   };
   auto book = [&](uint32_t account_id, int64_t qty) {
     Int256 amount = p.amount(qty);
-    out.emit(OptionExercised{account_id, c.instrument_id, qty, p.payoff, static_cast<int64_t>(qty * p.size), p.strike, amount});
+    out.emit(OptionExercised{account_id, c.instrument_id, qty, p.payoff, static_cast<int64_t>(qty * p.size), p.strike,
+                             amount});
     book_legs(account_id, p.purchases(qty), amount);
   };
   std::map<uint32_t, int64_t> assigned = assignments(s, c.instrument_id, c.qty);

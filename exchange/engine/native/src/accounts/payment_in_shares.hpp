@@ -20,7 +20,8 @@ struct Sale {
 
 // The sale of one of the option's shares that ends a writer's overdraft. It is rounded up to a base unit. If the
 // holder is a cash account that cannot pay for that, it is rounded down, and the holder forgoes the rest.
-[[gnu::cold]] inline std::optional<Sale> sale_after(State& s, const Listing& option, const Listing& l, const Assignment& a) {
+[[gnu::cold]] inline std::optional<Sale> sale_after(State& s, const Listing& option, const Listing& l,
+                                                    const Assignment& a) {
   auto is_cash = [&](uint32_t id) { return s.account(id)->limits.account_type == AccountType::CASH_; };
   // What neither payables nor written puts need. Open orders give way.
   auto free_cash = [&](uint32_t id) {

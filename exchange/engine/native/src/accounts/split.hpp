@@ -89,8 +89,7 @@ inline Verdict judge(State& s, const SplitInstrument& c) {
       return refuse(R::SPLIT_OUT_OF_RANGE_, "options");
   return v;
 }
-inline void split_position(State& s, Emitter& out, const SplitInstrument& c, uint32_t account_id,
-                           int64_t price) {
+inline void split_position(State& s, Emitter& out, const SplitInstrument& c, uint32_t account_id, int64_t price) {
   Listing& l = *s.listing(c.instrument_id);
   Line& held = s.holding(account_id, c.instrument_id);
   i128 num = c.num, den = c.den, former = held.qty;
@@ -113,16 +112,13 @@ inline void split_position(State& s, Emitter& out, const SplitInstrument& c, uin
   held.opened_qty = held.opened_qty * num / den;
   s.move_position(account_id, held, position - former);
   if (position != former)
-    out.emit(PositionAdjusted{account_id, c.instrument_id, static_cast<int64_t>(position - former),
-                              0, Int256(position), c.operator_, c.reason});
+    out.emit(PositionAdjusted{account_id, c.instrument_id, static_cast<int64_t>(position - former), 0, Int256(position),
+                              c.operator_, c.reason});
   if (paid.zero()) return;
   s.add_cash(account_id, l.currency_id, paid);
-  out.emit(CashAdjusted{account_id, paid, s.total_cash(account_id, l.currency_id), l.currency,
-                        c.operator_, c.reason});
+  out.emit(CashAdjusted{account_id, paid, s.total_cash(account_id, l.currency_id), l.currency, c.operator_, c.reason});
 }
-inline std::vector<Order*> ended_by(State& s, const SplitInstrument& c) {
-  return s.select(0, 0, c.instrument_id, 0);
-}
+inline std::vector<Order*> ended_by(State& s, const SplitInstrument& c) { return s.select(0, 0, c.instrument_id, 0); }
 // Converts the limits of accounts with a position, an order or an earlier conversion.
 inline void split_limits(State& s, Emitter& out, const Listing& l, const SplitInstrument& c) {
   for (auto& a : s.accounts) {
@@ -131,7 +127,8 @@ inline void split_limits(State& s, Emitter& out, const Listing& l, const SplitIn
       Leg leg = leg_of(s, id, l);
       return leg.position || leg.buy_qty || leg.sell_qty;
     };
-    if (std::ranges::none_of(s.covered_by(a->row.account_id), takes_part) && !a->position_limits.contains(l.id())) continue;
+    if (std::ranges::none_of(s.covered_by(a->row.account_id), takes_part) && !a->position_limits.contains(l.id()))
+      continue;
     int64_t most = within_position_max(position_limit(*a, l) * c.num / c.den, 1);
     out.emit(PositionLimitAdjusted{a->row.account_id, l.id(), a->position_limits[l.id()] = most});
   }
@@ -154,7 +151,8 @@ inline void split_margin(State& s, Emitter& out, Listing& l, const SplitInstrume
   if (!has_clearing || c.request_id.starts_with(kClearingPrefix)) return;
   std::string now = std::to_string(s.now_ns());
   for (auto [id, option] : l.options)
-    if (!option->is_retired()) store_record(s, out, {kAnyVersion, kExDates, std::to_string(id), now, c.request_id, c.operator_});
+    if (!option->is_retired())
+      store_record(s, out, {kAnyVersion, kExDates, std::to_string(id), now, c.request_id, c.operator_});
 }
 
 inline int64_t price_in_lieu(const State& s, const Listing& l) {
@@ -163,8 +161,7 @@ inline int64_t price_in_lieu(const State& s, const Listing& l) {
 }
 
 // Converts prices, volume and positions to the new units. Orders are left to the caller.
-[[gnu::hot, gnu::noinline]]
-inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
+[[gnu::hot, gnu::noinline]] inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
   Listing& l = *s.listing(c.instrument_id);
   std::vector<uint32_t> owners;
   for (AccountEntry* a : s.holders(l.id())) {
@@ -175,8 +172,8 @@ inline void split_holdings(State& s, Emitter& out, const SplitInstrument& c) {
   SetAside aside = set_aside(s, l);
   int64_t reference = static_cast<int64_t>(price_after(l, c, former));
   if (former_last) l.last_price = std::max(kept_price(l, c, former_last), l.instrument.tick_size);
-  out.emit(InstrumentSplit{l.id(), c.num, c.den, former, reference, former_last, l.last_price,
-                           owners.size(), c.operator_, c.reason});
+  out.emit(InstrumentSplit{l.id(), c.num, c.den, former, reference, former_last, l.last_price, owners.size(),
+                           c.operator_, c.reason});
   if (reference != former) {
     l.instrument.reference_price = reference;
     out.emit(InstrumentChanged{0, l.instrument});

@@ -14,15 +14,14 @@
 namespace lockstep {
 
 // Adds a signed amount to a balance and publishes it.
-inline void book_cash(State& s, Emitter& out, uint32_t account_id, uint32_t currency,
-                      const Int256& amount, const Why& why) {
+inline void book_cash(State& s, Emitter& out, uint32_t account_id, uint32_t currency, const Int256& amount,
+                      const Why& why) {
   s.add_cash(account_id, currency, amount);
-  out.emit(CashAdjusted{account_id, amount, s.total_cash(account_id, currency), s.currencies[currency],
-                        why.first, why.second});
+  out.emit(CashAdjusted{account_id, amount, s.total_cash(account_id, currency), s.currencies[currency], why.first,
+                        why.second});
 }
 
-inline void pay_variation(State& s, Emitter& out, const TradeRecord& r, uint32_t account_id,
-                          const Int256& amount) {
+inline void pay_variation(State& s, Emitter& out, const TradeRecord& r, uint32_t account_id, const Int256& amount) {
   if (amount.zero()) return;
   s.add_cash(account_id, s.currency_id(r.currency), amount);
   out.emit(VariationSettled{account_id, r.instrument_id, r.price, Int256(), amount, r.currency});
@@ -42,17 +41,15 @@ inline void settle_finally(State& s, Emitter& out, Listing& l, int64_t price, co
     s.move_position(account_id, *held, -qty);
     s.add_cash(account_id, l.currency_id, amount);
     out.emit(VariationSettled{account_id, l.id(), price, Int256(qty), amount, l.currency});
-    out.emit(PositionAdjusted{account_id, l.id(), static_cast<int64_t>(-qty), price, Int256(),
-                              why.first, why.second});
+    out.emit(PositionAdjusted{account_id, l.id(), static_cast<int64_t>(-qty), price, Int256(), why.first, why.second});
   }
   s.trades.finish(l.id());
   schedule_sweep(s);
 }
 
 // One side of a trade: `held` is its holding, `qty` and `value` are signed.
-[[gnu::always_inline]]
-inline Int256 take_side(State& s, const TradeRecord& r, uint32_t account_id, Line& held,
-                        int64_t qty, const Int256& value) {
+[[gnu::always_inline]] inline Int256 take_side(State& s, const TradeRecord& r, uint32_t account_id, Line& held,
+                                               int64_t qty, const Int256& value) {
   Int256 realised = close_out(held, qty, r.price, r.scale, value);
   s.trade_position(account_id, held, qty, value + realised);
   return realised;
@@ -81,14 +78,11 @@ inline void pay_fees(State& s, const TradeRecord& r, int sign) {
   }
 }
 
-inline Int256 value_of(const TradeRecord& r) {
-  return product(static_cast<i128>(r.price) * r.qty, r.scale);
-}
+inline Int256 value_of(const TradeRecord& r) { return product(static_cast<i128>(r.price) * r.qty, r.scale); }
 
 // Books a trade into the holdings of those who traded; `currency` is that of the trade.
-[[gnu::always_inline]]
-inline void book_trade(State& s, Emitter& out, TradeRecord& r, Line& bought, Line& sold,
-                       uint32_t currency) {
+[[gnu::always_inline]] inline void book_trade(State& s, Emitter& out, TradeRecord& r, Line& bought, Line& sold,
+                                              uint32_t currency) {
   Int256 value = value_of(r), proceeds = -value;
   r.buy_realised = take_side(s, r, r.buy_account_id, bought, r.qty, value);
   r.sell_realised = take_side(s, r, r.sell_account_id, sold, -r.qty, proceeds);
@@ -121,8 +115,8 @@ inline void rebook_trade(State& s, Emitter& out, TradeRecord& r) {
   pay_fees(s, r, 1);
 }
 
-inline void give_back(State& s, Emitter& out, const TradeRecord& r, uint32_t account_id, i128 qty,
-                      const Int256& value, const Int256& realised) {
+inline void give_back(State& s, Emitter& out, const TradeRecord& r, uint32_t account_id, i128 qty, const Int256& value,
+                      const Int256& realised) {
   Line& held = s.holding(account_id, r.instrument_id);
   s.move_position(account_id, held, qty);
   held.cost += value - realised;
@@ -170,7 +164,8 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
 }
 
 // The rest of `settle` for a perpetual.
-[[gnu::noinline]] inline void book_perpetual(State& s, Emitter& out, Listing& l, TradeRecord& r, const Order* buy, const Order* sell) {
+[[gnu::noinline]] inline void book_perpetual(State& s, Emitter& out, Listing& l, TradeRecord& r, const Order* buy,
+                                             const Order* sell) {
   auto take = [&](const Order* o, int64_t qty, const Int256& fee) {
     PositionEntry& p = perp::kept_position(s, o);
     Int256 realised = perp::trade_position(s, p, qty, r.price);
@@ -183,14 +178,14 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
   r.sell_realised = take(sell, -r.qty, r.sell_fee);
   if (s.perpetuals.liquidated.account_id) r.status = kFinal;
   s.trades.add(r, l.currency_id);
-  if (r.buy_fee || r.sell_fee) out.emit(TradeFees{r.trade_id, r.buy_account_id, r.sell_account_id, r.buy_fee, r.sell_fee, r.currency});
+  if (r.buy_fee || r.sell_fee)
+    out.emit(TradeFees{r.trade_id, r.buy_account_id, r.sell_account_id, r.buy_fee, r.sell_fee, r.currency});
   if (!s.runaway.guards.empty()) schedule_sweep(s);
 }
 
 // Publishes and books a trade; both orders are as they are after it.
-[[gnu::always_inline]] inline void settle(State& s, Emitter& out, Listing& l, uint64_t trade_id,
-                                          int64_t price, int64_t qty, int aggressor, Order* buy,
-                                          Order* sell) {
+[[gnu::always_inline]] inline void settle(State& s, Emitter& out, Listing& l, uint64_t trade_id, int64_t price,
+                                          int64_t qty, int aggressor, Order* buy, Order* sell) {
   TradeRecord r{.trade_id = trade_id,
                 .instrument_id = l.id(),
                 .price = price,
@@ -206,23 +201,26 @@ inline void unbook_trade(State& s, Emitter& out, TradeRecord& r) {
                 .sell_account_id = sell->account_id,
                 .currency = l.currency_name};
   if (buy->in_dark_book() && s.rules_version >= kRules9) r.day_trades = kDarkTrade;
-  if (l.perpetual) [[unlikely]] perp::prepare_sides(s, out, buy, sell);
+  if (l.perpetual) [[unlikely]]
+    perp::prepare_sides(s, out, buy, sell);
   bool has_fees = false;
   if (s.has_fees_or_guards) {
     charge_and_count(s, l, r, buy, sell);
-    if (accrues_interest(s, l)) [[unlikely]] keep_interest(s, out, l, r);
+    if (accrues_interest(s, l)) [[unlikely]]
+      keep_interest(s, out, l, r);
     if (s.has_commissions) [[unlikely]]
       for (const Order* o : {buy, sell}) accrue_commission(s, out, r, o);
     has_fees = r.buy_fee || r.sell_fee;
   }
   if (has_fees && s.rules_version >= kRules9)
-    out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->state(), sell->state(), r.buy_fee,
-                   r.sell_fee, r.currency});
+    out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->state(), sell->state(), r.buy_fee, r.sell_fee,
+                   r.currency});
   else if (buy->is_bare() && sell->is_bare())
     out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->bare_state(), sell->bare_state()});
   else
     out.emit(Trade{trade_id, l.id(), price, qty, r.aggressor, buy->state(), sell->state()});
-  if (l.perpetual) [[unlikely]] return book_perpetual(s, out, l, r, buy, sell);
+  if (l.perpetual) [[unlikely]]
+    return book_perpetual(s, out, l, r, buy, sell);
   if (l.is_pair) {
     swap_assets(s, r, 1);
   } else {

@@ -49,9 +49,8 @@ inline Verdict judge_funds(State& s, const Transfer& c) {
   size_t moved = s.moved.size();
   for (const TransferLeg& leg : c.legs) {
     if (!leg.account_id || !leg.amount.negative()) continue;
-    bool is_covered = leg.instrument_id
-                          ? can_deliver(s, leg.account_id, s.at(leg.instrument_id), -qty_of(leg))
-                          : -leg.amount <= free_cash(s, leg.account_id, s.currency_id(leg.currency));
+    bool is_covered = leg.instrument_id ? can_deliver(s, leg.account_id, s.at(leg.instrument_id), -qty_of(leg))
+                                        : -leg.amount <= free_cash(s, leg.account_id, s.currency_id(leg.currency));
     if (!is_covered) {
       verdict = refuse(R::INSUFFICIENT_BALANCE_, leg_name(c, leg));
       break;
@@ -76,8 +75,7 @@ inline Verdict judge(State& s, const Transfer& c) {
   std::map<std::pair<uint32_t, uint32_t>, i128> positions;
   perp::SideMoves sides;
   for (const TransferLeg& leg : c.legs) {
-    if (leg.account_id && !s.account(leg.account_id))
-      return refuse(R::UNKNOWN_ACCOUNT_, leg_name(c, leg));
+    if (leg.account_id && !s.account(leg.account_id)) return refuse(R::UNKNOWN_ACCOUNT_, leg_name(c, leg));
     const Listing* l = s.listing(leg.instrument_id);
     if (leg.instrument_id && !l) return refuse(R::UNKNOWN_SYMBOL_, leg_name(c, leg));
     for (const char* field : {perpetual_fault(s, c, leg, l), fault_of(leg, l)})

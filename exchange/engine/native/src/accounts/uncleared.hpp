@@ -5,15 +5,19 @@
 
 namespace lockstep {
 
-inline constexpr const char* kClearingBehind = "clearing is too far behind to hold unsettled proceeds; try again when it has caught up";
-inline constexpr const char* kTradesUnseen = "clearing has yet to see the account's last trades; try again when it has caught up";
+inline constexpr const char* kClearingBehind =
+    "clearing is too far behind to hold unsettled proceeds; try again when it has caught up";
+inline constexpr const char* kTradesUnseen =
+    "clearing has yet to see the account's last trades; try again when it has caught up";
 
 inline bool holds_unsettled(const State& s, uint32_t since_rules) {
   return s.rules_version >= since_rules && s.records.find(kClearingProgress, kHeldThrough);
 }
 
 // The record that keeps an exercise's delivery in an account.
-inline std::string exercise_key(uint32_t account_id) { return std::string(kExercisedPrefix) + std::to_string(account_id); }
+inline std::string exercise_key(uint32_t account_id) {
+  return std::string(kExercisedPrefix) + std::to_string(account_id);
+}
 
 inline bool has_unseen_exercise(const State& s, uint32_t account_id) {
   return s.rules_version >= kRules12 && s.records.find(kClearingProgress, exercise_key(account_id));
@@ -58,9 +62,11 @@ bool visit_unseen_trades(State& s, Visit visit) {
     if (r.buy_account_id == account_id && r.instrument_id == l.id()) bought += r.qty;
   });
   if (!is_known) return refuse(R::INSUFFICIENT_BALANCE_, kClearingBehind);
-  auto hold = s.records.find(kClearingProgress, std::string(kUnsettledPrefix) + std::to_string(account_id) + " " + std::to_string(l.id()));
+  auto hold = s.records.find(kClearingProgress,
+                             std::string(kUnsettledPrefix) + std::to_string(account_id) + " " + std::to_string(l.id()));
   i128 left = s.position(account_id, l.id()) - qty - (hold ? number_in(hold->value) : 0);
-  if (left < 0) return refuse(R::INSUFFICIENT_BALANCE_, "the purchase has not settled; try again after its settlement date");
+  if (left < 0)
+    return refuse(R::INSUFFICIENT_BALANCE_, "the purchase has not settled; try again after its settlement date");
   return bought <= left ? permit() : refuse(R::INSUFFICIENT_BALANCE_, kTradesUnseen);
 }
 

@@ -37,8 +37,7 @@ void each_quote(const BookSide& side, F&& f) {
 
 // Levels that can matter: up to the first beyond the best opposite limit, and further only while
 // market orders of the other side are not filled.
-inline Quotes reach(const BookSide& side, bool has_opposite, int64_t best_opposite, i128 own,
-                    i128 opposite) {
+inline Quotes reach(const BookSide& side, bool has_opposite, int64_t best_opposite, i128 own, i128 opposite) {
   Quotes taken;
   i128 filled = own;
   bool is_beyond = false, buying = side.side == Side::BUY_;
@@ -64,11 +63,10 @@ inline i128 sum_to(const BookSide& side, int64_t limit) {
 }
 
 // Within `further`, market orders count whatever their own protection prices.
-inline Uncross find_uncross(const BookSide& bids, const BookSide& asks, int64_t reference,
-                            const Instrument& i, const Band& band, uint32_t rules_version, PriceRange further) {
+inline Uncross find_uncross(const BookSide& bids, const BookSide& asks, int64_t reference, const Instrument& i,
+                            const Band& band, uint32_t rules_version, PriceRange further) {
   int64_t tick = i.tick_size;
-  if (reference)
-    reference = static_cast<int64_t>(on_tick_table(i, band.nearest(reference, tick), Side::BUY_));
+  if (reference) reference = static_cast<int64_t>(on_tick_table(i, band.nearest(reference, tick), Side::BUY_));
   auto market = [&](const BookSide& side, int64_t price) {
     bool is_beyond = side.side == Side::BUY_ ? price > band.reference : price < band.reference;
     if (is_beyond && !band.holds(price)) return i128{0};
@@ -76,8 +74,14 @@ inline Uncross find_uncross(const BookSide& bids, const BookSide& asks, int64_t 
     return all_count ? side.market_qty : side.market_within(price);
   };
   int64_t best_bid = 0, best_ask = 0;
-  each_quote(bids, [&](int64_t p, i128) { best_bid = p; return false; });
-  each_quote(asks, [&](int64_t p, i128) { best_ask = p; return false; });
+  each_quote(bids, [&](int64_t p, i128) {
+    best_bid = p;
+    return false;
+  });
+  each_quote(asks, [&](int64_t p, i128) {
+    best_ask = p;
+    return false;
+  });
   // Market orders that count at a side's best limit count at all its others. Before version 11 this
   // engine alone ignored the band here, which a replay of its logs must repeat.
   auto at_every_limit = [&](const BookSide& side, int64_t best_limit) {
@@ -91,9 +95,9 @@ inline Uncross find_uncross(const BookSide& bids, const BookSide& asks, int64_t 
   size_t b = buys.size(), a = 0;  // buys stand best (highest) first: walked from the back
   while (b > 0 || a < sells.size()) {
     bool has_buy = b > 0, has_sell = a < sells.size();
-    int64_t price = !has_sell                              ? buys[b - 1].price
-                    : !has_buy                             ? sells[a].price
-                                                           : std::min(buys[b - 1].price, sells[a].price);
+    int64_t price = !has_sell  ? buys[b - 1].price
+                    : !has_buy ? sells[a].price
+                               : std::min(buys[b - 1].price, sells[a].price);
     if (has_sell && sells[a].price == price) supply += sells[a++].qty;
     found.push_back({price, market(bids, price) + demand, market(asks, price) + supply});
     if (has_buy && buys[b - 1].price == price) demand -= buys[--b].qty;
@@ -148,8 +152,7 @@ inline Uncross find_uncross(const BookSide& bids, const BookSide& asks, int64_t 
   Candidate inside = at(on_table <= kPriceMax && band.holds(on_table) ? static_cast<int64_t>(on_table) : end);
   if (inside.volume() >= best.volume()) best = inside;
   int side = !best.surplus() ? 0 : best.surplus() > 0 ? int(Side::BUY_) : int(Side::SELL_);
-  return {best.price, static_cast<u128>(best.volume()), static_cast<uint8_t>(side),
-          static_cast<u128>(best.distance())};
+  return {best.price, static_cast<u128>(best.volume()), static_cast<uint8_t>(side), static_cast<u128>(best.distance())};
 }
 
 }  // namespace lockstep

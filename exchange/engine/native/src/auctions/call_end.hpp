@@ -51,20 +51,18 @@ inline std::pair<Uncross, bool> found_at_end(State& s, Emitter& out, Listing& l,
 inline bool uncross_is_due(const Listing& l, int to) {
   if (is_call(l.phase)) return true;
   auto before_opening = [](int p) { return p == Phase::PRE_OPEN_ || p == Phase::OPENING_AUCTION_; };
-  return to == Phase::CONTINUOUS_ &&
-         (before_opening(l.phase) || before_opening(l.session.halted_from) || crossing_pair(l.book).first || l.book.has_market_orders());
+  return to == Phase::CONTINUOUS_ && (before_opening(l.phase) || before_opening(l.session.halted_from) ||
+                                      crossing_pair(l.book).first || l.book.has_market_orders());
 }
 inline void extend_call(State& s, Emitter& out, Listing& l, int64_t price, int to, bool is_collar = false) {
   SessionState& session = l.session;
-  uint64_t length =
-      session.call_length_ns ? session.call_length_ns : session.rules.volatility_call_ns;
+  uint64_t length = session.call_length_ns ? session.call_length_ns : session.rules.volatility_call_ns;
   if (is_collar) length = std::min(length, session.rules.volatility_call_ns);
   if (is_call(l.phase)) {
     stop_call_timers(s, l);
     time_call(s, l, length);
   } else {
-    begin_call(s, out, l, Phase::VOLATILITY_AUCTION_, {kByEngine, "uncross outside the band"},
-               length);
+    begin_call(s, out, l, Phase::VOLATILITY_AUCTION_, {kByEngine, "uncross outside the band"}, length);
   }
   l.discovery.widenings += is_collar;
   session.is_extended = true;
@@ -77,8 +75,7 @@ inline void move_on(State& s, Emitter& out, Listing& l, int to, Why why) {
     return to == Phase::CONTINUOUS_ ? begin_call(s, out, l, Phase::OPENING_AUCTION_, why) : move(s, out, l, to, why);
   bool executed = false;
   // AT_THE_CLOSE orders go on waiting.
-  if (to == Phase::CONTINUOUS_ && l.session.halted_from == Phase::CLOSING_AUCTION_)
-    lead_to(s, out, l, to);
+  if (to == Phase::CONTINUOUS_ && l.session.halted_from == Phase::CLOSING_AUCTION_) lead_to(s, out, l, to);
   if (uncross_is_due(l, to)) {
     auto [found, is_in_collar] = found_at_end(s, out, l, to, why);
     if (found.price && !l.band().holds(found.price)) {

@@ -58,7 +58,10 @@ inline PriceRange lone_reach(State& s, const Listing& l) {
 // The best limit of a side that takes part in auctions; 0 = none.
 inline int64_t best_call_limit(const BookSide& side) {
   int64_t best = 0;
-  each_quote(side, [&](int64_t price, i128) { best = price; return false; });
+  each_quote(side, [&](int64_t price, i128) {
+    best = price;
+    return false;
+  });
   return best;
 }
 

@@ -44,9 +44,8 @@ inline Idle beyond_position(State& s, const Listing& l, uint32_t account_id, int
   const Line& line = s.line(account_id, l.id());
   if ((side == Side::BUY_ ? line.buy_qty : line.sell_qty) <= room) return found;
   std::vector<Order*> orders = s.select(0, account_id, l.id(), side);
-  std::erase_if(orders, [&](Order* o) {
-    return !is_gathered(l, o) || std::binary_search(seconds.begin(), seconds.end(), o);
-  });
+  std::erase_if(orders,
+                [&](Order* o) { return !is_gathered(l, o) || std::binary_search(seconds.begin(), seconds.end(), o); });
   std::stable_sort(orders.begin(), orders.end(), [](const Order* a, const Order* b) {
     if (!a->price || !b->price) return !a->price && b->price;
     return a->is_buy() ? a->price > b->price : a->price < b->price;

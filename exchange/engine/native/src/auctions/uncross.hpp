@@ -56,8 +56,7 @@ inline std::vector<Order*> in_priority(const BookSide& side, int64_t price) {
 class Sellers {
  public:
   explicit Sellers(const std::vector<Order*>& orders) {
-    for (size_t rank = 0; rank < orders.size(); ++rank)
-      queues_[group_of(orders[rank])].push_back({rank, orders[rank]});
+    for (size_t rank = 0; rank < orders.size(); ++rank) queues_[group_of(orders[rank])].push_back({rank, orders[rank]});
     for (auto& [group, queue] : queues_) heads_.push({queue.front().first, group});
   }
   Order* best_for(const Order* buy) {
@@ -92,9 +91,8 @@ inline i128 allocate(State& s, Emitter& out, Listing& l, int64_t price) {
   std::sort(passed.begin(), passed.end());
   auto taking_part = [&](const BookSide& side) {
     std::vector<Order*> found = in_priority(side, price);
-    std::erase_if(found, [&](Order* o) {
-      return o->linked_id() && std::binary_search(passed.begin(), passed.end(), o);
-    });
+    std::erase_if(found,
+                  [&](Order* o) { return o->linked_id() && std::binary_search(passed.begin(), passed.end(), o); });
     return found;
   };
   Sellers sellers(taking_part(l.book.asks));
@@ -125,8 +123,7 @@ inline void settle_leftovers(State& s, Emitter& out, Listing& l, int64_t price) 
     if (at_the_close || o->time_in_force == TimeInForce::AT_THE_OPENING_) {
       cancel(s, out, o, CancelReason::AUCTION_UNEXECUTED_);
     } else if (o->is_resting && !o->price) {
-      if (price && o->ord_type == OrdType::MARKET_TO_LIMIT_ &&
-          is_in_reach(o->side, o->cap_price(), price)) {
+      if (price && o->ord_type == OrdType::MARKET_TO_LIMIT_ && is_in_reach(o->side, o->cap_price(), price)) {
         s.withdraw(o);
         s.set_price(o, price);
         o->last_ts_ns = s.now_ns();
@@ -153,8 +150,7 @@ inline i128 uncross(State& s, Emitter& out, Listing& l, const Uncross& found) {
     if (l.phase == Phase::CLOSING_AUCTION_ && volume >= l.session.rules.min_closing_qty)
       l.session.auction_close = found.price;
   }
-  out.emit(Uncrossed{l.id(), found.price, static_cast<u128>(volume), found.imbalance_side,
-                     found.imbalance_qty});
+  out.emit(Uncrossed{l.id(), found.price, static_cast<u128>(volume), found.imbalance_side, found.imbalance_qty});
   if (volume) take_auction(s, out, l, found.price, volume);
   settle_leftovers(s, out, l, found.price);
   return volume;
@@ -191,7 +187,8 @@ inline void undo_crossing(State& s, Emitter& out, Listing& l) {
     match(s, out, l, incoming);
     bool is_interrupted = l.phase != Phase::CONTINUOUS_ && s.rules_version >= kRules12;
     bool still_cross = is_interrupted && incoming->leaves_qty && met->leaves_qty;
-    if (still_cross && is_prevented(incoming, met)) prevent_self_trade(s, out, incoming, met);  // the new call would end the same way
+    if (still_cross && is_prevented(incoming, met))
+      prevent_self_trade(s, out, incoming, met);  // the new call would end the same way
     if (incoming->leaves_qty) s.rest(incoming);
   }
 }

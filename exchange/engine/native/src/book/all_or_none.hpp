@@ -30,8 +30,7 @@ inline bool retry_all_or_none(State& s, Emitter& out, Listing& l) {
     s.withdraw(o);
     match(s, out, l, o);
     if (o->leaves_qty) {
-      if (l.phase == Phase::CONTINUOUS_)
-        throw Invariant("all_or_none_is_whole order_id=" + std::to_string(id));
+      if (l.phase == Phase::CONTINUOUS_) throw Invariant("all_or_none_is_whole order_id=" + std::to_string(id));
       s.rest(o);
     }
     executed = true;

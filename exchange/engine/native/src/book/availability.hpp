@@ -26,14 +26,13 @@ inline bool is_in_reach(int side, int64_t price, int64_t resting) {
 // that is outside the dynamic band.
 struct Approach {
   int side;
-  int64_t bound;      // the worst price that the incoming order takes, 0 = any
+  int64_t bound;  // the worst price that the incoming order takes, 0 = any
   int64_t displayed;  // the best price displayed on its own side, 0 = none
-  Band band;          // the dynamic one
+  Band band;  // the dynamic one
 
   int64_t price_of(const Order* resting) const {
     if (!displayed || !resting->is_whole()) return resting->price;
-    return side == Side::BUY_ ? std::max(resting->price, displayed)
-                              : std::min(resting->price, displayed);
+    return side == Side::BUY_ ? std::max(resting->price, displayed) : std::min(resting->price, displayed);
   }
   bool admits(const Order* whole) const {
     int64_t price = price_of(whole);
@@ -54,8 +53,7 @@ inline constexpr int kMetMax = 1'000;
 class Trial {
  public:
   Trial(State& s, Order* incoming, const Approach& approach, int met_max)
-      : s_(s), incoming_(incoming), approach_(approach), to_meet_(met_max),
-        need(incoming->leaves_qty) {}
+      : s_(s), incoming_(incoming), approach_(approach), to_meet_(met_max), need(incoming->leaves_qty) {}
 
   void walk(const Level& level) {
     reserves_.clear();
@@ -78,8 +76,7 @@ class Trial {
   void meet(Order* resting, int64_t qty) {
     is_over = !to_meet_--;
     if (is_over || gone_.contains(resting->order_id)) return;
-    if (resting->flags & OrderFlag::REDUCE_ONLY_)
-      qty = static_cast<int64_t>(std::min<i128>(qty, reducible(resting)));
+    if (resting->flags & OrderFlag::REDUCE_ONLY_) qty = static_cast<int64_t>(std::min<i128>(qty, reducible(resting)));
     if (resting->is_whole() && (qty > need || !approach_.admits(resting))) return;
     if (is_prevented(incoming_, resting)) {
       is_over = !passes_own(incoming_);

@@ -10,9 +10,12 @@ namespace lockstep {
 
 // Whether it is a stop whose owner gave no limit.
 inline bool is_market_stop(const Order* o) {
-  return o->ord_type == OrdType::STOP_ || o->ord_type == OrdType::TRAILING_STOP_ || o->ord_type == OrdType::MARKET_IF_TOUCHED_;
+  return o->ord_type == OrdType::STOP_ || o->ord_type == OrdType::TRAILING_STOP_ ||
+         o->ord_type == OrdType::MARKET_IF_TOUCHED_;
 }
-inline bool has_own_cap(const Order* o) { return o->ord_type == OrdType::PEGGED_ || o->ord_type == OrdType::MARKET_TO_LIMIT_; }
+inline bool has_own_cap(const Order* o) {
+  return o->ord_type == OrdType::PEGGED_ || o->ord_type == OrdType::MARKET_TO_LIMIT_;
+}
 
 // Whether its instructions let it wait for an auction and trade there.
 template <class AnyOrder>

@@ -20,9 +20,7 @@ inline std::optional<TradeRecord> newest_print(const State& s, uint32_t instrume
   if (found && has_former_terms(*found)) return {};
   return found;
 }
-inline bool is_of_auction(const TradeRecord& r, int64_t price) {
-  return !r.aggressor && r.executed_price == price;
-}
+inline bool is_of_auction(const TradeRecord& r, int64_t price) { return !r.aggressor && r.executed_price == price; }
 // Whether enough of the closing auction, the last trades of the day, stands at its price.
 inline bool auction_price_stands(const State& s, const Listing& l) {
   int64_t price = l.session.auction_close;
@@ -36,8 +34,7 @@ inline bool auction_price_stands(const State& s, const Listing& l) {
   return needed <= 0;
 }
 // Takes the last price anew if it was that of the trade, which had this price and quantity.
-inline void revise_last_price(State& s, Emitter& out, const TradeRecord& r, int64_t price,
-                              int64_t qty) {
+inline void revise_last_price(State& s, Emitter& out, const TradeRecord& r, int64_t price, int64_t qty) {
   Listing& l = *s.listing(r.instrument_id);
   if (is_dark_trade(s, r)) return;
   SessionState& session = l.session;
@@ -63,8 +60,7 @@ inline void revise_last_price(State& s, Emitter& out, const TradeRecord& r, int6
     session.dynamic_base = session.has_traded ? l.last_price : 0;
   }
   take_back_print(l, price);
-  if (is_of_auction(r, session.auction_close) && !auction_price_stands(s, l))
-    session.auction_close = 0;
+  if (is_of_auction(r, session.auction_close) && !auction_price_stands(s, l)) session.auction_close = 0;
   bool is_closed = l.phase == Phase::POST_CLOSE_ || l.phase == Phase::CLOSED_;
   if (is_closed && closing_price(l) != closing) publish_closing_price(out, l);
 }

@@ -9,8 +9,8 @@ inline constexpr uint64_t kMinuteNs = 60'000'000'000ull, kLateMinutes = 10;
 inline constexpr size_t kTradedMinutes = 5;  // at least so many count, however old
 
 // Adds a trade; minutes that are too old go, or stay in sum for `least_qty`.
-inline void note_late_trade(std::deque<LateMinute>& late, uint64_t now_ns, uint64_t trade_id,
-                            int64_t price, int64_t qty, int64_t least_qty) {
+inline void note_late_trade(std::deque<LateMinute>& late, uint64_t now_ns, uint64_t trade_id, int64_t price,
+                            int64_t qty, int64_t least_qty) {
   uint64_t minute = now_ns / kMinuteNs;
   if (late.empty() || late.back().minute != minute) {
     late.push_back({minute, trade_id, 0, 0});
@@ -30,8 +30,8 @@ inline void note_late_trade(std::deque<LateMinute>& late, uint64_t now_ns, uint6
   late.back().value += static_cast<u128>(price) * static_cast<u128>(qty);
 }
 // Lets a trade count with another price and quantity, 0 = not at all.
-inline void revise_late_trade(std::deque<LateMinute>& late, uint64_t trade_id, int64_t former_price,
-                              int64_t former_qty, int64_t price, int64_t qty) {
+inline void revise_late_trade(std::deque<LateMinute>& late, uint64_t trade_id, int64_t former_price, int64_t former_qty,
+                              int64_t price, int64_t qty) {
   for (auto row = late.rbegin(); row != late.rend(); ++row) {
     if (row->first_trade_id > trade_id) continue;
     row->qty += static_cast<u128>(qty) - static_cast<u128>(former_qty);

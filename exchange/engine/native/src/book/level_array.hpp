@@ -29,12 +29,14 @@ class Rungs {
   [[gnu::always_inline]] void insert(size_t at, Rung rung) {
     Rung* place = begin_ + at;
     if (end_ - place <= place - begin_) {
-      if (end_ == room_.get() + capacity_) [[unlikely]] place = make_room(at);
+      if (end_ == room_.get() + capacity_) [[unlikely]]
+        place = make_room(at);
       std::move_backward(place, end_, end_ + 1);
       ++end_;
       *place = rung;
     } else {
-      if (begin_ == room_.get()) [[unlikely]] place = make_room(at);
+      if (begin_ == room_.get()) [[unlikely]]
+        place = make_room(at);
       std::move(begin_, place, begin_ - 1);
       --begin_;
       place[-1] = rung;

@@ -17,7 +17,8 @@ inline int64_t affordable_qty(const Listing& l, const Order* incoming, const Ord
 
 // R19.3: the price beyond which a limit order starts a call instead of trading; 0 = none.
 [[gnu::noinline]] inline int64_t protection_edge(const State& s, const Listing& l, const Order* incoming) {
-  if (s.rules_version < kRules12 || !incoming->price || incoming->is_whole() || incoming->ord_type == OrdType::PEGGED_) return 0;
+  if (s.rules_version < kRules12 || !incoming->price || incoming->is_whole() || incoming->ord_type == OrdType::PEGGED_)
+    return 0;
   int64_t edge = protection_price(l, incoming->side);
   return is_in_reach(incoming->side, edge, incoming->price) ? 0 : call_edge(s, l, incoming->side);
 }
@@ -50,18 +51,14 @@ inline int64_t affordable_qty(const Listing& l, const Order* incoming, const Ord
     }
     qty = std::min(qty, resting->meets_qty());
     bool buying = incoming->is_buy();
-    execute(s, out, buying ? incoming : resting, buying ? resting : incoming, price, qty,
-            incoming->side);
+    execute(s, out, buying ? incoming : resting, buying ? resting : incoming, price, qty, incoming->side);
   }
   if (lowest && l.session.rules.breaker_scope != BreakerScope::NONE_) watch_decline(s, out, l, lowest);
 }
 // Trades a live incoming order that is not in the book until it is done or does not cross.
-[[gnu::always_inline]]
-inline void match(State& s, Emitter& out, Listing& l, Order* incoming) {
-  if (l.phase != Phase::CONTINUOUS_ || incoming->time_in_force == TimeInForce::AT_THE_CLOSE_)
-    return;
-  if (l.book.opposite(incoming->side).is_reached(incoming->limit()))
-    match_reached(s, out, l, incoming);
+[[gnu::always_inline]] inline void match(State& s, Emitter& out, Listing& l, Order* incoming) {
+  if (l.phase != Phase::CONTINUOUS_ || incoming->time_in_force == TimeInForce::AT_THE_CLOSE_) return;
+  if (l.book.opposite(incoming->side).is_reached(incoming->limit())) match_reached(s, out, l, incoming);
 }
 
 }  // namespace lockstep

@@ -31,8 +31,7 @@ inline constexpr int kFlagsOfRules8 = OrderFlag::SHORT_SELL_ - 1;
 inline constexpr int kTriggerFlags = OrderFlag::TRIGGER_ON_MARK_ | OrderFlag::TRIGGER_ON_INDEX_;
 inline constexpr int kFlagsOfRules9 = OrderFlag::TRIGGER_ON_MARK_ - 1;
 inline constexpr int kAllFlags = kFlagsOfRules9 | kTriggerFlags;
-inline constexpr int kContingentFlags =
-    OrderFlag::ALL_OR_NONE_ | OrderFlag::REDUCE_ONLY_ | OrderFlag::QUOTE_;
+inline constexpr int kContingentFlags = OrderFlag::ALL_OR_NONE_ | OrderFlag::REDUCE_ONLY_ | OrderFlag::QUOTE_;
 inline constexpr uint64_t kTimestampMax = (1ull << 63) - 1;
 inline constexpr uint64_t kTimerMax = ~0ull;
 inline constexpr uint32_t kUnknownId = 0xFFFFFFFFu;
@@ -55,8 +54,7 @@ constexpr bool is_priced(int t) {
 
 // R3.5: whether an order of these terms is contingent, for as long as it lives.
 inline bool is_contingent(int ord_type, int flags, const OrderTerms& t) {
-  bool is_plain = ord_type == OrdType::LIMIT_ || ord_type == OrdType::MARKET_ ||
-                  ord_type == OrdType::MARKET_TO_LIMIT_;
+  bool is_plain = ord_type == OrdType::LIMIT_ || ord_type == OrdType::MARKET_ || ord_type == OrdType::MARKET_TO_LIMIT_;
   if (!is_plain || flags & kContingentFlags) return true;
   return t.min_qty || !t.oco_cl_ord_id.empty() || !t.parent_cl_ord_id.empty();
 }
@@ -74,14 +72,14 @@ struct alignas(64) Extras {
   OrderTerms terms;  // its views point into `ids`
   char ids[std::size(kIdTerms)][36] = {};
   uint64_t parent_id = 0;  // the entry whose fills this bracket exit still follows
-  u128 budget = 0;         // the most that cum_notional of a market buy may reach; it never rests
+  u128 budget = 0;  // the most that cum_notional of a market buy may reach; it never rests
   uint64_t expire_ts_ns = 0;
-  int64_t shown_qty = 0;    // what is left of an iceberg's tranche
-  uint64_t linked_id = 0;   // the live order of the same OCO
+  int64_t shown_qty = 0;  // what is left of an iceberg's tranche
+  uint64_t linked_id = 0;  // the live order of the same OCO
   int64_t worst_price = 0;  // what it is reserved at without a price
-  int64_t cap_price = 0;    // how far it may execute without a price, 0 = any
-  uint64_t place = 0;       // in the dark book, over both sides; 0 = none
-  int64_t moving_price = 0;               // the print that moves a trailing stop
+  int64_t cap_price = 0;  // how far it may execute without a price, 0 = any
+  uint64_t place = 0;  // in the dark book, over both sides; 0 = none
+  int64_t moving_price = 0;  // the print that moves a trailing stop
   int64_t passed = 0, trigger_price = 0;  // of a stop that was triggered and waits on, else 0
 
   void set_reach(Reach r) {
@@ -108,8 +106,8 @@ struct alignas(64) Order {
   uint8_t side = 0, ord_type = 0, time_in_force = 0, stp = 0, ord_status = 0;
   bool is_resting : 1 = false, is_waiting : 1 = false, is_parked : 1 = false, is_open : 1 = false;
   bool is_day_trade : 1 = false;  // an execution of today made a day trade of it (R8.13)
-  bool is_kept : 1 = false;       // while a day ends: the next one still knows it (R10.1)
-  bool is_independent : 1 = false;   // its account is, for as long as it is open
+  bool is_kept : 1 = false;  // while a day ends: the next one still knows it (R10.1)
+  bool is_independent : 1 = false;  // its account is, for as long as it is open
   bool has_earlier_ids : 1 = false;  // in `EarlierIds`
   uint16_t flags = 0;
   int64_t order_qty = 0, cum_qty = 0, leaves_qty = 0, price = 0;
@@ -117,7 +115,7 @@ struct alignas(64) Order {
   u128 cum_notional = 0;
   const Remembered* name = nullptr;
   uint64_t entry_ts_ns = 0, last_ts_ns = 0;
-  Ref<Order> prev, next;            // its queue
+  Ref<Order> prev, next;  // its queue
   Ref<Order> prev_open, next_open;  // the open orders of its account over its session
   Ref<Level> level;
   Ref<Extras> own_extras;
@@ -149,7 +147,8 @@ struct alignas(64) Order {
   }
   // Others' commands set it in motion, or make the engine look at it (R3.5).
   [[gnu::always_inline]] bool is_contingent() const {
-    if (ord_type == OrdType::LIMIT_ && !(flags & kContingentFlags) && !own_extras) [[likely]] return false;
+    if (ord_type == OrdType::LIMIT_ && !(flags & kContingentFlags) && !own_extras) [[likely]]
+      return false;
     return lockstep::is_contingent(ord_type, flags, terms());
   }
   bool in_dark_book() const { return flags & OrderFlag::DARK_BOOK_; }
@@ -179,10 +178,9 @@ struct alignas(64) Order {
   // Without extras or an identity, `bare_state` is all of its state.
   [[gnu::always_inline]] bool is_bare() const { return !own_extras && !name->has_identity; }
   [[gnu::always_inline]] OrderState bare_state() const {
-    if (leaves_qty && order_qty != cum_qty + leaves_qty)
-      broken("order_qty_is_cum_plus_leaves order_id=", order_id);
-    return {order_id, member_id, account_id, instrument_id, session_id, side, ord_type, time_in_force, stp,
-            ord_status, flags, order_qty, cum_qty, leaves_qty, price, 0, cum_notional, cl_ord_id()};
+    if (leaves_qty && order_qty != cum_qty + leaves_qty) broken("order_qty_is_cum_plus_leaves order_id=", order_id);
+    return {order_id,   member_id, account_id, instrument_id, session_id, side,  ord_type, time_in_force, stp,
+            ord_status, flags,     order_qty,  cum_qty,       leaves_qty, price, 0,        cum_notional,  cl_ord_id()};
   }
   void fill(int64_t at, int64_t qty, uint64_t now_ns) {
     cum_qty += qty;

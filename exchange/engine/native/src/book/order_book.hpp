@@ -20,13 +20,13 @@ namespace lockstep {
 // The first cache line has all that a displayed order changes.
 struct alignas(64) Level {
   int64_t price = 0;
-  int64_t qty = 0;         // what is displayed
-  i128 auction_qty = 0;    // what takes part in an uncross
+  int64_t qty = 0;  // what is displayed
+  i128 auction_qty = 0;  // what takes part in an uncross
   Queue queue;
-  uint32_t anchors = 0;    // displayed orders that are no pegs
-  uint32_t stamp = 0;      // its own for as long as it stands in the book, 0 = it does not
+  uint32_t anchors = 0;  // displayed orders that are no pegs
+  uint32_t stamp = 0;  // its own for as long as it stands in the book, 0 = it does not
   Queue dark;
-  uint32_t wholes = 0;     // all-or-none orders
+  uint32_t wholes = 0;  // all-or-none orders
 
   bool empty() const { return !queue.head && !dark.head; }
 };
@@ -61,7 +61,8 @@ class Levels {
   }
   // An empty list; `give` it back as one.
   [[gnu::always_inline]] TouchedList* take_list() {
-    if (!spare_) [[unlikely]] spare_ = &lists_.emplace_back();
+    if (!spare_) [[unlikely]]
+      spare_ = &lists_.emplace_back();
     return std::exchange(spare_, spare_->next);
   }
   void give(TouchedList* list) { list->next = std::exchange(spare_, list); }
@@ -78,7 +79,7 @@ struct BookSide {
   int side = 0;
   Rungs rungs;
   uint32_t undisplayed = 0;  // levels that display nothing
-  uint32_t unanchored = 0;   // levels without a displayed order that is no peg
+  uint32_t unanchored = 0;  // levels without a displayed order that is no peg
   Queue market;
   i128 market_qty = 0;
   std::map<int64_t, i128> caps;  // those of them that are bounded (R8.7), by `cap_price`
@@ -114,8 +115,7 @@ struct BookSide {
   [[gnu::noinline]] size_t place_among_all(int64_t k) const {
     if (rungs.empty()) return 0;
     size_t at = 0;
-    for (size_t left = rungs.size(); left > 1; left -= left / 2)
-      at += left / 2 * (rungs[at + left / 2].key < k);
+    for (size_t left = rungs.size(); left > 1; left -= left / 2) at += left / 2 * (rungs[at + left / 2].key < k);
     return at + (rungs[at].key < k);
   }
   [[gnu::always_inline]] Level* find(int64_t price) const {
@@ -149,9 +149,7 @@ struct BookSide {
     return 0;
   }
   // Whether an order with this limit (0 = any) reaches the best level, displayed or not.
-  bool is_reached(int64_t limit) const {
-    return !rungs.empty() && (!limit || rungs.back().key >= key(limit));
-  }
+  bool is_reached(int64_t limit) const { return !rungs.empty() && (!limit || rungs.back().key >= key(limit)); }
   // Whom an incoming order with these leaves meets first (R4.1, R4.8), at whatever price; `approach`
   // says which all-or-none orders it can trade with.
   template <class Approach>
@@ -186,8 +184,7 @@ class Book {
   BookSide& opposite(int s) { return s == Side::BUY_ ? asks : bids; }
 
   [[gnu::always_inline]] void add(Order* o) {
-    if (int64_t display = o->display_qty())
-      o->own_extras->shown_qty = std::min(display, o->leaves_qty);
+    if (int64_t display = o->display_qty()) o->own_extras->shown_qty = std::min(display, o->leaves_qty);
     put(o);
   }
   // `is_plain`, here and below: the caller knows that the order is.
@@ -255,8 +252,7 @@ class Book {
       l->qty -= is_plain ? o->leaves_qty : o->meets_qty();
       if ((is_plain || o->ord_type != OrdType::PEGGED_) && !--l->anchors) ++s.unanchored;
       if (!l->queue.head) {
-        if (l->qty)
-          broken("level_qty_is_what_it_shows order_id=", o->order_id);
+        if (l->qty) broken("level_qty_is_what_it_shows order_id=", o->order_id);
         ++s.undisplayed;
       }
     }
@@ -336,8 +332,7 @@ class Book {
         bid |= t->price >= shown_.bid;
       else
         ask |= !shown_.ask || t->price <= shown_.ask;
-      const Level* l = t->level && t->level->stamp == t->stamp ? t->level
-                                                              : side(t->side).find(t->price);
+      const Level* l = t->level && t->level->stamp == t->stamp ? t->level : side(t->side).find(t->price);
       int64_t qty = l ? l->qty : 0;
       uint32_t count = l ? l->queue.count : 0;
       if (qty != t->qty || count != t->count)
@@ -369,8 +364,7 @@ class Book {
       return;
     }
     for (size_t i = 1; i < touched.size(); ++i)
-      for (Touched* t = touched.begin() + i; t != touched.begin() && before(*t, t[-1]); --t)
-        std::swap(*t, t[-1]);
+      for (Touched* t = touched.begin() + i; t != touched.begin() && before(*t, t[-1]); --t) std::swap(*t, t[-1]);
   }
   [[gnu::always_inline]] void touch(BookSide& s, int64_t price, Level* l) {
     if (!touched_) {
@@ -380,7 +374,7 @@ class Book {
       return;
     }
     touched_->push_back(l ? Touched{s.side, price, l->qty, l->queue.count, l, l->stamp}
-                         : Touched{s.side, price, 0, 0, nullptr, 0});
+                          : Touched{s.side, price, 0, 0, nullptr, 0});
   }
   // Says whether it displayed something else.
   static bool display(const Level* l, int64_t& price, int64_t& qty) {

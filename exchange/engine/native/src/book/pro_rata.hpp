@@ -50,10 +50,8 @@ inline void share_out(Listing& l, Shares& shares, int64_t qty, i128 total) {
 
 // Executes each order's share of `qty`, in whole lots; says whether anything traded. What rounding
 // leaves over is matched in time priority by the caller.
-[[gnu::noinline]] inline bool share_level(State& s, Emitter& out, Order* incoming, const Level& level,
-                                          int64_t qty) {
-  bool must_fill = incoming->time_in_force == TimeInForce::FOK_ || incoming->is_whole() ||
-                   incoming->terms().min_qty;
+[[gnu::noinline]] inline bool share_level(State& s, Emitter& out, Order* incoming, const Level& level, int64_t qty) {
+  bool must_fill = incoming->time_in_force == TimeInForce::FOK_ || incoming->is_whole() || incoming->terms().min_qty;
   bool may_vanish = false;  // by another execution, which would void the trial in time priority
   Shares shares;
   i128 total = 0;

@@ -19,14 +19,10 @@ inline bool passes_own(const Order* incoming) {
 inline void prevent_self_trade(State& s, Emitter& out, Order* incoming, Order* resting) {
   constexpr int why = CancelReason::SELF_TRADE_PREVENTION_;
   switch (incoming->stp) {
-    case StpMode::CANCEL_INCOMING_:
-      return cancel(s, out, incoming, why);
+    case StpMode::CANCEL_INCOMING_: return cancel(s, out, incoming, why);
     case StpMode::ALLOW_:
-    case StpMode::CANCEL_RESTING_:
-      return cancel(s, out, resting, why);
-    case StpMode::CANCEL_BOTH_:
-      cancel(s, out, resting, why);
-      return cancel(s, out, incoming, why);
+    case StpMode::CANCEL_RESTING_: return cancel(s, out, resting, why);
+    case StpMode::CANCEL_BOTH_: cancel(s, out, resting, why); return cancel(s, out, incoming, why);
   }
   int64_t surplus = incoming->leaves_qty - resting->leaves_qty;
   if (!surplus) {

@@ -16,8 +16,7 @@ inline i128 trailed(int side, i128 tick, i128 price, i128 trail, int unit) {
   bool buying = side == Side::BUY_;
   i128 away;
   if (unit == TrailUnit::BASIS_POINTS_)
-    away = buying ? ceil_div(price * (kWholeBp + trail), kWholeBp)
-                  : floor_div(price * (kWholeBp - trail), kWholeBp);
+    away = buying ? ceil_div(price * (kWholeBp + trail), kWholeBp) : floor_div(price * (kWholeBp - trail), kWholeBp);
   else
     away = buying ? price + trail : price - trail;
   return buying ? ceil_div(away, tick) * tick : floor_div(away, tick) * tick;
@@ -30,12 +29,10 @@ inline i128 moving_price(const Order* o, i128 tick) {
   bool bp = t.trail_unit == TrailUnit::BASIS_POINTS_;
   if (o->is_buy()) {
     i128 target = static_cast<i128>(t.stop_price) - tick;
-    return bp ? floor_div(target * kWholeBp, static_cast<i128>(kWholeBp) + t.trail)
-              : target - t.trail;
+    return bp ? floor_div(target * kWholeBp, static_cast<i128>(kWholeBp) + t.trail) : target - t.trail;
   }
   i128 target = static_cast<i128>(t.stop_price) + tick;
-  return bp ? ceil_div(target * kWholeBp, static_cast<i128>(kWholeBp) - t.trail)
-            : target + t.trail;
+  return bp ? ceil_div(target * kWholeBp, static_cast<i128>(kWholeBp) - t.trail) : target + t.trail;
 }
 
 // The price that triggers a stop. None reaches that of one that is not activated.
@@ -138,12 +135,11 @@ class StopIndex {
     }
   }
   void find_from(const Sorted<PricedOrder>& stops, int64_t price) {
-    for (auto it = stops.lower_bound({price, 0, nullptr}); it != stops.end(); ++it)
-      found_.push_back(it->order);
+    for (auto it = stops.lower_bound({price, 0, nullptr}); it != stops.end(); ++it) found_.push_back(it->order);
   }
 
-  Watchers by_source_[3];                 // trades, mark, index
-  size_t sources_ = 1;                    // how many of them were ever used
+  Watchers by_source_[3];  // trades, mark, index
+  size_t sources_ = 1;  // how many of them were ever used
   Sorted<PricedOrder> falling_, rising_;  // trailing stops, by the print that moves them
   std::vector<Order*> found_;
 };

@@ -20,8 +20,7 @@ inline void leave_trail(State& s, Listing& l, int64_t price) {
 }
 
 // Cancels the other order of an OCO. The other exit of a bracket shrinks instead.
-[[gnu::noinline]] inline void follow_link(State& s, Emitter& out, const Order* executed, Order* other,
-                                          int64_t qty) {
+[[gnu::noinline]] inline void follow_link(State& s, Emitter& out, const Order* executed, Order* other, int64_t qty) {
   if (!other->leaves_qty) return;
   bool shrinks = executed->is_exit() && executed->leaves_qty;
   if (executed->is_exit() && s.rules_version >= kRules10) {
@@ -37,9 +36,8 @@ inline void leave_trail(State& s, Listing& l, int64_t price) {
 }
 
 // Carries out a trade that is decided. Filled orders leave queues and indexes.
-[[gnu::hot]]
-inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t price, int64_t qty,
-                    int aggressor) {
+[[gnu::hot]] inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t price, int64_t qty,
+                                 int aggressor) {
   Listing& l = s.at(buy);
   Order* incoming = sell->side == aggressor ? sell : buy;
   Order* resting = incoming == sell ? buy : sell;
@@ -60,7 +58,8 @@ inline void execute(State& s, Emitter& out, Order* buy, Order* sell, int64_t pri
     l.record_print(price, qty);
     if (l.is_watched) {
       if (l.is_guarded) s.note_price(l, price);
-      if (!l.is_guarded || (l.guard.strays | l.discovery.run_price | l.discovery.doubt_qty)) weigh_trade(s, l, price, qty);
+      if (!l.is_guarded || (l.guard.strays | l.discovery.run_price | l.discovery.doubt_qty))
+        weigh_trade(s, l, price, qty);
     }
     s.stakes.mark_may_move(l);
     if (!l.hours.extended_from) [[likely]]

@@ -23,7 +23,7 @@ class TradeLog {
  public:
   explicit TradeLog(const std::deque<std::string>& currencies) : currencies_(currencies) {}
 
-  std::map<uint64_t, TradeRecord> recalled;   // by id, all below first_id()
+  std::map<uint64_t, TradeRecord> recalled;  // by id, all below first_id()
   std::map<uint64_t, uint64_t> final_before;  // by instrument: retired trades below it are final
 
   uint64_t first_id() const { return first_id_ + dropped_; }
@@ -80,8 +80,7 @@ class TradeLog {
       write(8 + 2 * i, words[0]);
       write(9 + 2 * i, words[1]);
     }
-    uint32_t rest = currency << 11 | (r.day_trades & 63u) << 5 |
-                    static_cast<uint32_t>(r.is_future != 0) << 4 |
+    uint32_t rest = currency << 11 | (r.day_trades & 63u) << 5 | static_cast<uint32_t>(r.is_future != 0) << 4 |
                     static_cast<uint32_t>(r.status & 3) << 2 | (r.aggressor & 3u);
     std::memcpy(head, &lengths, 8);
     std::memcpy(head + 8, &rest, 4);
@@ -190,8 +189,7 @@ class TradeLog {
     r.executed_qty = r.qty;
     r.currency = currencies_[rest >> 11];
     if (r.status == kStands && !finals_.empty())
-      if (auto found = finals_.find(r.instrument_id); found != finals_.end() && id < found->second)
-        r.status = kFinal;
+      if (auto found = finals_.find(r.instrument_id); found != finals_.end() && id < found->second) r.status = kFinal;
     return r;
   }
 
@@ -199,9 +197,9 @@ class TradeLog {
   Arena bytes_;
   std::vector<size_t> marks_;
   std::map<uint64_t, TradeRecord> changed_;  // by id: busted, corrected, or not to be packed
-  std::map<uint32_t, uint64_t> finals_;      // by instrument: the first trade that is not final
-  uint64_t first_id_ = 1;                    // of the first trade in `bytes_`
-  size_t size_ = 0, dropped_ = 0;            // trades there, and how many of them are dropped
+  std::map<uint32_t, uint64_t> finals_;  // by instrument: the first trade that is not final
+  uint64_t first_id_ = 1;  // of the first trade in `bytes_`
+  size_t size_ = 0, dropped_ = 0;  // trades there, and how many of them are dropped
 };
 
 }  // namespace lockstep

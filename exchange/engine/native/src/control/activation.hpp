@@ -14,8 +14,7 @@ namespace lockstep {
 
 inline Verdict judge(State& s, const ActivateRules& c) {
   if (c.version == s.rules_version) return refuse(R::NO_CHANGE_);
-  if (c.version < s.rules_version || c.version > kNewestRules)
-    return refuse(R::INVALID_FIELD_, "version");
+  if (c.version < s.rules_version || c.version > kNewestRules) return refuse(R::INVALID_FIELD_, "version");
   return permit(c.version);
 }
 inline void convert_state(State& s, uint32_t version) {

@@ -33,10 +33,9 @@ uint64_t ended_count(State& s, const Command& c) {
 // Frequent commands. They invalidate what they change in `Stakes`; any other clears the whole cache.
 template <class Command>
 inline constexpr bool is_routine =
-    is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex, CreateMember,
-              CreateAccount, SetAccountLimits, DeleteRecord, Transfer, SetWithdrawalHold,
-              SetQuoteProtection, MoveFunds, SetMarks, SetObligations, ExerciseOption,
-              SetRunawayLimits, SetLeverage, MoveMargin, SetPositionMode>;
+    is_one_of<Command, SessionOpened, AdjustCash, AdjustPosition, SetIndex, CreateMember, CreateAccount,
+              SetAccountLimits, DeleteRecord, Transfer, SetWithdrawalHold, SetQuoteProtection, MoveFunds, SetMarks,
+              SetObligations, ExerciseOption, SetRunawayLimits, SetLeverage, MoveMargin, SetPositionMode>;
 
 // Deduplication and acknowledgement of a request. Not a template, so that it is compiled once.
 class AdminRequest {
@@ -64,15 +63,16 @@ class AdminRequest {
   bool takes_effect() const { return is_new && !verdict.reason; }
   [[gnu::noinline]] void answer(Emitter& out, uint8_t kind, std::string_view operator_) const {
     if (verdict.reason)
-      out.emit(AdminRejected{kind, is_retry, static_cast<uint16_t>(verdict.reason), key_.second, operator_, verdict.detail});
+      out.emit(
+          AdminRejected{kind, is_retry, static_cast<uint16_t>(verdict.reason), key_.second, operator_, verdict.detail});
     else
       out.emit(AdminAccepted{kind, is_retry, verdict.target_id, key_.second, operator_});
   }
   [[gnu::noinline]] void remember() const {
     if (verdict.reason == R::TRADE_RETIRED_) return;  // the node recalls the trade and asks again
-    s_.remembered_requests.try_emplace(key_, RememberedRequest{fingerprint_, verdict.target_id,
-                                                               static_cast<uint16_t>(verdict.reason),
-                                                               s_.now_ns(), verdict.detail});
+    s_.remembered_requests.try_emplace(
+        key_, RememberedRequest{fingerprint_, verdict.target_id, static_cast<uint16_t>(verdict.reason), s_.now_ns(),
+                                verdict.detail});
   }
 
  private:
@@ -84,33 +84,29 @@ class AdminRequest {
 // Rare commands are compiled for size, which shortens the build. That extends to what only they
 // call, so a function of theirs that loops over all orders or accounts is marked `gnu::hot`.
 template <class Command>
-  requires(!is_routine<Command>)
-[[gnu::cold, gnu::noinline]] void judge_request(State& s, const Command& c, AdminRequest& request) {
+requires(!is_routine<Command>)
+    [[gnu::cold, gnu::noinline]] void judge_request(State& s, const Command& c, AdminRequest& request) {
   if (request.is_new && !request.awaits(fence::awaited_by_command(s, c))) request.decide(judge(s, c));
 }
 template <class Command>
-  requires is_routine<Command>
+requires is_routine<Command>
 [[gnu::noinline]] void judge_request(State& s, const Command& c, AdminRequest& request) {
   if (request.is_new && !request.awaits(fence::awaited_by_command(s, c))) request.decide(judge(s, c));
 }
 
 template <class Command>
-  requires(!is_routine<Command>)
-[[gnu::cold, gnu::noinline]] void take_effect(State& s, Emitter& out, const Command& c) {
+requires(!is_routine<Command>) [[gnu::cold, gnu::noinline]] void take_effect(State& s, Emitter& out, const Command& c) {
   s.stakes.forget();
   effect(s, out, c);
   s.stakes.forget();
 }
 template <class Command>
-  requires is_routine<Command>
-void take_effect(State& s, Emitter& out, const Command& c) {
-  effect(s, out, c);
-}
+requires is_routine<Command>
+void take_effect(State& s, Emitter& out, const Command& c) { effect(s, out, c); }
 
 template <class Command>
-[[gnu::noinline]]
-void carry_out(State& s, Emitter& out, const Command& c, const Origin& origin, uint32_t owner,
-               std::string_view operator_) {
+[[gnu::noinline]] void carry_out(State& s, Emitter& out, const Command& c, const Origin& origin, uint32_t owner,
+                                 std::string_view operator_) {
   if (c.request_id.empty()) {
     out.emit(AdminRejected{origin.kind, 0, R::INVALID_REQUEST_ID_, c.request_id, operator_, ""});
     return;

@@ -46,8 +46,8 @@ inline bool is_after_cutoff(const State& s, const Listing& l) {
     return false;
   }
   return l.phase == Phase::CONTINUOUS_ && !session.schedule.empty() &&
-         static_cast<i128>(s.now_ns()) >= static_cast<i128>(session.schedule.front().ts_ns) -
-                                              static_cast<i128>(session.rules.breaker_cutoff_ns);
+         static_cast<i128>(s.now_ns()) >=
+             static_cast<i128>(session.schedule.front().ts_ns) - static_cast<i128>(session.rules.breaker_cutoff_ns);
 }
 
 // Whether the session is extended, or the schedule has not opened the regular one.
@@ -69,8 +69,8 @@ inline void watch_decline(State& s, Emitter& out, Listing& l, int64_t price) {
   if (level < kLastLevel && is_after_cutoff(s, l)) return;
   l.session.levels_tripped = static_cast<uint8_t>((2 << level) - 1);
   uint64_t reopen_ns = level < kLastLevel ? later(s.now_ns(), rules.breaker_halt_ns) : 0;
-  BreakerTripped tripped{rules.instrument_id, static_cast<uint8_t>(level), rules.breaker_scope,
-                         price, reference, reopen_ns};
+  BreakerTripped tripped{
+      rules.instrument_id, static_cast<uint8_t>(level), rules.breaker_scope, price, reference, reopen_ns};
   out.emit(tripped);
   if (rules.breaker_scope == BreakerScope::INSTRUMENT_) return halt_by_breaker(s, out, l, tripped);
   for (Listing* each : s.all_listings())

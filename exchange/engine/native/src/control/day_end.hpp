@@ -10,15 +10,16 @@ inline std::vector<Order*> day_orders(State& s, const std::vector<Listing*>& sco
   auto orders = s.of_instruments(scope);
   std::erase_if(orders, [](Order* o) {
     int tif = o->time_in_force;
-    return tif != TimeInForce::DAY_ && tif != TimeInForce::AT_THE_OPENING_ &&
-           tif != TimeInForce::AT_THE_CLOSE_;
+    return tif != TimeInForce::DAY_ && tif != TimeInForce::AT_THE_OPENING_ && tif != TimeInForce::AT_THE_CLOSE_;
   });
   return orders;
 }
 // `spares`: DAY orders that opt in to extended hours stay.
 inline void expire_day_orders(State& s, Emitter& out, const std::vector<Listing*>& scope, bool spares = false) {
   auto orders = day_orders(s, scope);
-  auto goes_on = [](Order* o) { return o->terms().more_flags & OrderFlag::EXTENDED_HOURS_ && o->time_in_force == TimeInForce::DAY_; };
+  auto goes_on = [](Order* o) {
+    return o->terms().more_flags & OrderFlag::EXTENDED_HOURS_ && o->time_in_force == TimeInForce::DAY_;
+  };
   if (spares) std::erase_if(orders, goes_on);
   Exodus exodus(s, orders);
   for (Order* o : orders) expire(s, out, o, CancelReason::END_OF_DAY_);

@@ -28,7 +28,8 @@ namespace lockstep {
     Listing* share = id > UINT32_MAX ? nullptr : s.listing(static_cast<uint32_t>(id));
     if (!share || share == option->underlying || (at && id <= numbers[at - 2])) return {};
     int kind = share->instrument.asset_class;
-    if ((kind != AssetClass::EQUITY_ && kind != AssetClass::CRYPTO_) || share->currency_id != option->currency_id) return {};
+    if ((kind != AssetClass::EQUITY_ && kind != AssetClass::CRYPTO_) || share->currency_id != option->currency_id)
+      return {};
     if (!qty || qty > static_cast<uint64_t>(kPositionMax)) return {};
     found.push_back({share, static_cast<int64_t>(qty)});
   }

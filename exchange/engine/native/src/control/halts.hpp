@@ -12,8 +12,7 @@ inline void reopen(State& s, Emitter& out, Listing& l, Why why) {
   int from = l.session.halted_from;
   if (from == Phase::PRE_OPEN_) return move(s, out, l, Phase::PRE_OPEN_, why);
   bool returns = from == Phase::OPENING_AUCTION_ || from == Phase::CLOSING_AUCTION_;
-  begin_call(s, out, l, returns ? from : int(Phase::VOLATILITY_AUCTION_), why,
-             l.session.rules.volatility_call_ns);
+  begin_call(s, out, l, returns ? from : int(Phase::VOLATILITY_AUCTION_), why, l.session.rules.volatility_call_ns);
 }
 
 // R7.3: the time of the breaker's halt is over.

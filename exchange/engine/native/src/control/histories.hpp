@@ -14,10 +14,15 @@ inline uint64_t next_base(uint64_t last, uint64_t now_ns) {
 }
 
 inline std::string json_of(const Fork& f) {
-  const std::pair<const char*, uint64_t> fields[] = {
-      {"fork_seq", f.fork_seq},   {"fork_index", f.fork_index},       {"fork_ts_ns", f.fork_ts_ns},
-      {"first_seq", f.first_seq}, {"last_order_id", f.last_order_id}, {"last_trade_id", f.last_trade_id},
-      {"first_id", f.first_id},   {"halted", f.halted},               {"given_up", f.given_up}};
+  const std::pair<const char*, uint64_t> fields[] = {{"fork_seq", f.fork_seq},
+                                                     {"fork_index", f.fork_index},
+                                                     {"fork_ts_ns", f.fork_ts_ns},
+                                                     {"first_seq", f.first_seq},
+                                                     {"last_order_id", f.last_order_id},
+                                                     {"last_trade_id", f.last_trade_id},
+                                                     {"first_id", f.first_id},
+                                                     {"halted", f.halted},
+                                                     {"given_up", f.given_up}};
   std::string text;
   for (auto [name, value] : fields)
     text.append(text.empty() ? "{\"" : ",\"").append(name).append("\":").append(std::to_string(value));
@@ -29,9 +34,15 @@ inline std::string json_of(const Fork& f) {
                                                        uint64_t before_ns) {
   auto& h = s.head;
   uint64_t last_id = std::max(h.last_order_id, h.last_trade_id), shard = last_id >> kIdBits << kIdBits;
-  Fork fork{h.next_event_seq - 1, h.applied_index, before_ns, next_base(h.next_event_seq, s.now_ns()),
-            h.last_order_id, h.last_trade_id, shard + next_base(last_id - shard, s.now_ns()),
-            c.halted != 0, c.given_up};
+  Fork fork{h.next_event_seq - 1,
+            h.applied_index,
+            before_ns,
+            next_base(h.next_event_seq, s.now_ns()),
+            h.last_order_id,
+            h.last_trade_id,
+            shard + next_base(last_id - shard, s.now_ns()),
+            c.halted != 0,
+            c.given_up};
   h.next_event_seq = fork.first_seq;
   out.emit(HistoryStarted{fork});
   note_change(s, out, kAllInstruments);

@@ -22,7 +22,8 @@ inline constexpr uint32_t kAllInstruments = 0;
                   "since_seq must be at most " + std::to_string(s.head.next_event_seq - 1) + ", not " + since);
   uint64_t changed = 0;
   for (uint32_t key : {kAllInstruments, instrument_id})
-    if (auto found = s.changed_seqs.find(key); found != s.changed_seqs.end()) changed = std::max(changed, found->second);
+    if (auto found = s.changed_seqs.find(key); found != s.changed_seqs.end())
+      changed = std::max(changed, found->second);
   if (changed <= since_seq) return permit();
   return refuse(R::INSTRUMENT_CHANGED_, l->symbol + " at event " + std::to_string(changed) + ", since_seq " + since);
 }

@@ -85,8 +85,7 @@ inline const char* extension_fault(const Instrument& i) {
   int64_t offset_max = i.asset_class == AssetClass::FUTURE_ ? kPriceMax : 0;
   if (!i.base_asset.empty() && !is_pair) return "base_asset";
   if (i.haircut_bp > (is_pair ? 10'000u : 0)) return "haircut_bp";
-  if (decimals > 18 || static_cast<uint64_t>(i.contract_multiplier) > power_of_ten(decimals))
-    return "price_decimals";
+  if (decimals > 18 || static_cast<uint64_t>(i.contract_multiplier) > power_of_ten(decimals)) return "price_decimals";
   if (i.price_offset < 0 || i.price_offset > offset_max || i.price_offset % i.tick_size) return "price_offset";
   if (i.min_order_notional > kNotionalMax) return "min_order_notional";
   if (i.allocation && !is_Allocation(i.allocation)) return "allocation";

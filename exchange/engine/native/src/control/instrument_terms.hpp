@@ -21,7 +21,8 @@ inline const char* terms_fault(State& s, const Instrument& i, const Instrument* 
     return "expiry_ts_ns";
   if (i.option.underlying_id && (!former || i.option != former->option)) {
     const Listing* l = s.listing(i.option.underlying_id);
-    if (!l || l->perpetual || l->instrument.asset_class == AssetClass::OPTION_ || l->currency != i.currency) return "option";
+    if (!l || l->perpetual || l->instrument.asset_class == AssetClass::OPTION_ || l->currency != i.currency)
+      return "option";
     const Listing* own = former && s.rules_version >= kRules10 ? s.listing(former->instrument_id) : nullptr;
     if (own && (own == l || !own->options.empty())) return "option";
   }
@@ -42,8 +43,8 @@ inline bool converts(const Instrument& i, const Instrument& former) {
 }
 
 // The open orders that changed terms no longer allow, by order id.
-[[gnu::hot, gnu::noinline]]
-inline std::vector<Order*> outdated_orders(State& s, const Instrument& i, const Instrument& former) {
+[[gnu::hot, gnu::noinline]] inline std::vector<Order*> outdated_orders(State& s, const Instrument& i,
+                                                                       const Instrument& former) {
   bool reticks = i.tick_size != former.tick_size || i.tick_table != former.tick_table;
   if (!reticks && !converts(i, former)) return {};
   std::vector<Order*> orders = s.select(0, 0, i.instrument_id, 0);
@@ -91,7 +92,8 @@ inline void follow_prices(State& s, Emitter& out, Listing& l, const Instrument& 
   if (is_adjusted || (i.reference_price != former.reference_price && !l.perpetual) || l.is_retired()) {
     l.option_state.kept_quote = 0;
     expire_supplied(s, out, l);
-    restart_guard(s, out, l, i.reference_price && i.reference_price != former.reference_price ? i.reference_price : l.mark());
+    restart_guard(s, out, l,
+                  i.reference_price && i.reference_price != former.reference_price ? i.reference_price : l.mark());
   }
   restart_band(l);
 }

@@ -138,43 +138,43 @@ struct Extra {
 struct Listing {
   uint8_t phase = Phase::CLOSED_;
   bool is_special = false;  // has, or had, orders that what others do may set in motion
-  bool has_idle = false;    // `idle_reducers` knows any
+  bool has_idle = false;  // `idle_reducers` knows any
   bool is_mark_kept = false;  // `Stakes` wants to hear that `kept_mark` may be out of date
   uint32_t currency_id = 0;
   uint64_t scale64 = 0;
   uint32_t open_count = 0;
-  uint16_t scale_flag = 0;       // PRICE_SCALED if its orders need that flag
-  bool is_pair = false;          // it has a base asset
+  uint16_t scale_flag = 0;  // PRICE_SCALED if its orders need that flag
+  bool is_pair = false;  // it has a base asset
   bool has_entry_rules = false;  // entry_rules.hpp checks even its plain orders
-  uint64_t open_qty = 0;         // of all orders that are not suspended
+  uint64_t open_qty = 0;  // of all orders that are not suspended
   int64_t last_price = 0, last_qty = 0;
-  Corridor corridor;              // of the marks for which headroom holds
+  Corridor corridor;  // of the marks for which headroom holds
   bool is_corridor_kept = false;  // the mark is known to be inside
-  bool is_modelled = false;       // its mark is an option's, a perpetual's or supplied (marks.hpp)
-  bool has_own_margin = false;    // its margin is anything but the account's rates on its value
-  bool is_grouped = false;        // it has its own margin, or options
-  bool has_fixed_fees = false;    // for some tier
+  bool is_modelled = false;  // its mark is an option's, a perpetual's or supplied (marks.hpp)
+  bool has_own_margin = false;  // its margin is anything but the account's rates on its value
+  bool is_grouped = false;  // it has its own margin, or options
+  bool has_fixed_fees = false;  // for some tier
   bool has_matching_rules = false;  // or once had, or had an extended session
-  bool is_bounded = true;         // headroom can cover a stake in it
-  bool has_plain_bounds = true;   // and needs no look at its terms for that
-  bool is_guarded = false;        // it has a guard price, or takes its first price as one
+  bool is_bounded = true;  // headroom can cover a stake in it
+  bool has_plain_bounds = true;  // and needs no look at its terms for that
+  bool is_guarded = false;  // it has a guard price, or takes its first price as one
   bool has_price_checks = false;  // it is guarded or a perpetual
-  bool is_anchored = false;       // collars start from its valuation price
-  bool is_watched = false;        // it is guarded, or has a `confirmed_range`
-  bool may_lag = false;           // it is in `State::lagging`
-  uint32_t static_band_bp = 0;    // that of the instrument, unless an IPO has lifted it
+  bool is_anchored = false;  // collars start from its valuation price
+  bool is_watched = false;  // it is guarded, or has a `confirmed_range`
+  bool may_lag = false;  // it is in `State::lagging`
+  uint32_t static_band_bp = 0;  // that of the instrument, unless an IPO has lifted it
   int64_t safe_buy = 0, safe_sale = 0;  // limits up to these pass orders/protection.hpp
   Perpetual* perpetual = nullptr;
-  int64_t adv_qty = 0;            // cached from `State::adv_qty`
-  uint64_t adv_in = 0;            // in this era of `Stakes`
+  int64_t adv_qty = 0;  // cached from `State::adv_qty`
+  uint64_t adv_in = 0;  // in this era of `Stakes`
   Step tick, lot;
   Instrument instrument;
   Book book;
   Notes<int64_t> prints;  // trades that the stops have not seen
-  int64_t kept_mark = 0;   // `quoted_mark`, as `marked` were valued at it
+  int64_t kept_mark = 0;  // `quoted_mark`, as `marked` were valued at it
   uint64_t marked_in = 0;  // the era of `Stakes` in which that holds
   std::vector<Stake*> marked;
-  uint64_t corridor_in = 0;      // the era in which `corridor` and `watchers` hold
+  uint64_t corridor_in = 0;  // the era in which `corridor` and `watchers` hold
   std::vector<Stake*> watchers;  // whose owners rely on the corridor
   SessionState session;
   Int256 scale;  // cash units per price unit and base unit
@@ -185,7 +185,7 @@ struct Listing {
   StopIndex stops;
   DarkBook dark;
   Sorted<AgedOrder> suspended;
-  uint32_t base_id = 0;     // of a pair's base asset, among the currencies
+  uint32_t base_id = 0;  // of a pair's base asset, among the currencies
   uint64_t base_scale = 0;  // its cash units per base unit
   std::string symbol, currency, mic, base_asset, isin;
   std::string_view currency_name;  // in `State::currencies`, so it outlasts a change of currency
@@ -204,16 +204,15 @@ struct Listing {
   TradingHours hours;
   std::deque<BandSample> samples;  // the trades in the window of its band's reference, oldest first
   std::vector<Listing*> followers;  // options whose `kept_mark` rests on this one's
-  Listing* follows = nullptr;       // among whose followers it is
-  std::vector<Listing*> bounded;    // options whose corridor rests on this one's
+  Listing* follows = nullptr;  // among whose followers it is
+  std::vector<Listing*> bounded;  // options whose corridor rests on this one's
   int64_t most_per_unit = 0, most_per_order = 0;  // the highest fixed fees of any tier
-  uint64_t minor_unit = 0;          // of its currency, in cash units; 0 = it has none
+  uint64_t minor_unit = 0;  // of its currency, in cash units; 0 = it has none
   std::vector<Extra> extras;
   std::vector<Listing*> extra_of;  // the reverse; these are among `options` too
-  uint32_t extras_kind = 0;        // equal for options with equal `extras`
+  uint32_t extras_kind = 0;  // equal for options with equal `extras`
 
-  Listing(uint32_t id, Levels& levels, Notes<uint32_t>& dirty,
-          std::set<uint32_t>& dark_touched)
+  Listing(uint32_t id, Levels& levels, Notes<uint32_t>& dirty, std::set<uint32_t>& dark_touched)
       : book(id, levels, dirty), dark(id, dark_touched) {
     session.rules = default_rules(id);
     margin.instrument_id = supplied.mark.instrument_id = guard.valuation.instrument_id = id;
@@ -240,10 +239,8 @@ struct Listing {
     is_pair = !base.empty();
     base_scale = power_of_ten(18 - i.qty_decimals);
     scale_flag = i.price_decimals != 9 || i.price_offset ? OrderFlag::PRICE_SCALED_ : 0;
-    has_entry_rules = !i.tick_table.empty() || i.min_order_notional || i.short_sale_rule ||
-                      i.max_order_qty > kQtyMax;
-    uint64_t cash = static_cast<uint64_t>(i.contract_multiplier) *
-                    power_of_ten(18 - i.price_decimals - i.qty_decimals);
+    has_entry_rules = !i.tick_table.empty() || i.min_order_notional || i.short_sale_rule || i.max_order_qty > kQtyMax;
+    uint64_t cash = static_cast<uint64_t>(i.contract_multiplier) * power_of_ten(18 - i.price_decimals - i.qty_decimals);
     scale64 = cash;
     scale = Int256(cash);
     minor_unit = minor_unit_of(currency);
@@ -264,7 +261,8 @@ struct Listing {
     is_grouped = has_own_margin || !options.empty();
     has_fixed_fees = most_per_unit || most_per_order;
     is_bounded = underlying ? extras.empty() : !(has_own_margin && (is_future() || margin.initial_amount));
-    has_plain_bounds = !has_fixed_fees && !is_pair && !instrument.option.underlying_id && !has_own_margin && !instrument.bond.coupon_ppm;
+    has_plain_bounds = !has_fixed_fees && !is_pair && !instrument.option.underlying_id && !has_own_margin &&
+                       !instrument.bond.coupon_ppm;
     const ValuationChanged& v = guard.valuation;
     int64_t given = supplied.mark.mark_price, low = given ? given : v.low, high = given ? given : v.high;
     is_guarded = v.price || v.protection_bp;
@@ -287,7 +285,8 @@ struct Listing {
   int64_t width_at(int64_t price) const {
     i128 bp = guard.valuation.protection_bp ? guard.valuation.protection_bp : kProtectionBp;
     i128 base = underlying ? i128{5} * price + strike() / 10 : price;
-    return static_cast<int64_t>(std::min<i128>(std::max(base * bp / 10'000, i128{2} * tick_at(instrument, price)), kPriceMax));
+    return static_cast<int64_t>(
+        std::min<i128>(std::max(base * bp / 10'000, i128{2} * tick_at(instrument, price)), kPriceMax));
   }
   // R19.7: the prices that agree with the valuation price; (0, 0) if every trade sets that.
   PriceRange confirmed_range() const {
@@ -301,7 +300,8 @@ struct Listing {
   // Whether an option's underlying, or a further share that it delivers, meets a condition.
   template <class F>
   bool delivers_any(F&& f) const {
-    return underlying && (f(*underlying) || std::ranges::any_of(extras, [&](const Extra& one) { return f(*one.share); }));
+    return underlying &&
+           (f(*underlying) || std::ranges::any_of(extras, [&](const Extra& one) { return f(*one.share); }));
   }
   bool delivers_stale() const {
     return delivers_any([](const Listing& one) { return one.guard.valuation.is_stale != 0; });
@@ -311,7 +311,8 @@ struct Listing {
   }
   int64_t strike() const { return instrument.option.strike_price; }
   [[gnu::always_inline]] void forget_idle(uint32_t account_id) {
-    if (has_idle) [[unlikely]] idle_reducers.erase(account_id);
+    if (has_idle) [[unlikely]]
+      idle_reducers.erase(account_id);
   }
   void forget_idle() {
     idle_reducers.clear();
@@ -357,7 +358,8 @@ struct Listing {
   }
   // The valuation price.
   int64_t quoted_mark() const {
-    if (is_modelled) [[unlikely]] return modelled_mark(*this);
+    if (is_modelled) [[unlikely]]
+      return modelled_mark(*this);
     int64_t own = within_quotes();
     return is_guarded ? held_by(guard.valuation, own) : own;
   }
@@ -378,9 +380,7 @@ struct Listing {
   bool is_retired() const { return instrument.status != InstrumentStatus::ACTIVE_; }
   bool is_moved() const { return instrument.status == InstrumentStatus::MOVED_; }
   int why_gone() const { return is_moved() ? RejectReason::SYMBOL_MOVED_ : RejectReason::INSTRUMENT_RETIRED_; }
-  bool is_expired(uint64_t now_ns) const {
-    return instrument.expiry_ts_ns && instrument.expiry_ts_ns <= now_ns;
-  }
+  bool is_expired(uint64_t now_ns) const { return instrument.expiry_ts_ns && instrument.expiry_ts_ns <= now_ns; }
   // The largest well-formed quantity.
   int64_t qty_ceiling() const { return std::max(instrument.max_order_qty, kQtyMax); }
   // What fees are charged on: the displayed price counts, without its sign.
@@ -408,7 +408,8 @@ struct Listing {
   }
   // Whether an extended session is planned to begin no later than a time.
   bool is_extended_by(uint64_t ts_ns) const {
-    return std::ranges::any_of(hours.planned, [=](const SessionStep& one) { return one.is_extended && one.ts_ns <= ts_ns; });
+    return std::ranges::any_of(hours.planned,
+                               [=](const SessionStep& one) { return one.is_extended && one.ts_ns <= ts_ns; });
   }
   // R7.1.
   Band band() const { return {instrument.reference_price, static_band_bp}; }

@@ -46,7 +46,8 @@ inline Verdict judge_step(const Listing& l, int phase) {
   if (!is_open_phase(phase)) return permit(l.id());
   if (l.session.holds & HaltScope::UNDERLYING_) return refuse(R::WRONG_PHASE_, l.symbol + ": its underlying is halted");
   if (l.session.holds & HaltScope::EX_DATE_)
-    return refuse(R::WRONG_PHASE_, l.symbol + ": a corporate action is due; start clearing, or resume this symbol to go without");
+    return refuse(R::WRONG_PHASE_,
+                  l.symbol + ": a corporate action is due; start clearing, or resume this symbol to go without");
   if (l.matching.is_ipo && phase != Phase::PRE_OPEN_ && phase != Phase::OPENING_AUCTION_)
     return refuse(R::WRONG_PHASE_, l.symbol + ": its IPO is not released");
   return permit(l.id());

@@ -102,13 +102,12 @@ inline void move(State& s, Emitter& out, Listing& l, int phase, Why why) {
     l.guard.is_stated = 0;
     s.note_quotes(l);
   }
-  if (phase == Phase::CONTINUOUS_ && !s.brackets.exits.empty())
-    l.each_open([&](Order* o) { s.brackets.note(o); });
+  if (phase == Phase::CONTINUOUS_ && !s.brackets.exits.empty()) l.each_open([&](Order* o) { s.brackets.note(o); });
   s.stakes.mark_may_move(l);
   if (phase == Phase::CONTINUOUS_ || previous == Phase::CONTINUOUS_) begin_crossings(s, l);
   park_or_gather(s, out, l, was_closing);
-  out.emit_last(PhaseChanged{l.id(), static_cast<uint8_t>(phase), static_cast<uint8_t>(previous),
-                             why.first, why.second});
+  out.emit_last(
+      PhaseChanged{l.id(), static_cast<uint8_t>(phase), static_cast<uint8_t>(previous), why.first, why.second});
 }
 // R7.4: halts a closed instrument in the moment in which it would open into this phase.
 inline void hold_back(State& s, Emitter& out, Listing& l, int phase, std::string_view by) {

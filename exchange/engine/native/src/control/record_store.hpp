@@ -18,11 +18,12 @@ StoredRecord written(State& s, Emitter& out, const Command& c, std::string_view 
 
 inline Verdict judge_version(uint64_t version, int64_t expected) {
   if (expected == kAnyVersion || static_cast<uint64_t>(expected) == version) return permit();
-  return refuse(R::VERSION_MISMATCH_,
-                "expected " + std::to_string(expected) + ", found " + std::to_string(version));
+  return refuse(R::VERSION_MISMATCH_, "expected " + std::to_string(expected) + ", found " + std::to_string(version));
 }
 
-inline bool is_deliverable(const State& s, std::string_view space) { return space == kDeliverables && s.rules_version >= kRules12; }
+inline bool is_deliverable(const State& s, std::string_view space) {
+  return space == kDeliverables && s.rules_version >= kRules12;
+}
 
 inline Verdict judge_write(State& s, const PutRecord& c) {
   auto record = s.records.find(c.namespace_, c.key);
@@ -52,7 +53,8 @@ inline Verdict judge_put(State& s, const PutRecord& c, const std::optional<Store
   s.stakes.forget();
   out.emit(InstrumentChanged{0, option.instrument});
   note_change(s, out, option.id());
-  for (auto [share, qty] : option.extras) fence::follow(s, out, *share);  // one that is fenced takes in the option's holders
+  for (auto [share, qty] : option.extras)
+    fence::follow(s, out, *share);  // one that is fenced takes in the option's holders
   schedule_sweep(s);
 }
 
@@ -64,7 +66,8 @@ inline void follow_record(State& s, Emitter& out, std::string_view space, std::s
     fence::follow_default_record(s);
   else if (space == kClearingDue)
     fence::follow_due_record(s, out, key);
-  if (const Listing* option = is_deliverable(s, space) ? option_named(s, key) : nullptr) follow_deliverable(s, out, *option);
+  if (const Listing* option = is_deliverable(s, space) ? option_named(s, key) : nullptr)
+    follow_deliverable(s, out, *option);
 }
 
 inline void store_record(State& s, Emitter& out, const PutRecord& c) {
@@ -81,8 +84,7 @@ inline void store_record(State& s, Emitter& out, const PutRecord& c) {
 [[gnu::noinline]] inline void write_record(State& s, Emitter& out, const PutRecord& c, uint8_t kind) {
   auto record = s.records.find(c.namespace_, c.key);
   if (Verdict v = judge_put(s, c, record); v.reason)
-    return out.emit(AdminRejected{kind, 0, static_cast<uint16_t>(v.reason), c.request_id,
-                                  c.operator_, v.detail});
+    return out.emit(AdminRejected{kind, 0, static_cast<uint16_t>(v.reason), c.request_id, c.operator_, v.detail});
   bool is_retry = record && record->request_id == c.request_id;
   out.emit(AdminAccepted{kind, is_retry, 0, c.request_id, c.operator_});
   if (is_retry) return out.emit(RecordChanged{0, *record});

@@ -28,8 +28,8 @@ class RecordTable {
   }
   void put(const StoredRecord& r) {
     erase(r.namespace_, r.key);
-    rows_[Name(r.namespace_, r.key)] = {r.version, r.ts_ns, std::string(r.value),
-                                        std::string(r.request_id), std::string(r.operator_)};
+    rows_[Name(r.namespace_, r.key)] = {r.version, r.ts_ns, std::string(r.value), std::string(r.request_id),
+                                        std::string(r.operator_)};
     bytes_ += r.key.size() + r.value.size();
   }
   void erase(std::string_view space, std::string_view key) {

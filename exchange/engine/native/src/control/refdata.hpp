@@ -19,11 +19,9 @@ inline Verdict judge(State& s, const CreateInstrument& c) {
   const Instrument& i = c.instrument;
   std::string fault = fault_of(i, s.rules_version);
   if (fault.empty()) fault = terms_fault(s, i, nullptr);
-  if (!fault.empty())
-    return refuse(fault == "symbol" ? R::INVALID_SYMBOL_ : R::INVALID_FIELD_, fault);
+  if (!fault.empty()) return refuse(fault == "symbol" ? R::INVALID_SYMBOL_ : R::INVALID_FIELD_, fault);
   if (i.status != InstrumentStatus::ACTIVE_) return refuse(R::INVALID_FIELD_, "status");
-  if (s.instrument_ids.contains(i.symbol))
-    return refuse(R::SYMBOL_EXISTS_, std::string(i.symbol));
+  if (s.instrument_ids.contains(i.symbol)) return refuse(R::SYMBOL_EXISTS_, std::string(i.symbol));
   return next_id(s.head.last_instrument_id, "instruments");
 }
 inline void effect(State& s, Emitter& out, const CreateInstrument& c) {
@@ -113,8 +111,7 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
   const Instrument& former = l->instrument;
   if (l->is_retired()) return refuse(l->why_gone(), l->symbol);
   bool is_rules_9 = s.rules_version >= kRules9;
-  if (c.mask < 1 || c.mask > (is_rules_9 ? kAllFields : kBasicFields))
-    return refuse(R::INVALID_FIELD_, "mask");
+  if (c.mask < 1 || c.mask > (is_rules_9 ? kAllFields : kBasicFields)) return refuse(R::INVALID_FIELD_, "mask");
   const Instrument i = masked(former, c.instrument, c.mask);
   if (i.symbol != former.symbol) {
     if (!is_rules_9 || c.mask != kSymbolField) return refuse(R::INVALID_FIELD_, "symbol");
@@ -134,7 +131,8 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
   } else if (ends_future(i) && !(c.mask & kReferencePrice && i.reference_price)) {
     if (auto [price, doubted_by] = settlement_of(s, *l); doubted_by) {
       std::string why = price == doubted_by ? " is stale" : " is far from " + price_text(*l, doubted_by);
-      return refuse(R::STALE_PRICE_, "the settlement price " + price_text(*l, price) + why + "; state a reference price");
+      return refuse(R::STALE_PRICE_,
+                    "the settlement price " + price_text(*l, price) + why + "; state a reference price");
     }
   }
   bool held = false;
@@ -247,8 +245,7 @@ inline void effect(State& s, Emitter& out, const UpdateMember& c) {
 inline Verdict judge(State& s, const CreateAccount& c) {
   if (!s.member(c.member_id)) return refuse(R::UNKNOWN_MEMBER_);
   if (!is_name(c.name)) return refuse(R::INVALID_NAME_, "name");
-  if (s.account_ids.contains({c.member_id, std::string(c.name)}))
-    return refuse(R::NAME_EXISTS_, std::string(c.name));
+  if (s.account_ids.contains({c.member_id, std::string(c.name)})) return refuse(R::NAME_EXISTS_, std::string(c.name));
   return next_id(s.head.last_account_id, "accounts");
 }
 inline void effect(State& s, Emitter& out, const CreateAccount& c) {

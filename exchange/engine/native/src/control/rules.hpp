@@ -43,10 +43,8 @@ inline Verdict judge(State& s, const SetIndex& c) {
   Verdict v = refuse_listing(s, c.instrument_id);
   if (v.reason) return v;
   Listing& l = *s.listing(c.instrument_id);
-  if (l.session.rules.breaker_scope != BreakerScope::MARKET_)
-    return refuse(R::INVALID_FIELD_, "instrument_id");
-  if (c.price < 1 || c.price > kPriceMax || c.price % l.instrument.tick_size)
-    return refuse(R::INVALID_FIELD_, "price");
+  if (l.session.rules.breaker_scope != BreakerScope::MARKET_) return refuse(R::INVALID_FIELD_, "instrument_id");
+  if (c.price < 1 || c.price > kPriceMax || c.price % l.instrument.tick_size) return refuse(R::INVALID_FIELD_, "price");
   return v;
 }
 inline void effect(State& s, Emitter& out, const SetIndex& c) {

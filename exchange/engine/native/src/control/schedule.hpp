@@ -105,13 +105,11 @@ inline Verdict judge(State& s, const SetSchedule& c) {
   uint64_t random_ns = 0;
   for (Listing* l : in_scope(s, c.instrument_id, c.asset_class))
     random_ns = std::max(random_ns, l->session.rules.random_end_max_ns);
-  if (!steps.empty() && steps[0].ts_ns <= s.now_ns())
-    return refuse(R::SCHEDULE_IN_THE_PAST_, "steps[1]");
+  if (!steps.empty() && steps[0].ts_ns <= s.now_ns()) return refuse(R::SCHEDULE_IN_THE_PAST_, "steps[1]");
   for (size_t i = 1; i < steps.size(); ++i) {
     const ScheduleStep& former = steps[i - 1];
     u128 end = static_cast<u128>(former.ts_ns) + (former.call_ns ? former.call_ns + random_ns : 0);
-    if (steps[i].ts_ns <= former.ts_ns || steps[i].ts_ns < end)
-      return refuse(R::SCHEDULE_OVERLAPS_, name(i));
+    if (steps[i].ts_ns <= former.ts_ns || steps[i].ts_ns < end) return refuse(R::SCHEDULE_OVERLAPS_, name(i));
     bool is_opening = s.rules_version >= kRules12 && ends_early_trading(after_call(former.phase), steps[i].phase);
     if (!can_follow(after_call(former.phase), steps[i].phase) && !is_opening)
       return refuse(R::SCHEDULE_TRANSITION_, name(i));
@@ -133,15 +131,13 @@ inline void effect(State& s, Emitter& out, const SetSchedule& c) {
       begin_session(s, out, *l, *std::prev(ahead));
     set_step_timer(s, *l);
     ScheduleStep first = c.steps.empty() ? ScheduleStep{} : c.steps[0];
-    out.emit(ScheduleChanged{l->id(), static_cast<uint32_t>(c.steps.size()), first.ts_ns,
-                             first.phase});
+    out.emit(ScheduleChanged{l->id(), static_cast<uint32_t>(c.steps.size()), first.ts_ns, first.phase});
   }
 }
 inline Verdict judge(State& s, const SetDayEnds& c) {
   auto& ends = c.ends;
   auto name = [](size_t i) { return "ends[" + std::to_string(i + 1) + "]"; };
-  if (!ends.empty() && ends[0].ts_ns <= s.now_ns())
-    return refuse(R::SCHEDULE_IN_THE_PAST_, "ends[1]");
+  if (!ends.empty() && ends[0].ts_ns <= s.now_ns()) return refuse(R::SCHEDULE_IN_THE_PAST_, "ends[1]");
   for (size_t i = 1; i < ends.size(); ++i)
     if (ends[i].ts_ns <= ends[i - 1].ts_ns) return refuse(R::SCHEDULE_OVERLAPS_, name(i));
   if (!ends.empty() && ends.back().ts_ns > kScheduleMaxNs)

@@ -14,8 +14,7 @@ inline constexpr uint64_t kReturnNs = 60ull * 1'000'000'000;
 inline Verdict judge(State& s, const SessionOpened& c) {
   if (s.member(c.member_id)->row.standing != Standing::ACTIVE_) return refuse(R::MEMBER_DISABLED_);
   if (s.is_emergency) return refuse(R::KILL_SWITCH_ENGAGED_);
-  if (static_cast<uint64_t>(s.head.last_session_id) + 1 >= kUnknownId)
-    return refuse(R::LIMIT_REACHED_, "sessions");
+  if (static_cast<uint64_t>(s.head.last_session_id) + 1 >= kUnknownId) return refuse(R::LIMIT_REACHED_, "sessions");
   return permit(s.head.last_session_id + 1);
 }
 inline void effect(State& s, Emitter& out, const SessionOpened& c) {

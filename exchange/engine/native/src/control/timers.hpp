@@ -44,8 +44,7 @@ inline uint64_t later(uint64_t now_ns, uint64_t length_ns) {
   return length_ns > kTimerMax - now_ns ? kTimerMax : now_ns + length_ns;
 }
 // A random time after `due_ns`, the same on every replica.
-inline uint64_t drawn_after(uint64_t due_ns, uint64_t longest_ns, uint64_t entry_hash,
-                            uint32_t id) {
+inline uint64_t drawn_after(uint64_t due_ns, uint64_t longest_ns, uint64_t entry_hash, uint32_t id) {
   return later(due_ns, (entry_hash ^ id) % (longest_ns + 1));
 }
 

@@ -30,7 +30,8 @@ namespace lockstep {
   s.note_quotes(l);
   time_former_price(s, l);
   if (l.phase == Phase::CONTINUOUS_ && (crossing_pair(l.book).first || l.book.has_market_orders()))
-    begin_call(s, out, l, Phase::OPENING_AUCTION_, {kBySchedule, "regular session"}, l.session.rules.volatility_call_ns);
+    begin_call(s, out, l, Phase::OPENING_AUCTION_, {kBySchedule, "regular session"},
+               l.session.rules.volatility_call_ns);
   else if (l.phase == Phase::CONTINUOUS_ && l.matching.band.high)
     move_inside(s, out, l, l.matching.band);
 }

@@ -16,8 +16,7 @@ inline constexpr uint32_t kDoublingsMax = 62;
 inline int64_t trailed_price(const State& s, const SessionState& session) {
   int64_t found = 0;
   for (auto& [ts_ns, price] : session.trail) {
-    if (static_cast<i128>(ts_ns) >
-        static_cast<i128>(s.now_ns()) - static_cast<i128>(session.rules.dynamic_window_ns))
+    if (static_cast<i128>(ts_ns) > static_cast<i128>(s.now_ns()) - static_cast<i128>(session.rules.dynamic_window_ns))
       break;
     found = price;
   }
@@ -96,7 +95,8 @@ inline bool own_band_decides(const State& s, const Listing& l) {
   i128 price = middle, width;
   bool is_paused = l.discovery.pause_price;
   if (is_paused && follows_luld_plan(s, l)) {
-    i128 distance = std::max<i128>({price * kPlanCollarBp / kBasisPoints, cents(l, kPlanLeastCents), 1}) * (i128{count} + 1);
+    i128 distance =
+        std::max<i128>({price * kPlanCollarBp / kBasisPoints, cents(l, kPlanLeastCents), 1}) * (i128{count} + 1);
     return {valid_price(price - distance), valid_price(price + distance)};
   }
   if (is_paused)

@@ -24,8 +24,7 @@ inline bool has_fitting_pair(const std::vector<Order*>& buys, const std::vector<
   std::vector<std::pair<int64_t, int64_t>> ranked;
   for (const Order* sell : sells) ranked.push_back({least_qty(sell), sell->leaves_qty});
   std::sort(ranked.begin(), ranked.end());
-  for (size_t i = 1; i < ranked.size(); ++i)
-    ranked[i].second = std::max(ranked[i].second, ranked[i - 1].second);
+  for (size_t i = 1; i < ranked.size(); ++i) ranked[i].second = std::max(ranked[i].second, ranked[i - 1].second);
   return std::any_of(buys.begin(), buys.end(), [&](const Order* buy) {
     std::pair most{buy->leaves_qty, INT64_MAX};
     auto beyond = std::upper_bound(ranked.begin(), ranked.end(), most);
@@ -52,9 +51,7 @@ struct DarkSide {
   }
 };
 
-inline DarkRules default_dark_rules(uint32_t instrument_id) {
-  return {instrument_id, 0, 1, 0, 10'000, 0};
-}
+inline DarkRules default_dark_rules(uint32_t instrument_id) { return {instrument_id, 0, 1, 0, 10'000, 0}; }
 
 struct DarkBook {
   DarkRules rules;
@@ -63,8 +60,7 @@ struct DarkBook {
   uint64_t cross_ns = 0, held_ns = 0;  // when a session is due, and when that one is held
   int64_t indicated[3] = {0, 0, 0};  // by side, 0 = either
 
-  DarkBook(uint32_t id, std::set<uint32_t>& touched)
-      : rules(default_dark_rules(id)), id_(id), touched_(touched) {
+  DarkBook(uint32_t id, std::set<uint32_t>& touched) : rules(default_dark_rules(id)), id_(id), touched_(touched) {
     bids.side = Side::BUY_;
     offers.side = Side::SELL_;
   }
@@ -109,8 +105,7 @@ struct DarkBook {
     std::vector<Order*> all;
     for (const DarkSide* s : {&bids, &offers})
       for (Order* o = s->orders.head; o; o = o->next) all.push_back(o);
-    std::sort(all.begin(), all.end(),
-              [](const Order* a, const Order* b) { return a->place() < b->place(); });
+    std::sort(all.begin(), all.end(), [](const Order* a, const Order* b) { return a->place() < b->place(); });
     return all;
   }
 

@@ -20,8 +20,7 @@ inline void begin_crossings(State& s, Listing& l) {
   if (dark.held_ns) s.timers.erase({dark.held_ns, TimerKind::DARK_HOLD, l.id()});
   dark.cross_ns = dark.held_ns = 0;
   uint64_t interval = dark.rules.cross_interval_ns;
-  if (l.phase == Phase::CONTINUOUS_ && dark.rules.is_open && interval)
-    set_crossing(s, l, later(s.now_ns(), interval));
+  if (l.phase == Phase::CONTINUOUS_ && dark.rules.is_open && interval) set_crossing(s, l, later(s.now_ns(), interval));
 }
 
 // Timer DARK_CROSS, a session is due: draws how much later it is held.
@@ -65,8 +64,7 @@ inline i128 dark_executable_qty(const DarkBook& dark, const Order* incoming, int
   }
   return incoming->leaves_qty - need;
 }
-inline bool dark_walk(State& s, Emitter& out, DarkBook& dark, Order* incoming, int64_t price,
-                      int aggressor) {
+inline bool dark_walk(State& s, Emitter& out, DarkBook& dark, Order* incoming, int64_t price, int aggressor) {
   if (!price || !dark_takes(incoming, price)) return false;
   bool happened = false;
   for (Order* resting : dark.opposite(incoming->side).at(price)) {
@@ -80,8 +78,7 @@ inline bool dark_walk(State& s, Emitter& out, DarkBook& dark, Order* incoming, i
       continue;
     }
     bool buying = incoming->is_buy();
-    execute(s, out, buying ? incoming : resting, buying ? resting : incoming, price, qty,
-            aggressor);
+    execute(s, out, buying ? incoming : resting, buying ? resting : incoming, price, qty, aggressor);
   }
   return happened;
 }
@@ -111,8 +108,7 @@ inline bool retry_dark(State& s, Emitter& out, Listing& l) {
     std::vector<Order*> within = dark.bids.at(price), sells = dark.offers.at(price);
     if (has_fitting_pair(within, sells)) {
       within.insert(within.end(), sells.begin(), sells.end());
-      std::sort(within.begin(), within.end(),
-                [](const Order* a, const Order* b) { return a->place() < b->place(); });
+      std::sort(within.begin(), within.end(), [](const Order* a, const Order* b) { return a->place() < b->place(); });
       for (Order* o : within)
         if (o->is_resting) happened |= dark_walk(s, out, dark, o, price, 0);
     }
@@ -131,8 +127,7 @@ inline bool ranks_before(const Order* a, const Order* b) {
   return a->leaves_qty != b->leaves_qty ? a->leaves_qty > b->leaves_qty : a->place() < b->place();
 }
 inline constexpr int kOwnPassedMax = 100;  // own orders that an order passes over
-inline std::vector<DarkPair> pair_dark(const std::vector<Order*>& buys,
-                                       const std::vector<Order*>& sells) {
+inline std::vector<DarkPair> pair_dark(const std::vector<Order*>& buys, const std::vector<Order*>& sells) {
   std::vector<int64_t> left;
   for (Order* o : sells) left.push_back(o->leaves_qty);
   std::vector<size_t> beyond(sells.size());  // from a sell that has nothing left to one further on

@@ -11,8 +11,7 @@ inline const char* fault_of(const DarkRules& r) {
   if (r.is_continuous > 1) return "is_continuous";
   if (r.shows_side > 1) return "shows_side";
   if (r.min_block_qty < 1 || r.min_block_qty > kQtyMax) return "min_block_qty";
-  if (interval && (interval < 1'000'000'000ull || interval > 86'400'000'000'000ull))
-    return "cross_interval_ns";
+  if (interval && (interval < 1'000'000'000ull || interval > 86'400'000'000'000ull)) return "cross_interval_ns";
   if (r.is_open && !r.is_continuous && !interval) return "is_continuous";
   return "";
 }

@@ -9,9 +9,9 @@ namespace lockstep {
 
 // A fence is named by its instrument. An account stays behind it after its position has gone.
 struct FenceBook {
-  std::map<uint32_t, std::set<uint32_t>> accounts;    // those behind each fence
+  std::map<uint32_t, std::set<uint32_t>> accounts;  // those behind each fence
   std::map<uint32_t, std::set<uint32_t>> of_account;  // the reverse index
-  std::set<uint32_t> in_the_money;                    // the options that were so at their expiry, until they are retired
+  std::set<uint32_t> in_the_money;  // the options that were so at their expiry, until they are retired
 
   // Removes a fence that is up.
   [[gnu::cold]] void lift(uint32_t instrument_id) {

@@ -36,7 +36,8 @@ inline bool is_paused(const State& s, uint32_t account_id) {
 inline bool has_paused_position(State& s, uint32_t instrument_id) {
   if (!s.fences.accounts.contains(kDefaultFence)) return false;
   for (uint32_t account_id : paused_accounts(s))
-    if (s.closed_by(account_id, instrument_id, Side::BUY_) || s.closed_by(account_id, instrument_id, Side::SELL_)) return true;
+    if (s.closed_by(account_id, instrument_id, Side::BUY_) || s.closed_by(account_id, instrument_id, Side::SELL_))
+      return true;
   return false;
 }
 

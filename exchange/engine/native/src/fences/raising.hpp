@@ -47,7 +47,8 @@ inline Needs needs_of(State& s, uint32_t account_id, const Listing& option) {
   }
   i128 puts = qty;
   for (const Listing* l : delivered_by(option))
-    puts = std::min(puts, std::max<i128>(held_qty(s, account_id, *l), 0) / static_cast<i128>(weight_in(option, *l) / weight_of(*l)));
+    puts = std::min(puts, std::max<i128>(held_qty(s, account_id, *l), 0) /
+                              static_cast<i128>(weight_in(option, *l) / weight_of(*l)));
   return {{}, puts};
 }
 

@@ -9,7 +9,9 @@
 namespace lockstep::fence {
 
 // The detail of a refusal.
-inline std::string detail(const std::string& event) { return event + " is due; try again when clearing has applied it"; }
+inline std::string detail(const std::string& event) {
+  return event + " is due; try again when clearing has applied it";
+}
 
 [[gnu::noinline]] inline std::string event_of(const State& s, uint32_t instrument_id) {
   if (!s.fences.accounts.contains(instrument_id)) return "";
@@ -81,7 +83,9 @@ std::string awaited_by(State& s, const Command& c) {
 inline std::string awaited_by(State& s, const AdjustCash& c) {
   return c.direction == CashDirection::WITHDRAWAL_ ? on_debit(s, c.account_id) : "";
 }
-inline std::string awaited_by(State& s, const MoveFunds& c) { return c.amount.negative() ? on_debit(s, c.account_id) : ""; }
+inline std::string awaited_by(State& s, const MoveFunds& c) {
+  return c.amount.negative() ? on_debit(s, c.account_id) : "";
+}
 inline std::string awaited_by(State& s, const MoveMargin& c) {
   return c.amount > Int256() && !c.isolated ? on_debit(s, c.account_id) : "";
 }
@@ -105,8 +109,12 @@ inline std::string awaited_by(State& s, const Transfer& c) {
   }
   return "";
 }
-inline std::string awaited_by(State& s, const CreateInstrument& c) { return on_instrument(s, c.instrument.option.underlying_id); }
-inline std::string awaited_by(State& s, const UpdateInstrument& c) { return awaited_by_price(s, c.instrument.instrument_id); }
+inline std::string awaited_by(State& s, const CreateInstrument& c) {
+  return on_instrument(s, c.instrument.option.underlying_id);
+}
+inline std::string awaited_by(State& s, const UpdateInstrument& c) {
+  return awaited_by_price(s, c.instrument.instrument_id);
+}
 // Beside other marks, those of fenced instruments are skipped.
 inline std::string awaited_by(State& s, const SetMarks& c) {
   for (const SuppliedMark& row : c.marks)
@@ -127,7 +135,8 @@ bool changes_paused_pool(State& s, const Command& c) {
       if (is_perpetual(leg.instrument_id) && is_paused(s, leg.account_id)) return true;
   if constexpr (is_one_of<Command, BustTrade, CorrectTrade>)
     if (auto trade = s.trades.find(c.trade_id))
-      return is_perpetual(trade->instrument_id) && (is_paused(s, trade->buy_account_id) || is_paused(s, trade->sell_account_id));
+      return is_perpetual(trade->instrument_id) &&
+             (is_paused(s, trade->buy_account_id) || is_paused(s, trade->sell_account_id));
   if constexpr (is_one_of<Command, UpdateInstrument>)
     return is_perpetual(c.instrument.instrument_id) && has_paused_position(s, c.instrument.instrument_id);
   return false;

@@ -11,7 +11,8 @@ class Arena {
   uint8_t* end() const { return next_; }
   // Bytes behind all others.
   [[gnu::always_inline]] uint8_t* take(size_t size) {
-    if (size > static_cast<size_t>(limit_ - next_)) [[unlikely]] grow(size);
+    if (size > static_cast<size_t>(limit_ - next_)) [[unlikely]]
+      grow(size);
     prefetch(next_ + 512);  // written soon after, as in Pool
     return std::exchange(next_, next_ + size);
   }

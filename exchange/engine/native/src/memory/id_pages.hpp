@@ -18,9 +18,7 @@ namespace lockstep {
 class MemberMarks {
  public:
   void add(uint32_t member_id) { word(member_id) |= bit(member_id); }
-  bool may_have(uint32_t member_id) const {
-    return !member_id || (words_[member_id / 64 % kWords] & bit(member_id));
-  }
+  bool may_have(uint32_t member_id) const { return !member_id || (words_[member_id / 64 % kWords] & bit(member_id)); }
 
  private:
   static constexpr size_t kWords = 16;
@@ -44,7 +42,8 @@ class IdPages {
   // Under an id that has no value.
   [[gnu::always_inline]] void put(uint64_t id, uint32_t value, uint32_t member_id) {
     Page* page = page_of(id);
-    if (!page) [[unlikely]] page = open(id >> kShift);
+    if (!page) [[unlikely]]
+      page = open(id >> kShift);
     if (page->dense) [[likely]]
       page->dense[id & kMask] = value;
     else
@@ -58,7 +57,8 @@ class IdPages {
     Page& page = *page_of(id);
     (page.dense ? page.dense[id & kMask] : page.place_of(id & kMask)->value) = 0;
     --size_;
-    if (--page.count <= kFew) [[unlikely]] shrink(id >> kShift);
+    if (--page.count <= kFew) [[unlikely]]
+      shrink(id >> kShift);
   }
   // By id, while `f` returns true. Pages without values of the member (0 = any) are skipped.
   template <class F>
@@ -131,7 +131,8 @@ class IdPages {
 
   [[gnu::always_inline]] Page* page_of(uint64_t id) const {
     uint64_t no = (id >> kShift) - first_;
-    if (no < table_.size()) [[likely]] return table_[no].get();
+    if (no < table_.size()) [[likely]]
+      return table_[no].get();
     return far_page(id >> kShift);
   }
   [[gnu::noinline]] Page* far_page(uint64_t no) const {

@@ -17,8 +17,7 @@ inline constexpr size_t kHugePage = 2 << 20;
 
 // Addresses that begin a huge page; `size` is a multiple of kHugePage.
 inline uint8_t* map_pages(size_t size, int protection, int flags) {
-  void* found = mmap(nullptr, size + kHugePage, protection, MAP_PRIVATE | MAP_ANONYMOUS | flags, -1,
-                     0);
+  void* found = mmap(nullptr, size + kHugePage, protection, MAP_PRIVATE | MAP_ANONYMOUS | flags, -1, 0);
   if (found == MAP_FAILED) throw std::bad_alloc();
   auto* begin = static_cast<uint8_t*>(found);
   size_t before = (kHugePage - reinterpret_cast<uintptr_t>(begin) % kHugePage) % kHugePage;
@@ -42,9 +41,7 @@ class ZeroedArray {
 
  public:
   explicit ZeroedArray(size_t size)
-      : at_(static_cast<T*>(is_small(size) ? std::calloc(size, sizeof(T))
-                                           : take_pages(bytes(size)))),
-        size_(size) {
+      : at_(static_cast<T*>(is_small(size) ? std::calloc(size, sizeof(T)) : take_pages(bytes(size)))), size_(size) {
     if (!at_) throw std::bad_alloc();
   }
   ZeroedArray(const ZeroedArray&) = delete;
@@ -70,9 +67,7 @@ class ZeroedArray {
 
  private:
   static bool is_small(size_t size) { return size * sizeof(T) < kHugePage; }
-  static size_t bytes(size_t size) {
-    return (size * sizeof(T) + kHugePage - 1) / kHugePage * kHugePage;
-  }
+  static size_t bytes(size_t size) { return (size * sizeof(T) + kHugePage - 1) / kHugePage * kHugePage; }
   T* at_;
   size_t size_;
 };

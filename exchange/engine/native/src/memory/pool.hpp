@@ -25,7 +25,8 @@ class Pool {
       if constexpr (sizeof(T) <= 256) prefetch_whole(reinterpret_cast<T*>(free_ ? free_ : again));
       return new (again) T();
     }
-    if (fresh_ == end_) [[unlikely]] grow();
+    if (fresh_ == end_) [[unlikely]]
+      grow();
     ask_ahead(fresh_);
     return new (fresh_++) T();
   }

@@ -28,7 +28,8 @@ class Region {
   void* take(size_t size) {
     if (size > size_ - used_) throw std::bad_alloc();
     used_ += size;
-    if (used_ > open_) [[unlikely]] open();
+    if (used_ > open_) [[unlikely]]
+      open();
     return begin_ + used_ - size;
   }
 

@@ -11,7 +11,8 @@ template <class T>
 class Notes {
  public:
   [[gnu::always_inline]] void push_back(const T& note) {
-    if (end_ == limit_) [[unlikely]] grow();
+    if (end_ == limit_) [[unlikely]]
+      grow();
     *end_++ = note;
   }
   void clear() { end_ = begin(); }

@@ -22,12 +22,14 @@ class Ring {
   size_t size() const { return end_ - first_; }
   const T& operator[](size_t at) const { return room_[(first_ + at) & mask_]; }
   [[gnu::always_inline]] void push_back(const T& item) {
-    if (size() > mask_) [[unlikely]] grow();
+    if (size() > mask_) [[unlikely]]
+      grow();
     room_[end_++ & mask_] = item;
   }
   void drop_front(size_t count) {
     first_ += count;
-    if (mask_ >= kLeast && size() < mask_ / 8) [[unlikely]] shrink();
+    if (mask_ >= kLeast && size() < mask_ / 8) [[unlikely]]
+      shrink();
   }
   void erase(size_t at) {
     for (at += first_, --end_; at < end_; ++at) room_[at & mask_] = room_[(at + 1) & mask_];

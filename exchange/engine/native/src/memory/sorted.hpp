@@ -50,8 +50,7 @@ class Sorted {
   Iterator lower_bound(const T& value) const {
     const Run *first = runs_.data(), *last = &runs_.back();
     if (first != last)
-      first = std::lower_bound(first, last, value,
-                               [](const Run& run, const T& v) { return run.back() < v; });
+      first = std::lower_bound(first, last, value, [](const Run& run, const T& v) { return run.back() < v; });
     const T *begin = first->data(), *end = begin + first->size();
     if (begin != end && end[-1] < value) return {first, last, end};
     return {first, last, std::lower_bound(begin, end, value)};

@@ -34,7 +34,8 @@ struct BracketBook {
 
   // Any order executed or changed; if it is part of a bracket, that must be revisited.
   [[gnu::always_inline]] void note(const Order* o, int64_t executed_qty = 0) {
-    if (!exits.empty()) [[unlikely]] look_up(o, executed_qty);
+    if (!exits.empty()) [[unlikely]]
+      look_up(o, executed_qty);
   }
 
  private:

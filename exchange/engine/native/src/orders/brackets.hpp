@@ -55,7 +55,8 @@ inline int64_t take_growth(const State& s, const Order* o, BracketExit& row) {
   if (row.limit_qty) qty = std::clamp<int64_t>(row.limit_qty - o->cum_qty - open, 0, qty);
   row.due_qty -= qty;
   if (!(o->flags & OrderFlag::REDUCE_ONLY_)) return qty;
-  return static_cast<int64_t>(std::clamp<i128>(room_to_reduce(s, o->account_id, o->instrument_id, o->side) - open, 0, qty));
+  return static_cast<int64_t>(
+      std::clamp<i128>(room_to_reduce(s, o->account_id, o->instrument_id, o->side) - open, 0, qty));
 }
 
 // Adds the quantity that is due; false if the pre-trade checks refuse it.
@@ -71,8 +72,7 @@ inline bool grow_exit(State& s, Emitter& out, Order* o, BracketExit& row) {
   Open more = added({qty, i128{qty} * o->reserved_price()}, former, twin);
   more.qty = within_position(s, *o, twin, more.qty);
   if (qty % l.instrument.lot_size || o->cum_qty + qty > l.qty_ceiling() ||
-      (qty > kQtyMax && refuse_large(s, l, *o, due_qty)) ||
-      refuse_more(s, *o, more, o->reserved_price())) {
+      (qty > kQtyMax && refuse_large(s, l, *o, due_qty)) || refuse_more(s, *o, more, o->reserved_price())) {
     if (is_new) cancel(s, out, o, CancelReason::BRACKET_);
     return false;
   }

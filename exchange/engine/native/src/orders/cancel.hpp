@@ -32,10 +32,19 @@ template <class Command>
   return o->leaves_qty ? 0 : R::TOO_LATE_;
 }
 template <class Command>
-void reject_request(State& s, Emitter& out, const Command& c, const Origin& origin, Reason reason,
-                    Order* o, bool is_replace, bool uses_id = true) {
-  CancelRejected e{static_cast<uint16_t>(reason), is_replace, 0, c.member_id, 0, 0, c.cl_ord_id,
-                   c.orig_cl_ord_id, "", c.id_scope, c.account_id};
+void reject_request(State& s, Emitter& out, const Command& c, const Origin& origin, Reason reason, Order* o,
+                    bool is_replace, bool uses_id = true) {
+  CancelRejected e{static_cast<uint16_t>(reason),
+                   is_replace,
+                   0,
+                   c.member_id,
+                   0,
+                   0,
+                   c.cl_ord_id,
+                   c.orig_cl_ord_id,
+                   "",
+                   c.id_scope,
+                   c.account_id};
   auto about = [&](uint64_t order_id, const auto& order) {
     e.order_id = order_id;
     e.ord_status = order.ord_status;
@@ -51,14 +60,14 @@ void reject_request(State& s, Emitter& out, const Command& c, const Origin& orig
     if (reason == R::UNKNOWN_ORDER_) e.reason = R::TOO_LATE_;
   }
   if (s.is_moved(e.instrument_id)) e.reason = R::SYMBOL_MOVED_;
-  if (uses_id) remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id, nullptr);
+  if (uses_id)
+    remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id, nullptr);
   if (is_replace) count_rejection(s, c.member_id, o ? o->account_id : 0, e.reason);
   std::string detail = is_replace ? explain(s, e.reason) : "";
   e.detail = detail;
   out.emit(e);
 }
-[[gnu::always_inline]]
-inline Reason refuse_cancel(State& s, const CancelOrder& c, Order* o, const Origin& origin) {
+[[gnu::always_inline]] inline Reason refuse_cancel(State& s, const CancelOrder& c, Order* o, const Origin& origin) {
   if (!s.member(c.member_id)) return R::UNKNOWN_MEMBER_;
   if (c.cl_ord_id.empty()) return R::INVALID_CL_ORD_ID_;
   if (Reason reason = refuse_target(s, c, o)) return reason;
@@ -68,10 +77,8 @@ inline Reason refuse_cancel(State& s, const CancelOrder& c, Order* o, const Orig
 [[gnu::hot]] inline void cancel_order(State& s, Emitter& out, const CancelOrder& c, const Origin& origin) {
   if (answer_repeat(s, out, c, origin)) return;
   Order* o = find_order(s, c);
-  if (Reason reason = refuse_cancel(s, c, o, origin))
-    return reject_request(s, out, c, origin, reason, o, false);
-  remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REQUESTED_, o->order_id, c.orig_cl_ord_id,
-           nullptr);
+  if (Reason reason = refuse_cancel(s, c, o, origin)) return reject_request(s, out, c, origin, reason, o, false);
+  remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REQUESTED_, o->order_id, c.orig_cl_ord_id, nullptr);
   cancel(s, out, o, CancelReason::REQUESTED_, c.cl_ord_id);
 }
 
@@ -92,16 +99,15 @@ inline void mass_cancel(State& s, Emitter& out, const MassCancel& c, const Origi
   if (answer_repeat(s, out, c, origin)) return;
   if (Reason reason = refuse_mass_cancel(s, c, origin)) {
     remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, reason, 0, "", nullptr);
-    out.emit(CancelRejected{static_cast<uint16_t>(reason), 0, 0, c.member_id, 0, 0, c.cl_ord_id,
-                            "", "", c.id_scope});
+    out.emit(CancelRejected{static_cast<uint16_t>(reason), 0, 0, c.member_id, 0, 0, c.cl_ord_id, "", "", c.id_scope});
     return;
   }
   remember(s, nullptr, origin, EventKind::MASS_CANCELED_, 0, 0, "", nullptr);
   auto orders = s.select(c.member_id, c.account_id, c.instrument_id, c.side);
   std::erase_if(orders, [&](Order* o) { return is_firm(s.at(o), o); });
   if (c.quotes_only) std::erase_if(orders, [](Order* o) { return !(o->flags & OrderFlag::QUOTE_); });
-  out.emit(MassCanceled{c.member_id, c.account_id, c.instrument_id, c.side,
-                        static_cast<uint32_t>(orders.size()), c.cl_ord_id, c.id_scope});
+  out.emit(MassCanceled{c.member_id, c.account_id, c.instrument_id, c.side, static_cast<uint32_t>(orders.size()),
+                        c.cl_ord_id, c.id_scope});
   cancel_all(s, out, orders, CancelReason::MASS_CANCEL_);
   note_mass_cancel(s, c, c.quotes_only, CancelReason::MASS_CANCEL_);
 }

@@ -21,8 +21,7 @@ inline OrderTerms change_terms(const Listing& l, const Order* o, const ChangedTe
   }
   return t;
 }
-inline Reason refuse_changed_terms(const Listing& l, const Order* o, int64_t order_qty,
-                                   const ChangedTerms& c) {
+inline Reason refuse_changed_terms(const Listing& l, const Order* o, int64_t order_qty, const ChangedTerms& c) {
   const Instrument& i = l.instrument;
   if (c.stop_price) {
     if (!o->awaits_stop() || o->terms().activation_price) return R::STOP_PRICE_NOT_ALLOWED_;
@@ -43,8 +42,7 @@ inline Reason refuse_changed_terms(const Listing& l, const Order* o, int64_t ord
   if (c.display_qty && (o->is_dark() || (is_stop(o->ord_type) && !is_priced(o->ord_type))))
     return R::INVALID_COMBINATION_;
   if (o->is_exit()) return R::INVALID_BRACKET_;
-  if (is_invalid_display_qty(i, std::min(display, order_qty), order_qty))
-    return R::INVALID_DISPLAY_QTY_;
+  if (is_invalid_display_qty(i, std::min(display, order_qty), order_qty)) return R::INVALID_DISPLAY_QTY_;
   return 0;
 }
 

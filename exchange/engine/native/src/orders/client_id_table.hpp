@@ -67,25 +67,27 @@ class ClientIdTable {
     last_.alone_count = 0;
     last_.in_group = nullptr;
     bool is_found = false;
-    each_slot(key, [&](Bucket& b, int slot) __attribute__((always_inline)) {
-      if (b.tags[slot] & kGrouped) {
-        Group& g = groups_[b.places[slot]];
-        if (g.stem != stem_of(key)) return false;
-        if (g.places[digit_of(key)])
-          is_found = true;
-        else
-          last_.in_group = &g.places[digit_of(key)];
-      } else if (uint64_t other = key_at(b.places[slot]); other == key) {
-        is_found = true;
-      } else if (stem_of(other) == stem_of(key) && last_.alone_count < kAloneMax) {
-        last_.alone[last_.alone_count++] = {&b, slot};
-      }
-      return false;
-    });
+    each_slot(
+        key, [&](Bucket & b, int slot) __attribute__((always_inline)) {
+          if (b.tags[slot] & kGrouped) {
+            Group& g = groups_[b.places[slot]];
+            if (g.stem != stem_of(key)) return false;
+            if (g.places[digit_of(key)])
+              is_found = true;
+            else
+              last_.in_group = &g.places[digit_of(key)];
+          } else if (uint64_t other = key_at(b.places[slot]); other == key) {
+            is_found = true;
+          } else if (stem_of(other) == stem_of(key) && last_.alone_count < kAloneMax) {
+            last_.alone[last_.alone_count++] = {&b, slot};
+          }
+          return false;
+        });
     return is_found;
   }
   [[gnu::always_inline]] void put(uint64_t key, uint32_t place) {
-    if (!last_.is_current || last_.key != key) [[unlikely]] search(key);
+    if (!last_.is_current || last_.key != key) [[unlikely]]
+      search(key);
     last_.is_current = false;
     if (last_.in_group)
       *last_.in_group = place;
@@ -123,7 +125,9 @@ class ClientIdTable {
   static constexpr uint32_t kSlots = 12, kFull = 10;
   static constexpr uint8_t kGrouped = 0x80;
   static constexpr unsigned kAloneMax = 2;
-  [[gnu::always_inline]] static uint8_t tag_of(uint64_t key) { return std::max<uint8_t>(static_cast<uint8_t>(key >> 40 & 0x7F), 1); }
+  [[gnu::always_inline]] static uint8_t tag_of(uint64_t key) {
+    return std::max<uint8_t>(static_cast<uint8_t>(key >> 40 & 0x7F), 1);
+  }
   static uint64_t stem_of(uint64_t key) { return key & ~(uint64_t{0xF} << 36); }
   static unsigned digit_of(uint64_t key) { return key >> 36 & 0xF; }
 
@@ -134,7 +138,7 @@ class ClientIdTable {
 
   struct alignas(64) Bucket {
     uint8_t tags[kSlots];  // 0 = free
-    uint32_t passed;       // records that found this bucket full and went on
+    uint32_t passed;  // records that found this bucket full and went on
     uint32_t places[kSlots];
 
     // One bit for each slot with this tag, of a group or not.
@@ -152,7 +156,8 @@ class ClientIdTable {
     // False if it is full.
     [[gnu::always_inline]] bool put(uint8_t tag, uint32_t place) {
       unsigned free = match(0);
-      if (!free) [[unlikely]] return false;
+      if (!free) [[unlikely]]
+        return false;
       tags[std::countr_zero(free)] = tag;
       places[std::countr_zero(free)] = place;
       return true;
@@ -168,7 +173,7 @@ class ClientIdTable {
     bool is_current;  // nothing was put or erased since
     uint8_t alone_count, tag;
     Bucket* home;
-    uint32_t* in_group;     // its free place in a group, if there is one
+    uint32_t* in_group;  // its free place in a group, if there is one
     Slot alone[kAloneMax];  // records outside a group
   };
   struct Table {
@@ -197,7 +202,8 @@ class ClientIdTable {
       Bucket& b = t.buckets[at];
       for (unsigned hits = b.match(tag_of(key)); hits; hits &= hits - 1)
         if (f(b, std::countr_zero(hits))) return true;
-      if (!b.passed) [[likely]] return false;
+      if (!b.passed) [[likely]]
+        return false;
       if (t.after(at) == t.home(key)) return false;
     }
   }
@@ -245,7 +251,8 @@ class ClientIdTable {
       if (at + 2 < end)
         for (uint32_t i = 0; i < kSlots; ++i) lockstep::prefetch(target(old[at + 2], i));
       for (uint32_t i = 0; i < kSlots; ++i)
-        if (old[at].tags[i]) t.put(load<uint64_t>(static_cast<const uint8_t*>(target(old[at], i))), old[at].tags[i], old[at].places[i]);
+        if (old[at].tags[i])
+          t.put(load<uint64_t>(static_cast<const uint8_t*>(target(old[at], i))), old[at].tags[i], old[at].places[i]);
     }
   }
 

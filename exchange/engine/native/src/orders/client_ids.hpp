@@ -34,8 +34,7 @@ struct NameKey {
   // Up to 8 bytes at the end of a text.
   [[gnu::always_inline]] static uint64_t tail(const char* p, size_t n) {
     if (n >= 8) return load<uint64_t>(p + n - 8);
-    if (n >= 4)
-      return load<uint32_t>(p) | static_cast<uint64_t>(load<uint32_t>(p + n - 4)) << 32;
+    if (n >= 4) return load<uint32_t>(p) | static_cast<uint64_t>(load<uint32_t>(p + n - 4)) << 32;
     if (!n) return 0;
     auto byte = [p](size_t i) { return static_cast<uint64_t>(static_cast<unsigned char>(p[i])); };
     return byte(0) | byte(n >> 1) << 8 | byte(n - 1) << 16;
@@ -52,9 +51,7 @@ struct NameKey {
 };
 
 // Whether an id with this outcome became the id of an order.
-constexpr bool is_naming(int outcome) {
-  return outcome == EventKind::ACCEPTED_ || outcome == EventKind::REPLACED_;
-}
+constexpr bool is_naming(int outcome) { return outcome == EventKind::ACCEPTED_ || outcome == EventKind::REPLACED_; }
 
 // The inner extension of an OrderState. An order keeps it in the record of its name.
 struct Identity {
@@ -97,7 +94,8 @@ class Remembered {
     return {load<uint32_t>(at), load<uint64_t>(at + 4), source, {source.end(), static_cast<uint8_t>(at[13])}};
   }
   [[gnu::always_inline]] void add_identity_to(OrderState& o) const {
-    if (!has_identity) [[likely]] return;
+    if (!has_identity) [[likely]]
+      return;
     Identity i = identity();
     o.id_scope = i.scope, o.first_order_id = i.first_order_id, o.source = i.source, o.tags = i.tags;
   }
@@ -139,11 +137,8 @@ class Remembered {
   };
 
   [[gnu::always_inline]] Remembered(uint32_t member, std::string_view name, std::string_view orig,
-             const OrderState* refused)
-      : member_id(member),
-        size_(name.size() & 63),
-        has_orig_(!orig.empty()),
-        is_refused_(refused != nullptr) {
+                                    const OrderState* refused)
+      : member_id(member), size_(name.size() & 63), has_orig_(!orig.empty()), is_refused_(refused != nullptr) {
     char* at = reinterpret_cast<char*>(this + 1);
     copy_text(at, name.data(), name.size());
     at += name.size();
@@ -153,10 +148,9 @@ class Remembered {
       at += orig.size();
     }
     if (!refused) return;
-    Refused r{refused->order_qty,  refused->price,         refused->expire_ts_ns,
-              refused->account_id, refused->instrument_id, refused->session_id,
-              refused->flags,      refused->side,          refused->ord_type,
-              refused->time_in_force, refused->stp};
+    Refused r{refused->order_qty,     refused->price,         refused->expire_ts_ns, refused->account_id,
+              refused->instrument_id, refused->session_id,    refused->flags,        refused->side,
+              refused->ord_type,      refused->time_in_force, refused->stp};
     std::memcpy(at, &r, sizeof r);
   }
   static size_t bytes(size_t name, size_t orig, bool is_refused) {
@@ -211,18 +205,19 @@ class Names {
     return {count, only};
   }
   // A memory under a name; `put` makes it one that can be found.
-  [[gnu::always_inline]] Remembered* make(uint32_t member_id, std::string_view name,
-                                          const Identity& identity, std::string_view orig = {},
-                                          const OrderState* refused = nullptr) {
+  [[gnu::always_inline]] Remembered* make(uint32_t member_id, std::string_view name, const Identity& identity,
+                                          std::string_view orig = {}, const OrderState* refused = nullptr) {
     if (identity) [[unlikely]]  // field by field, or every caller would build it in memory
-      return make_with(member_id, name, {identity.scope, identity.first_order_id, identity.source, identity.tags}, orig, refused);
+      return make_with(member_id, name, {identity.scope, identity.first_order_id, identity.source, identity.tags}, orig,
+                       refused);
     void* place = room(Remembered::bytes(name.size(), orig.size(), refused != nullptr));
     return new (place) Remembered(member_id, name, orig, refused);
   }
   [[gnu::always_inline]] void put(Remembered* r, uint64_t key) {
     ++size_;
     r->key = key;
-    if (r->has_identity) [[unlikely]] count_scoped(r, 1);
+    if (r->has_identity) [[unlikely]]
+      count_scoped(r, 1);
     table_.put(key, static_cast<uint32_t>(place_of(r)));
   }
   void put(Remembered* r) { put(r, r->name_key().key); }
@@ -235,7 +230,8 @@ class Names {
   // Frees a record and leaves its slot in the table to the compact one at `place`.
   [[gnu::always_inline]] void retire(const Remembered* r, uint32_t place) {
     --size_;
-    if (r->has_identity) [[unlikely]] count_scoped(r, -1);
+    if (r->has_identity) [[unlikely]]
+      count_scoped(r, -1);
     table_.move(r->key, static_cast<uint32_t>(place_of(r)), place);
     forget(r);
   }
@@ -264,9 +260,7 @@ class Names {
 
  private:
   static constexpr size_t kUnit = alignof(Remembered);
-  Remembered* memory(uint32_t place) const {
-    return reinterpret_cast<Remembered*>(memories_.begin() + place * kUnit);
-  }
+  Remembered* memory(uint32_t place) const { return reinterpret_cast<Remembered*>(memories_.begin() + place * kUnit); }
   [[gnu::noinline]] Remembered* make_with(uint32_t member_id, std::string_view name, Identity identity,
                                           std::string_view orig, const OrderState* refused) {
     void* place = room(Remembered::bytes(name.size(), orig.size(), refused != nullptr) + Remembered::bytes(identity));

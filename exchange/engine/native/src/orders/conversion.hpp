@@ -7,7 +7,8 @@
 namespace lockstep {
 
 // The order after a replace; none if its type, time in force and expiry stay.
-[[gnu::noinline]] inline std::optional<NewOrder> converted(const Order* o, const ReplaceOrder& c, const ChangedTerms& changed) {
+[[gnu::noinline]] inline std::optional<NewOrder> converted(const Order* o, const ReplaceOrder& c,
+                                                           const ChangedTerms& changed) {
   uint8_t type = changed.ord_type ? changed.ord_type : o->ord_type;
   uint8_t tif = changed.time_in_force ? changed.time_in_force : o->time_in_force;
   uint64_t former_ns = o->extras().expire_ts_ns;
@@ -15,8 +16,20 @@ namespace lockstep {
   if (type == o->ord_type && tif == o->time_in_force && expire_ns == former_ns) return {};
   bool keeps_price = is_priced(type) || (type == o->ord_type && type != OrdType::PEGGED_);
   auto flags = static_cast<uint16_t>(is_stop(type) ? o->flags : o->flags & ~kTriggerFlags);
-  return NewOrder{o->member_id, o->account_id, o->instrument_id, o->side, type, tif, o->stp, flags,
-                  c.order_qty ? c.order_qty : o->order_qty, !keeps_price ? 0 : c.price ? c.price : o->price, expire_ns, c.cl_ord_id};
+  return NewOrder{o->member_id,
+                  o->account_id,
+                  o->instrument_id,
+                  o->side,
+                  type,
+                  tif,
+                  o->stp,
+                  flags,
+                  c.order_qty ? c.order_qty : o->order_qty,
+                  !keeps_price ? 0
+                  : c.price    ? c.price
+                               : o->price,
+                  expire_ns,
+                  c.cl_ord_id};
 }
 
 // Drops the terms that the new type does not take, or that would mean something else.
@@ -34,11 +47,13 @@ inline Reason refuse_new_type(const Order* o, const NewOrder& c, const OrderTerm
                     (o->awaits_stop() && is_stop(c.ord_type) && !is_trailing(c.ord_type));
   if (o->ord_type == OrdType::PEGGED_ || !is_allowed) return R::ORD_TYPE_NOT_CHANGEABLE_;
   if (is_priced(c.ord_type) && !c.price) return R::PRICE_REQUIRED_;
-  if (is_stop(c.ord_type) != (t.stop_price != 0)) return t.stop_price ? R::STOP_PRICE_NOT_ALLOWED_ : R::STOP_PRICE_REQUIRED_;
+  if (is_stop(c.ord_type) != (t.stop_price != 0))
+    return t.stop_price ? R::STOP_PRICE_NOT_ALLOWED_ : R::STOP_PRICE_REQUIRED_;
   return t.trail ? R::TRAIL_NOT_ALLOWED_ : 0;
 }
 
-[[gnu::cold, gnu::noinline]] inline Reason refuse_conversion(State& s, const Order* o, const NewOrder& c, OrderTerms t) {
+[[gnu::cold, gnu::noinline]] inline Reason refuse_conversion(State& s, const Order* o, const NewOrder& c,
+                                                             OrderTerms t) {
   Listing& l = s.at(o);
   bool is_retyped = c.ord_type != o->ord_type;
   if (!is_TimeInForce(c.time_in_force)) return R::TIME_IN_FORCE_NOT_SUPPORTED_;
@@ -49,13 +64,15 @@ inline Reason refuse_new_type(const Order* o, const NewOrder& c, const OrderTerm
   bool rests = can_rest(c) && c.ord_type != OrdType::MARKET_;
   if (o->is_exit() && !rests) return R::INVALID_BRACKET_;
   t.oco_cl_ord_id = o->linked_id() ? c.cl_ord_id : "";
-  if (is_excluded(c, t) || (c.flags & OrderFlag::QUOTE_ && !rests) || (l.perpetual && c.time_in_force == TimeInForce::AT_THE_CLOSE_))
+  if (is_excluded(c, t) || (c.flags & OrderFlag::QUOTE_ && !rests) ||
+      (l.perpetual && c.time_in_force == TimeInForce::AT_THE_CLOSE_))
     return R::INVALID_COMBINATION_;
   return refuse_dark(l, c);
 }
 
 // R8.6 and R8.7 for the whole order, which may now trade where it could not before.
-[[gnu::cold, gnu::noinline]] inline Reason refuse_converted_size(State& s, const Order* o, const NewOrder& c, const OrderTerms& t) {
+[[gnu::cold, gnu::noinline]] inline Reason refuse_converted_size(State& s, const Order* o, const NewOrder& c,
+                                                                 const OrderTerms& t) {
   Listing& l = s.at(o);
   if (is_sized_at_release(l, c, t)) return 0;
   if (c.flags & OrderFlag::REDUCE_ONLY_ && !o->is_suspended() && !awaits_position(s, c, t) &&
@@ -78,7 +95,8 @@ inline Reason refuse_new_type(const Order* o, const NewOrder& c, const OrderTerm
 [[gnu::cold, gnu::noinline]] inline void convert_order(State& s, Order* o, const NewOrder& c) {
   Extras& extras = s.extras_of(o);
   if (extras.expire_ts_ns) s.timers.erase({extras.expire_ts_ns, TimerKind::GOOD_TILL_DATE, o->order_id});
-  if (is_stop(o->ord_type) && !is_contingent(c.ord_type, c.flags, o->terms())) --s.line(o->account_id, o->instrument_id).contingent;
+  if (is_stop(o->ord_type) && !is_contingent(c.ord_type, c.flags, o->terms()))
+    --s.line(o->account_id, o->instrument_id).contingent;
   if (c.ord_type != o->ord_type) extras.set_reach({0, 0});
   o->ord_type = c.ord_type, o->time_in_force = c.time_in_force, o->flags = c.flags;
   extras.expire_ts_ns = c.expire_ts_ns;

@@ -8,8 +8,7 @@
 namespace lockstep {
 
 inline constexpr unsigned kShortMarks = OrderFlag::SHORT_SELL_ | OrderFlag::SHORT_EXEMPT_;
-inline constexpr unsigned kCapacities =
-    OrderFlag::AGENCY_ | OrderFlag::PRINCIPAL_ | OrderFlag::RISKLESS_PRINCIPAL_;
+inline constexpr unsigned kCapacities = OrderFlag::AGENCY_ | OrderFlag::PRINCIPAL_ | OrderFlag::RISKLESS_PRINCIPAL_;
 inline constexpr unsigned kMarks = kShortMarks | kCapacities | OrderFlag::PRICE_SCALED_;
 
 inline bool can_rest(const NewOrder& o) {
@@ -55,20 +54,17 @@ inline Reason refuse_exit(State& s, const NewOrder& o, const OrderTerms& t, cons
   bool is_sized = is_rules_10 ? o.order_qty <= parent->order_qty : o.order_qty == parent->order_qty;
   bool fits = parent->account_id == o.account_id && parent->instrument_id == o.instrument_id &&
               parent->side != o.side && is_sized && !parent->is_exit() &&
-              (o.ord_type == OrdType::LIMIT_ || t.stop_price) && can_rest(o) &&
-              !(o.flags & ~flags) && !t.display_qty &&
+              (o.ord_type == OrdType::LIMIT_ || t.stop_price) && can_rest(o) && !(o.flags & ~flags) && !t.display_qty &&
               (!sibling || (sibling->is_exit() && sibling->side == o.side));
   return fits ? 0 : R::INVALID_BRACKET_;
 }
 
 [[gnu::noinline]] inline Reason refuse_entry(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
-  if (std::popcount(o.flags & kCapacities) > 1 ||
-      std::popcount(o.flags & kShortMarks) > int{o.side == Side::SELL_})
+  if (std::popcount(o.flags & kCapacities) > 1 || std::popcount(o.flags & kShortMarks) > int{o.side == Side::SELL_})
     return R::INVALID_COMBINATION_;
   const Order* other = linked_order(s, o, t.oco_cl_ord_id);
   if (o.flags & OrderFlag::QUOTE_) {
-    if (other || o.ord_type != OrdType::LIMIT_ || !can_rest(o) ||
-        o.flags & ~(kMarks | OrderFlag::QUOTE_ | kPostOnly))
+    if (other || o.ord_type != OrdType::LIMIT_ || !can_rest(o) || o.flags & ~(kMarks | OrderFlag::QUOTE_ | kPostOnly))
       return R::INVALID_COMBINATION_;
     if (s.quotes.is_frozen(o.account_id, s.now_ns())) return R::QUOTES_FROZEN_;
   }
@@ -81,16 +77,14 @@ inline Reason refuse_exit(State& s, const NewOrder& o, const OrderTerms& t, cons
   return o.order_qty > kQtyMax ? refuse_large(s, l, o, o.order_qty) : 0;
 }
 
-[[gnu::noinline]] inline Reason refuse_reentry(State& s, Listing& l, const Order& o, int64_t order_qty,
-                                               int64_t price) {
+[[gnu::noinline]] inline Reason refuse_reentry(State& s, Listing& l, const Order& o, int64_t order_qty, int64_t price) {
   int64_t more = order_qty - o.order_qty;
   if (o.is_suspended() && more > 0) {
     const Order* parent = s.orders.find(o.extras().parent_id);
     if (!parent || order_qty > parent->order_qty) return R::INVALID_BRACKET_;
   }
   if (price != o.price && price % tick_at(l.instrument, price)) return R::PRICE_NOT_A_TICK_MULTIPLE_;
-  if (order_qty > o.cum_qty && is_too_small(l, o, o.terms(), price, order_qty))
-    return R::BELOW_MIN_ORDER_NOTIONAL_;
+  if (order_qty > o.cum_qty && is_too_small(l, o, o.terms(), price, order_qty)) return R::BELOW_MIN_ORDER_NOTIONAL_;
   if (!o.is_suspended() && is_unmarked_short(s, l, o, more)) return R::SHORT_SALE_NOT_MARKED_;
   return more > 0 && order_qty > kQtyMax ? refuse_large(s, l, o, more) : 0;
 }

@@ -30,7 +30,8 @@ class FurtherReach {
     auto [at, is_new] = trading_.try_emplace({o->account_id, o->side}, 0);
     if (is_new)
       for (const Order* one : s_.select(o->member_id, o->account_id, l_.id(), o->side))
-        if (one->is_resting && (is_follower(one) || is_in_reach(one->side, one->price, price_))) at->second += one->leaves_qty;
+        if (one->is_resting && (is_follower(one) || is_in_reach(one->side, one->price, price_)))
+          at->second += one->leaves_qty;
     return at->second;
   }
 

@@ -39,8 +39,8 @@ inline bool is_spent(State& s, const NewOrder& c, const NameKey& name, u128 fing
   if (o && o->leaves_qty) return false;
   if (outcome == EventKind::REJECTED_ || !is_young) return true;
   if (!is_naming(outcome) || !order_id) return false;
-  bool can_rest = c.ord_type != OrdType::MARKET_ && c.time_in_force != TimeInForce::IOC_ &&
-                  c.time_in_force != TimeInForce::FOK_;
+  bool can_rest =
+      c.ord_type != OrdType::MARKET_ && c.time_in_force != TimeInForce::IOC_ && c.time_in_force != TimeInForce::FOK_;
   return !is_same || (can_rest && status == OrdStatus::CANCELED_);
 }
 

@@ -29,7 +29,8 @@ inline constexpr uint64_t kAmbiguous = ~0ull;
 // The order of an id; if it has moved here, as it last arrived.
 [[gnu::always_inline]] inline Order* current(const State& s, uint64_t order_id) {
   Order* o = s.orders.find(order_id);
-  if ((o && o->leaves_qty) || s.moved_orders.empty()) [[likely]] return o;
+  if ((o && o->leaves_qty) || s.moved_orders.empty()) [[likely]]
+    return o;
   return last_arrival(s, order_id, o);
 }
 

@@ -32,8 +32,7 @@ inline int64_t best_limit(const State& s, Listing& l, const Order* o) {
 inline bool stays_passive(State& s, Emitter& out, Listing& l, Order* o) {
   int64_t taken = price_taken(s, l, o->side, o->price, o->leaves_qty);
   if (!taken) return true;
-  int64_t beside =
-      o->flags & OrderFlag::POST_ONLY_REPRICE_ ? price_beside(l, o->side, taken) : 0;
+  int64_t beside = o->flags & OrderFlag::POST_ONLY_REPRICE_ ? price_beside(l, o->side, taken) : 0;
   if (!beside) {
     cancel(s, out, o, CancelReason::POST_ONLY_WOULD_TAKE_);
     return false;
@@ -99,7 +98,8 @@ inline bool may_act(State& s, Emitter& out, Listing& l, Order* o) {
 
 // Lets a live order that stands nowhere act as incoming order, and settles what is left.
 inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
-  if (l.has_price_checks && (o->ord_type != OrdType::LIMIT_ || l.needs_price_checks(o->side, o->price) || l.may_meet_far_order(o->side))) [[unlikely]]
+  if (l.has_price_checks && (o->ord_type != OrdType::LIMIT_ || l.needs_price_checks(o->side, o->price) ||
+                             l.may_meet_far_order(o->side))) [[unlikely]]
     if (!admit_by_mark(s, out, l, o)) return;
   if (o->in_dark_book()) return enter_dark(s, out, l, o);
   if (o->ord_type == OrdType::PEGGED_) return enter_peg(s, out, l, o);
@@ -118,7 +118,8 @@ inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
   auto entered_qty = o->order_qty;
   match(s, out, l, o);
   if (!o->leaves_qty) return;
-  if (!o->price) [[unlikely]] hold_stop(s, out, l, o);
+  if (!o->price) [[unlikely]]
+    hold_stop(s, out, l, o);
   bool waits = !matches || l.phase == Phase::VOLATILITY_AUCTION_;
   if (waits && converts && !o->cum_qty) {
     // Unless a restatement has told its limit, it takes the price of the auction.
@@ -126,9 +127,9 @@ inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
     converts = false;
   }
   bool never_rests = o->time_in_force == TimeInForce::IOC_ || (!o->price && (!waits || o->extras().budget));
-  if (never_rests || (converts && !o->cum_qty))
-    return cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
-  if (l.has_matching_rules) [[unlikely]] note_top_order(l, o);
+  if (never_rests || (converts && !o->cum_qty)) return cancel(s, out, o, CancelReason::UNFILLED_REMAINDER_);
+  if (l.has_matching_rules) [[unlikely]]
+    note_top_order(l, o);
   s.rest(o);
 }
 // The same, with a shortcut for a plain day or GTC order that meets nothing.

@@ -48,8 +48,8 @@ inline bool must_fill(const NewOrder& o, const OrderTerms& t) {
 // Gives the order the quantity that its cash_qty pays for; returns the reason in case that is 0.
 inline Reason size_by_cash(State& s, NewOrder& o, const OrderTerms& t) {
   Listing* l = s.listing(o.instrument_id);
-  if (std::exchange(o.order_qty, 0) || o.price || !trades_now(o) || must_fill(o, t) ||
-      !is_Side(o.side) || t.cash_qty >> 127 || !l || l->instrument.price_offset)
+  if (std::exchange(o.order_qty, 0) || o.price || !trades_now(o) || must_fill(o, t) || !is_Side(o.side) ||
+      t.cash_qty >> 127 || !l || l->instrument.price_offset)
     return R::INVALID_CASH_QTY_;
   auto budget = static_cast<i128>(t.cash_qty / l->scale64);
   o.order_qty = market_cost(*l, o.side, reach_of(s, *l, o).cap, l->qty_ceiling(), budget).qty;
@@ -66,7 +66,8 @@ inline int64_t leaving_fees(State& s, NewOrder o, OrderTerms t, Reason reason) {
   Int256 amount = static_cast<i128>(t.cash_qty);
   if (auto commission = commission_terms(s, o.account_id)) charges += commission_on(*commission, l, amount, 1);
   if (!f && !charges) return 0;
-  Int256 net = amount - fee_of(amount, worst_fee_ppm(f)) - (f ? worst_fixed_fee(*f, l, o.order_qty, 1) : Int256()) - charges;
+  Int256 net =
+      amount - fee_of(amount, worst_fee_ppm(f)) - (f ? worst_fixed_fee(*f, l, o.order_qty, 1) : Int256()) - charges;
   if (net.negative()) return 0;
   t.cash_qty = net.low();
   o.order_qty = 0;
@@ -76,8 +77,8 @@ inline int64_t leaving_fees(State& s, NewOrder o, OrderTerms t, Reason reason) {
 
 // The cost of a market buy that was refused at its protection price, if the account has it.
 inline MarketCost affordable_cost(State& s, const NewOrder& o, const OrderTerms& t, Reason reason) {
-  bool lacks_funds = reason == R::INSUFFICIENT_CASH_ || reason == R::INSUFFICIENT_MARGIN_ ||
-                     reason == R::CREDIT_LIMIT_EXCEEDED_;
+  bool lacks_funds =
+      reason == R::INSUFFICIENT_CASH_ || reason == R::INSUFFICIENT_MARGIN_ || reason == R::CREDIT_LIMIT_EXCEEDED_;
   if (s.rules_version < kRules9 || !lacks_funds || o.side != Side::BUY_ || !trades_now(o)) return {};
   Listing& l = s.at(o.instrument_id);
   if (l.perpetual) return {};

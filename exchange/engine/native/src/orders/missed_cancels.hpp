@@ -8,7 +8,8 @@ namespace lockstep {
 // Keeps the time of the last one of each filter that names no instrument.
 template <class Command>
 [[gnu::noinline]] void note_mass_cancel(State& s, const Command& c, bool quotes_only, uint8_t reason) {
-  if (!c.instrument_id && s.rules_version >= kRules11) s.mass_cancels[{c.member_id, c.account_id, c.side, quotes_only, reason}] = s.now_ns();
+  if (!c.instrument_id && s.rules_version >= kRules11)
+    s.mass_cancels[{c.member_id, c.account_id, c.side, quotes_only, reason}] = s.now_ns();
 }
 
 // The reason of a mass cancel that would have ended an arriving order, or 0.

@@ -8,9 +8,8 @@
 
 namespace lockstep {
 
-[[gnu::always_inline]]
-inline Order* accept(State& s, Listing& l, const NewOrder& c, uint32_t session_id,
-                     bool is_plain = false) {
+[[gnu::always_inline]] inline Order* accept(State& s, Listing& l, const NewOrder& c, uint32_t session_id,
+                                            bool is_plain = false) {
   Order* o = s.order_pool.take();
   o->order_id = ++s.head.last_order_id;
   o->member_id = c.member_id;
@@ -51,17 +50,16 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
     s.link(o, linked_order(s, *o, t.oco_cl_ord_id));
 }
 
-[[gnu::noinline]] inline void reject_new_order(State& s, Emitter& out, const NewOrder& c,
-                                               const Origin& origin, Reason reason) {
+[[gnu::noinline]] inline void reject_new_order(State& s, Emitter& out, const NewOrder& c, const Origin& origin,
+                                               Reason reason) {
   OrderState refused = rejected_state(c, origin);
   remember(s, nullptr, origin, EventKind::REJECTED_, reason, 0, "", &refused);
   count_rejection(s, c.member_id, c.account_id, reason);
   out.emit(Rejected{static_cast<uint16_t>(reason), refused, explain(s, reason)});
 }
 // `is_plain`: the order will be, as `Order::is_plain` has it.
-[[gnu::always_inline]] inline Order* acknowledge(State& s, Emitter& out, const NewOrder& c,
-                                                 const OrderTerms& terms, const Origin& origin,
-                                                 bool is_plain = false) {
+[[gnu::always_inline]] inline Order* acknowledge(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
+                                                 const Origin& origin, bool is_plain = false) {
   Listing& l = s.at(c.instrument_id);
   Order* o = accept(s, l, c, origin.session_id, is_plain);
   take_token(s, o->member_id, o->account_id, origin.session_id);
@@ -77,7 +75,8 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
 }
 
 [[gnu::always_inline]] inline void start_order(State& s, Emitter& out, Order* o) {
-  if (o->is_suspended()) [[unlikely]] return;
+  if (o->is_suspended()) [[unlikely]]
+    return;
   if (is_stop(o->ord_type))
     place_stop(s, out, s.at(o), o);
   else
@@ -87,8 +86,7 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
 // Functions of their own: behind forty ways to be refused the compiler takes this for code that
 // hardly ever runs, and makes it small instead of fast.
 [[gnu::hot, gnu::noinline]] inline void take_new_order(State& s, Emitter& out, const NewOrder& c,
-                                                       const OrderTerms& terms,
-                                                       const Origin& origin) {
+                                                       const OrderTerms& terms, const Origin& origin) {
   start_order(s, out, acknowledge(s, out, c, terms, origin));
 }
 [[gnu::hot, gnu::noinline]] inline void take_plain_order(State& s, Emitter& out, const NewOrder& c,
@@ -134,10 +132,10 @@ inline void set_budget(State& s, Order* o, const MarketCost& cost, const OrderTe
   }
 }
 
-// A quote, an order for a cash amount or a position side, or one that was refused for `reason` and may yet be affordable.
-[[gnu::noinline]] inline void new_unusual_order(State& s, Emitter& out, const NewOrder& c,
-                                                const OrderTerms& terms, const Origin& origin,
-                                                Reason reason) {
+// A quote, an order for a cash amount or a position side, or one that was refused for `reason` and may yet be
+// affordable.
+[[gnu::noinline]] inline void new_unusual_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
+                                                const Origin& origin, Reason reason) {
   std::vector<Canceled> replaced;
   if (c.flags & OrderFlag::QUOTE_) replaced = withdraw_replaced_quotes(s, c, origin);
   OrderVerdict verdict = judge_order(s, c, terms, origin, reason);
@@ -148,18 +146,15 @@ inline void set_budget(State& s, Order* o, const MarketCost& cost, const OrderTe
   set_budget(s, o, verdict.cost, terms);
   start_order(s, out, o);
 }
-inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,
-                      const Origin& origin) {
+inline void new_order(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms, const Origin& origin) {
   if (answer_repeat(s, out, c, origin)) return;
   if (c.flags & OrderFlag::QUOTE_ || terms.cash_qty || terms.position_side) [[unlikely]]
     return new_unusual_order(s, out, c, terms, origin, 0);
-  if (Reason reason = refuse_new_order(s, c, origin, terms))
-    return new_unusual_order(s, out, c, terms, origin, reason);
+  if (Reason reason = refuse_new_order(s, c, origin, terms)) return new_unusual_order(s, out, c, terms, origin, reason);
   take_new_order(s, out, c, terms, origin);
 }
 // The same without terms. For a plain order the compiler drops the checks that cannot apply.
-[[gnu::hot, gnu::noinline]] inline void new_order(State& s, Emitter& out, const NewOrder& c,
-                                                  const Origin& origin) {
+[[gnu::hot, gnu::noinline]] inline void new_order(State& s, Emitter& out, const NewOrder& c, const Origin& origin) {
   if (c.ord_type != OrdType::LIMIT_ || c.flags || c.expire_ts_ns || origin.known) [[unlikely]]
     return new_order(s, out, c, kNoTerms, origin);
   if (Reason reason = refuse_new_order(s, c, origin, kNoTerms))

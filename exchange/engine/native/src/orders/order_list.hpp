@@ -27,7 +27,8 @@ inline Leg leg_of(State& s, const ListedOrder& one, uint32_t session_id) {
   NewOrder c = one.order;
   c.flags &= static_cast<uint16_t>(~kReuseId);
   uint8_t kind = has_terms(one.terms) ? CommandKind::NEW_ORDER_WITH_TERMS_ : CommandKind::NEW_ORDER_;
-  u128 fingerprint = has_terms(one.terms) ? fingerprint_of(kind, NewOrderWithTerms{c, one.terms}) : fingerprint_of(kind, c);
+  u128 fingerprint =
+      has_terms(one.terms) ? fingerprint_of(kind, NewOrderWithTerms{c, one.terms}) : fingerprint_of(kind, c);
   if (!c.id_scope) c.id_scope = implied_scope(s, {c.member_id, c.cl_ord_id}, c.account_id, fingerprint);
   NameKey name(c.member_id, c.cl_ord_id, c.id_scope);
   return {c, one.terms, {kind, session_id, fingerprint, name, s.known_id(name)}, c.flags != one.order.flags};
@@ -42,14 +43,16 @@ inline bool fits(const std::vector<ListedOrder>& orders, size_t number) {
   std::string_view before[2];
   for (size_t at = 0; at < number; ++at)
     if ((before[at] = orders[at].order.cl_ord_id) == c.cl_ord_id) return false;
-  if (number == 1 && orders.size() == 2 && t.parent_cl_ord_id.empty() && t.oco_cl_ord_id == first.cl_ord_id) return true;
+  if (number == 1 && orders.size() == 2 && t.parent_cl_ord_id.empty() && t.oco_cl_ord_id == first.cl_ord_id)
+    return true;
   return t.parent_cl_ord_id == before[0] && t.oco_cl_ord_id == before[1];
 }
 
 // How this very order was answered before; 0 if it is no retry.
 inline int first_outcome(const State& s, const Origin& origin) {
   if (!origin.known) return 0;
-  if (origin.known != &kRetiredName) return origin.known->fingerprint() == origin.fingerprint ? origin.known->outcome : 0;
+  if (origin.known != &kRetiredName)
+    return origin.known->fingerprint() == origin.fingerprint ? origin.known->outcome : 0;
   const PackedId* record = s.retired_id(origin.name);
   return record->fingerprint == static_cast<uint32_t>(origin.fingerprint) ? static_cast<int>(record->outcome) : 0;
 }
@@ -68,7 +71,8 @@ inline Fault register_all(State& s, const Legs& legs, std::vector<Order*>& order
     size_t number = orders.size();
     OrderVerdict verdict = judge_order(s, c, terms, origin, 0);
     if (verdict.reason) return {number, verdict.reason, explain(s, verdict.reason)};
-    if (is_rate_exceeded(s, c.member_id, c.account_id, origin.session_id, number + 1)) return {number, R::ORDER_RATE_EXCEEDED_};
+    if (is_rate_exceeded(s, c.member_id, c.account_id, origin.session_id, number + 1))
+      return {number, R::ORDER_RATE_EXCEEDED_};
     Listing& l = s.at(c.instrument_id);
     Order* o = orders.emplace_back(accept(s, l, verdict.sized, origin.session_id));
     if (has_terms(terms)) take_terms(s, l, o, terms);
@@ -96,8 +100,9 @@ inline void unregister(State& s, Order* o) {
 
 // Either all ids are used up or none, so that a retry is never known in part.
 inline void reject(State& s, Emitter& out, Legs legs, const Fault& fault) {
-  bool is_remembered = !is_never_remembered(fault.reason) && fault.reason != R::INVALID_ORDER_LIST_ &&
-                       std::ranges::none_of(legs, [](const Leg& leg) { return leg.order.cl_ord_id.empty() || leg.origin.known; });
+  bool is_remembered =
+      !is_never_remembered(fault.reason) && fault.reason != R::INVALID_ORDER_LIST_ &&
+      std::ranges::none_of(legs, [](const Leg& leg) { return leg.order.cl_ord_id.empty() || leg.origin.known; });
   for (size_t at = fault.number; at; --at) std::swap(legs[at], legs[at - 1]);  // it is reported first
   const NewOrder& culprit = legs[0].order;
   count_rejection(s, culprit.member_id, culprit.account_id, fault.reason);
@@ -131,9 +136,11 @@ inline void place(State& s, Emitter& out, const Legs& legs) {
 
 }  // namespace order_list
 
-[[gnu::cold, gnu::noinline]] inline void new_order_list(State& s, Emitter& out, const NewOrderList& c, const Origin& origin) {
+[[gnu::cold, gnu::noinline]] inline void new_order_list(State& s, Emitter& out, const NewOrderList& c,
+                                                        const Origin& origin) {
   using order_list::Leg, order_list::first_outcome;
-  if (c.orders.size() < 2 || c.orders.size() > 3) return out.emit(CommandIgnored{origin.kind, "a list has 2 or 3 orders"});
+  if (c.orders.size() < 2 || c.orders.size() > 3)
+    return out.emit(CommandIgnored{origin.kind, "a list has 2 or 3 orders"});
   order_list::Legs legs;
   for (const ListedOrder& one : c.orders) legs.push_back(order_list::leg_of(s, one, origin.session_id));
   for (size_t number = 0; number < legs.size(); ++number)

@@ -23,8 +23,7 @@ inline bool is_invalid_detail(Reason reason) {
     case R::ABOVE_MAX_ORDER_NOTIONAL_:
     case R::PRICE_OUT_OF_BAND_:
     case R::PRICE_OUTSIDE_COLLAR_:
-    case R::BELOW_MIN_ORDER_NOTIONAL_:
-      return true;
+    case R::BELOW_MIN_ORDER_NOTIONAL_: return true;
   }
   return false;
 }

@@ -20,7 +20,8 @@ inline bool has_wrong_side(State& s, const NewOrder& o, const OrderTerms& t) {
   } else if (o.flags & OrderFlag::REDUCE_ONLY_ && !closes_side(o, t)) {
     problem = "a reduce-only order sells the LONG or buys the SHORT";
   }
-  if (problem) [[unlikely]] s.perpetuals.refusal = problem;
+  if (problem) [[unlikely]]
+    s.perpetuals.refusal = problem;
   return problem;
 }
 

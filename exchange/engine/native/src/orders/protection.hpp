@@ -26,8 +26,8 @@ inline int64_t first_price(State& s, Listing& l, const Offer& o) {
 }
 
 inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
-  return l.guard.valuation.is_stale && !(o.flags & OrderFlag::REDUCE_ONLY_) && s.margin_accounts.contains(o.account_id) &&
-         o.qty > closable(s, o.account_id, l, o.side);
+  return l.guard.valuation.is_stale && !(o.flags & OrderFlag::REDUCE_ONLY_) &&
+         s.margin_accounts.contains(o.account_id) && o.qty > closable(s, o.account_id, l, o.side);
 }
 
 // A far quote shows a real move. On credit it could also give away the venue's money.
@@ -37,14 +37,18 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
   const Line* line = a.find(l.id());
   i128 others = (!line ? 0 : o.side == Side::BUY_ ? line->buy_qty : line->sell_qty) - o.former_qty;
   i128 qty = others + o.qty, more = std::max<int64_t>(o.qty - o.former_qty, 0);
-  return covers_loss(s, o.account_id, {l.id(), o.side, more, at_mark(more, o.price, l)}, qty, Int256(qty) * std::abs(o.price - l.quoted_mark()));
+  return covers_loss(s, o.account_id, {l.id(), o.side, more, at_mark(more, o.price, l)}, qty,
+                     Int256(qty) * std::abs(o.price - l.quoted_mark()));
 }
 
-[[gnu::cold]] inline Reason price_refusal(State& s, const Listing& l, Reason reason, std::string problem, int side = 0) {
-  static constexpr const char* sources[] = {"", "reference price", "trades and quotes", "supplied mark", "index price",
-                                            "lapsed supplied mark", "guard price"};  // by PriceSource
+[[gnu::cold]] inline Reason price_refusal(State& s, const Listing& l, Reason reason, std::string problem,
+                                          int side = 0) {
+  static constexpr const char* sources[] = {
+      "",           "reference price", "trades and quotes", "supplied mark", "index price", "lapsed supplied mark",
+      "guard price"};  // by PriceSource
   if (side) problem += (side == Side::BUY_ ? " buy above " : " sale below ") + price_text(l, protection_price(l, side));
-  s.perpetuals.refusal = problem + "; the valuation price is " + price_text(l, l.quoted_mark()) + ", from the " + sources[source_of(l).first];
+  s.perpetuals.refusal = problem + "; the valuation price is " + price_text(l, l.quoted_mark()) + ", from the " +
+                         sources[source_of(l).first];
   return reason;
 }
 
@@ -59,9 +63,11 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
 // For a new or replaced order that does not wait.
 [[gnu::noinline]] inline Reason refuse_by_price(State& s, Listing& l, const Offer& o) {
   if (opens_on_stale_price(s, l, o))
-    return price_refusal(s, l, R::STALE_PRICE_, "a margin account can only reduce its position until there is a current price");
+    return price_refusal(s, l, R::STALE_PRICE_,
+                         "a margin account can only reduce its position until there is a current price");
   int64_t bound = protection_price(l, o.side);
-  if (!bound || (o.price && is_in_reach(o.side, bound, o.price)) || o.flags & OrderFlag::DARK_BOOK_ || o.ord_type == OrdType::PEGGED_)
+  if (!bound || (o.price && is_in_reach(o.side, bound, o.price)) || o.flags & OrderFlag::DARK_BOOK_ ||
+      o.ord_type == OrdType::PEGGED_)
     return 0;
   auto refusal = [&](const char* problem, const char* remedy) {
     Reason reason = price_refusal(s, l, R::PRICE_OUT_OF_BAND_, problem, o.side);
@@ -73,8 +79,9 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
   if (taken && !(o.price && may_pass(s, l, o, taken)))
     return refusal("price protection allows no", "a plain DAY or GTC limit order starts an auction");
   if (!o.price || can_afford(s, l, o)) return 0;
-  const char* problem = s.margin_accounts.contains(o.account_id) ? "the account's margin does not cover the loss of this"
-                                                                 : "the account is in debt and cannot bear the loss of this";
+  const char* problem = s.margin_accounts.contains(o.account_id)
+                            ? "the account's margin does not cover the loss of this"
+                            : "the account is in debt and cannot bear the loss of this";
   return refusal(problem, "trade less, or wait until that moves");
 }
 
@@ -98,7 +105,8 @@ inline bool protect_incoming(State& s, Emitter& out, Listing& l, Order* o) {
   if (!bound || o->in_dark_book() || o->ord_type == OrdType::PEGGED_) return true;
   if (!o->price) {
     s.extras_of(o).cap_price = tighter(o->side, o->cap_price(), bound);
-  } else if (!is_in_reach(o->side, bound, o->price) && (o->terms().stop_price || o->is_exit() || first_price(s, l, offer))) {
+  } else if (!is_in_reach(o->side, bound, o->price) &&
+             (o->terms().stop_price || o->is_exit() || first_price(s, l, offer))) {
     if (is_parked(l, o) && s.rules_version >= kRules12) return true;
     if (keeps_far_limit(s, l, o, bound)) {
       bound = call_edge(s, l, o->side);

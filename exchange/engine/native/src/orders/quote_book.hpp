@@ -10,7 +10,7 @@ namespace lockstep {
 
 struct QuoteBook {
   std::map<std::tuple<uint32_t, uint32_t, int>, Order*> open;  // by account, instrument and side
-  std::map<uint32_t, QuoteGuard> guards;                       // by account
+  std::map<uint32_t, QuoteGuard> guards;  // by account
   std::set<uint32_t> tripped;
 
   // Counts an execution. The first one after a window starts the next window.
@@ -19,8 +19,7 @@ struct QuoteBook {
     if (found == guards.end()) return;
     QuoteGuard& guard = found->second;
     const QuoteProtection limits = guard.protection;
-    if (now_ns >= guard.window_end_ns)
-      guard = {limits, later(now_ns, limits.window_ns), guard.frozen_until_ns};
+    if (now_ns >= guard.window_end_ns) guard = {limits, later(now_ns, limits.window_ns), guard.frozen_until_ns};
     ++guard.trades;
     guard.qty += qty;
     guard.net_qty += quote->is_buy() ? qty : -qty;

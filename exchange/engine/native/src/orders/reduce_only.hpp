@@ -18,7 +18,8 @@ inline i128 room_to_reduce(const State& s, uint32_t account_id, uint32_t instrum
 // R18.6: a reduce-only stop without a limit may exceed the position while it waits.
 template <class AnyOrder>
 bool is_sized_at_release(const Listing& l, const AnyOrder& o, const OrderTerms& t) {
-  return l.perpetual && !o.price && t.parent_cl_ord_id.empty() && o.flags & OrderFlag::REDUCE_ONLY_ && (t.stop_price || t.trail);
+  return l.perpetual && !o.price && t.parent_cl_ord_id.empty() && o.flags & OrderFlag::REDUCE_ONLY_ &&
+         (t.stop_price || t.trail);
 }
 
 // R18.6: whether a waiting stop is exempt from the size of the position.

@@ -5,8 +5,7 @@
 
 namespace lockstep {
 
-[[gnu::hot]]
-inline void cancel(State& s, Emitter& out, Order* o, int reason, std::string_view request) {
+[[gnu::hot]] inline void cancel(State& s, Emitter& out, Order* o, int reason, std::string_view request) {
   int64_t open_qty = s.leave(o, OrdStatus::CANCELED_);
   if (o->is_bare()) return out.emit(Canceled{static_cast<uint8_t>(reason), open_qty, o->bare_state(), request});
   out.emit(Canceled{static_cast<uint8_t>(reason), open_qty, o->state(), request});

@@ -15,8 +15,8 @@ struct Replacement {
   int64_t order_qty, price;
   OrderTerms terms;
   const NewOrder* converted = nullptr;  // the order with its new type, time in force or expiry
-  bool changes_terms = false;           // those, or `terms`
-  bool requeues = false;                // even on the same terms
+  bool changes_terms = false;  // those, or `terms`
+  bool requeues = false;  // even on the same terms
 
   bool is_retyped() const { return converted && converted->ord_type != order->ord_type; }
   bool waits() const { return order->is_waiting && (!converted || is_stop(converted->ord_type)); }
@@ -32,8 +32,7 @@ inline bool ends_following(const State& s, const Replacement& r) {
   return s.rules_version >= kRules12 && is_follower(r.order) && (r.command.price || r.is_retyped());
 }
 
-inline Reason refuse_replace_request(State& s, const ReplaceOrder& c, uint32_t session_id,
-                                     Order* o) {
+inline Reason refuse_replace_request(State& s, const ReplaceOrder& c, uint32_t session_id, Order* o) {
   MemberEntry* m = s.member(c.member_id);
   if (!m) return R::UNKNOWN_MEMBER_;
   if (m->row.standing != Standing::ACTIVE_) return R::MEMBER_DISABLED_;
@@ -47,8 +46,7 @@ inline Reason refuse_replace_request(State& s, const ReplaceOrder& c, uint32_t s
   if (c.cl_ord_id.empty()) return R::INVALID_CL_ORD_ID_;
   if (Reason reason = refuse_target(s, c, o)) return reason;
   if (s.owner(o).is_disabled) return R::ACCOUNT_DISABLED_;
-  if (is_killed(s, Scope{KillScope::ACCOUNT_, o->account_id},
-                Scope{KillScope::INSTRUMENT_, o->instrument_id}))
+  if (is_killed(s, Scope{KillScope::ACCOUNT_, o->account_id}, Scope{KillScope::INSTRUMENT_, o->instrument_id}))
     return R::KILL_SWITCH_ENGAGED_;
   return 0;
 }
@@ -64,8 +62,7 @@ inline Reason refuse_worse(State& s, Listing& l, const Replacement& r) {
   if (r.order_qty <= o->cum_qty) return 0;
   if (r.order_qty != o->order_qty && r.order_qty < i.min_order_qty) return R::BELOW_MIN_ORDER_QTY_;
   if (r.order_qty > o->order_qty && r.order_qty > i.max_order_qty) return R::ABOVE_MAX_ORDER_QTY_;
-  if (o->in_dark_book() && r.order_qty != o->order_qty &&
-      r.order_qty < l.dark.rules.min_block_qty)
+  if (o->in_dark_book() && r.order_qty != o->order_qty && r.order_qty < l.dark.rules.min_block_qty)
     return R::BELOW_MIN_BLOCK_QTY_;
   i128 value_price = valued_at(l, o->side, r.price, r.terms.stop_price);
   i128 former_price = valued_at(l, o->side, o->price, o->terms().stop_price);
@@ -86,8 +83,7 @@ inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r
   int64_t leaves = r.order_qty - o->cum_qty;
   if (!(o->flags & kPostOnly) || r.waits() || leaves <= 0 || r.is_reduction()) return false;
   int64_t taken = price_taken(s, l, o->side, r.price, leaves);
-  return taken &&
-         !((o->flags & OrderFlag::POST_ONLY_REPRICE_) && price_beside(l, o->side, taken));
+  return taken && !((o->flags & OrderFlag::POST_ONLY_REPRICE_) && price_beside(l, o->side, taken));
 }
 [[gnu::noinline]] inline Reason refuse_by_mark(State& s, Listing& l, const Replacement& r) {
   const Order* o = r.order;
@@ -98,7 +94,8 @@ inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r
     bool is_early = r.converted ? awaits_regular_hours(l, *r.converted, r.terms) : awaits_regular_hours(l, o);
     return r.waits() || is_early ? 0 : refuse_by_price(s, l, r.converted ? offer(*r.converted) : offer(*o));
   }
-  return perp::refuse_ticket(s, l, {o->account_id, o->side, o->flags, qty, r.price, o->order_id}, o->is_waiting ? r.terms.stop_price : 0);
+  return perp::refuse_ticket(s, l, {o->account_id, o->side, o->flags, qty, r.price, o->order_id},
+                             o->is_waiting ? r.terms.stop_price : 0);
 }
 inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Origin& origin) {
   if (l.phase != Phase::CONTINUOUS_) [[unlikely]] {
@@ -127,16 +124,14 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
   if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
   return replaced_would_take(s, l, r) ? R::POST_ONLY_WOULD_TAKE_ : 0;
 }
-[[gnu::hot]]
-inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
-                          const ChangedTerms& changed, const Origin& origin) {
+[[gnu::hot]] inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c, const ChangedTerms& changed,
+                                       const Origin& origin) {
   if (answer_repeat(s, out, c, origin)) return;
   Order* o = find_order(s, c);
   if (Reason reason = refuse_replace_request(s, c, origin.session_id, o))
     return reject_replace(s, out, c, origin, reason, o);
   Listing& l = *s.listing(o->instrument_id);
-  Replacement r{c, changed, o, c.order_qty ? c.order_qty : o->order_qty,
-                c.price ? c.price : o->price, o->terms()};
+  Replacement r{c, changed, o, c.order_qty ? c.order_qty : o->order_qty, c.price ? c.price : o->price, o->terms()};
   std::optional<NewOrder> as_new;
   if (changed != ChangedTerms{}) [[unlikely]] {
     r.terms = change_terms(l, o, changed);
@@ -145,8 +140,7 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
     r.changes_terms = r.converted || r.terms != o->terms();
   }
   r.requeues = r.keeps_terms() && o->cum_qty < r.order_qty && r.order_qty <= o->order_qty && is_ouch_replace(s, c);
-  if (Reason reason = refuse_change(s, l, r, origin))
-    return reject_replace(s, out, c, origin, reason, o);
+  if (Reason reason = refuse_change(s, l, r, origin)) return reject_replace(s, out, c, origin, reason, o);
   if (r.order_qty <= o->cum_qty) {
     remember(s, nullptr, origin, EventKind::CANCELED_, CancelReason::REPLACED_TO_CUM_QTY_, o->order_id,
              c.orig_cl_ord_id, nullptr);
@@ -183,15 +177,16 @@ inline void replace_order(State& s, Emitter& out, const ReplaceOrder& c,
     o->order_qty = r.order_qty;
     o->leaves_qty = r.order_qty - o->cum_qty;
     if (r.changes_terms && r.terms != o->terms()) s.extras_of(o).set_terms(r.terms);
-    if (!o->price || o->ord_type == OrdType::PEGGED_)
-      s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
+    if (!o->price || o->ord_type == OrdType::PEGGED_) s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
   });
   out.emit(Replaced{0, o->state(), former});
   if (had_terms || o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});
   if (r.converted) [[unlikely]] {
     s.keep(o);
-    bool awaited_call = former_tif == TimeInForce::AT_THE_CLOSE_ || (former_tif == TimeInForce::AT_THE_OPENING_ && l.hours.extended_from);
-    if (awaited_call || o->time_in_force == TimeInForce::AT_THE_CLOSE_) out.emit(Requeued{o->instrument_id, o->order_id, is_parked(l, o)});
+    bool awaited_call = former_tif == TimeInForce::AT_THE_CLOSE_ ||
+                        (former_tif == TimeInForce::AT_THE_OPENING_ && l.hours.extended_from);
+    if (awaited_call || o->time_in_force == TimeInForce::AT_THE_CLOSE_)
+      out.emit(Requeued{o->instrument_id, o->order_id, is_parked(l, o)});
   }
   if (waits)
     place_stop(s, out, l, o);

@@ -74,9 +74,8 @@ constexpr bool is_never_remembered(int reason) {
          reason == R::SYMBOL_MOVED_;
 }
 // Keeps what became of a command. `r` is the name that the order got on acceptance, if it did.
-[[gnu::always_inline]] inline void remember(State& s, Remembered* r, const Origin& origin,
-                                            int outcome, int reason, uint64_t order_id,
-                                            std::string_view orig, const OrderState* refused) {
+[[gnu::always_inline]] inline void remember(State& s, Remembered* r, const Origin& origin, int outcome, int reason,
+                                            uint64_t order_id, std::string_view orig, const OrderState* refused) {
   if (outcome == EventKind::REJECTED_ || outcome == EventKind::CANCEL_REJECTED_) {
     if (is_never_remembered(reason) || origin.name.text.empty() || origin.known) return;
   }

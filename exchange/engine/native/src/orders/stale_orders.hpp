@@ -91,7 +91,9 @@ inline bool is_repriced(State& s, const Listing& l, const Order* o) {
   std::vector<Order*> far;
   for (size_t i = rungs.size(); mark && i-- > 0;) {
     const Level& level = *rungs[i].level;
-    if (!is_in_reach(side, limit, level.price) || (side == Side::BUY_ ? mark - level.price : level.price - mark) <= width) break;
+    if (!is_in_reach(side, limit, level.price) ||
+        (side == Side::BUY_ ? mark - level.price : level.price - mark) <= width)
+      break;
     for (Order* o : {level.queue.head, level.dark.head})
       for (; o; o = o->next)
         if (is_on_credit(s, o->account_id)) far.push_back(o);
@@ -136,7 +138,8 @@ inline bool is_repriced(State& s, const Listing& l, const Order* o) {
 
 // Cancels those that an incoming order of this side and limit (0 = none) could meet.
 inline void drop_unsafe_orders(State& s, Emitter& out, Listing& l, int side, int64_t limit) {
-  if (l.perpetual ? !l.supplied.until_ts_ns && s.rules_version >= kRules11 : l.guard.valuation.is_stale) drop_opening(s, out, l, side, limit);
+  if (l.perpetual ? !l.supplied.until_ts_ns && s.rules_version >= kRules11 : l.guard.valuation.is_stale)
+    drop_opening(s, out, l, side, limit);
   if (!l.guard.valuation.protection_bp) return;
   if (l.may_meet_far_order(side)) drop_unfunded_far(s, out, l, side, limit);
   if (l.book.opposite(side).market.head) cap_market_orders(s, l, l.book.opposite(side));

@@ -54,7 +54,8 @@ inline void release(State& s, Emitter& out, Listing& l, Order* o, int64_t price)
     s.set_price(o, static_cast<int64_t>(on_table));  // a trailing limit moves in the smallest tick
   }
   out.emit(Triggered{price, o->state()});
-  if (is_held(s, o)) [[unlikely]] return cancel(s, out, o, CancelReason::CANCELED_BY_OPERATOR_);
+  if (is_held(s, o)) [[unlikely]]
+    return cancel(s, out, o, CancelReason::CANCELED_BY_OPERATOR_);
   keep_in_band(s, out, l, o);
   enter(s, out, l, o);
 }

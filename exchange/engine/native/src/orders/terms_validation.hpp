@@ -17,8 +17,8 @@ inline bool is_invalid_trail(const Instrument& i, int64_t trail, int unit) {
   return trail < 1 || trail > kPriceMax || trail % i.tick_size;
 }
 inline bool is_invalid_peg(const Instrument& i, int64_t offset, int64_t limit) {
-  return offset < -kPriceMax || offset > kPriceMax || limit < 0 || limit > kPriceMax ||
-         offset % i.tick_size || limit % i.tick_size;
+  return offset < -kPriceMax || offset > kPriceMax || limit < 0 || limit > kPriceMax || offset % i.tick_size ||
+         limit % i.tick_size;
 }
 inline bool is_invalid_display_qty(const Instrument& i, int64_t display, int64_t order_qty) {
   if (display < 1 || display > order_qty || display % i.lot_size) return true;
@@ -27,9 +27,23 @@ inline bool is_invalid_display_qty(const Instrument& i, int64_t display, int64_t
 
 namespace feature {
 enum : unsigned {
-  market = 1, to_limit = 2, stop = 4, stop_limit = 8, peg = 16, midpoint = 32, ioc = 64, fok = 128,
-  at_auction = 256, post_only = 512, hidden = 1024, aon = 2048, display = 4096, min_qty = 8192,
-  oco = 16384, reduce_only = 32768, dark = 65536
+  market = 1,
+  to_limit = 2,
+  stop = 4,
+  stop_limit = 8,
+  peg = 16,
+  midpoint = 32,
+  ioc = 64,
+  fok = 128,
+  at_auction = 256,
+  post_only = 512,
+  hidden = 1024,
+  aon = 2048,
+  display = 4096,
+  min_qty = 8192,
+  oco = 16384,
+  reduce_only = 32768,
+  dark = 65536
 };
 }
 
@@ -66,8 +80,7 @@ inline bool is_excluded(const NewOrder& o, const OrderTerms& t) {
       {aon, post_only | hidden | display},
       {hidden, display},
       {at_auction, stop | stop_limit | peg | post_only | aon},
-      {dark, to_limit | stop | stop_limit | peg | at_auction | post_only | hidden | aon | display |
-                 oco | reduce_only},
+      {dark, to_limit | stop | stop_limit | peg | at_auction | post_only | hidden | aon | display | oco | reduce_only},
   };
   for (auto& [one, others] : excluded)
     if ((has & one) && (has & others)) return true;
@@ -108,17 +121,14 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
   if (t.stop_price && is_invalid_stop_price(i, t.stop_price)) return R::INVALID_STOP_PRICE_;
   if (t.activation_price && is_invalid_stop_price(i, t.activation_price)) return R::INVALID_STOP_PRICE_;
   if (t.trail) {
-    if (!is_TrailUnit(t.trail_unit) || is_invalid_trail(i, t.trail, t.trail_unit))
-      return R::INVALID_TRAIL_;
+    if (!is_TrailUnit(t.trail_unit) || is_invalid_trail(i, t.trail, t.trail_unit)) return R::INVALID_TRAIL_;
     int64_t first = first_stop_price(l, o.side, t);
     if (first < 1 || first > kPriceMax) return R::INVALID_TRAIL_;
   }
   if (pegged && !t.peg) return R::PEG_REQUIRED_;
   if (!pegged && (t.peg || t.peg_offset || t.peg_limit)) return R::PEG_NOT_ALLOWED_;
-  if (t.peg && (!is_PegType(t.peg) || is_invalid_peg(i, t.peg_offset, t.peg_limit)))
-    return R::INVALID_PEG_;
-  if (t.display_qty && is_invalid_display_qty(i, t.display_qty, o.order_qty))
-    return R::INVALID_DISPLAY_QTY_;
+  if (t.peg && (!is_PegType(t.peg) || is_invalid_peg(i, t.peg_offset, t.peg_limit))) return R::INVALID_PEG_;
+  if (t.display_qty && is_invalid_display_qty(i, t.display_qty, o.order_qty)) return R::INVALID_DISPLAY_QTY_;
   if (t.min_qty) {
     if (t.min_qty < 1 || t.min_qty > o.order_qty || t.min_qty % i.lot_size ||
         (!immediate && !(o.flags & OrderFlag::DARK_BOOK_)))
@@ -131,12 +141,11 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
   }
   if (!t.oco_cl_ord_id.empty()) {
     Order* other = linked_order(s, o, t.oco_cl_ord_id);
-    if (!other || !other->leaves_qty || other->cl_ord_id() != t.oco_cl_ord_id)
-      return R::UNKNOWN_LINKED_ORDER_;
+    if (!other || !other->leaves_qty || other->cl_ord_id() != t.oco_cl_ord_id) return R::UNKNOWN_LINKED_ORDER_;
     if (other->side == o.side && other->terms().position_side != t.position_side)
       return R::LINKED_ORDER_NOT_ALLOWED_;  // the two would share one reservation
-    if (other->linked_id() || other->account_id != o.account_id ||
-        other->instrument_id != o.instrument_id || other->in_dark_book() || is_held(s, other))
+    if (other->linked_id() || other->account_id != o.account_id || other->instrument_id != o.instrument_id ||
+        other->in_dark_book() || is_held(s, other))
       return R::LINKED_ORDER_NOT_ALLOWED_;
   }
   // The entry of an exit has yet to open the position.

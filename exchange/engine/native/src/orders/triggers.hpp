@@ -34,9 +34,9 @@ inline bool follow_listing(State& s, Emitter& out, Listing& l) {
     }
   }
   if (l.phase != Phase::CONTINUOUS_) reprice_pegs(s, out, l);
-  l.is_special = !l.stops.empty() || !l.whole_bids.empty() || !l.whole_asks.empty() || !l.pegs.empty() ||
-                 l.peg_bid || l.peg_ask || !l.dark.is_empty() || l.underlying || l.option_state.kept_quote ||
-                 l.has_limit_band() || l.discovery.has_followers;
+  l.is_special = !l.stops.empty() || !l.whole_bids.empty() || !l.whole_asks.empty() || !l.pegs.empty() || l.peg_bid ||
+                 l.peg_ask || !l.dark.is_empty() || l.underlying || l.option_state.kept_quote || l.has_limit_band() ||
+                 l.discovery.has_followers;
   return again;
 }
 
@@ -91,7 +91,8 @@ inline bool follow_listing(State& s, Emitter& out, Listing& l) {
     return follow_fully(s, out);
   if (s.dirty.is_single()) [[likely]] {
     Listing& l = s.at(s.dirty.front());
-    if (!l.is_special) [[likely]] return l.prints.clear();
+    if (!l.is_special) [[likely]]
+      return l.prints.clear();
   }
   if (!s.dirty.empty()) follow_fully(s, out);
 }

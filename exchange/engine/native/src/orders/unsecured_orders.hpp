@@ -23,7 +23,9 @@ inline bool is_secured(State& s, uint32_t account_id, const Listing& l) {
 // Whether it is a stop, also a triggered one, or would take the other leg of an OCO along.
 inline bool is_protective(const Order* o) { return o->terms().stop_price || o->linked_id(); }
 
-inline bool is_borrower(const AccountLimits& limits) { return limits.account_type == AccountType::MARGIN_ || limits.credit_limit; }
+inline bool is_borrower(const AccountLimits& limits) {
+  return limits.account_type == AccountType::MARGIN_ || limits.credit_limit;
+}
 
 // The losing side of an instrument and its options, and both sides of related pairs.
 inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
@@ -35,7 +37,8 @@ inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
     });
   };
   auto add_losing_side = [&](const Listing& l) {
-    if (int64_t price = l.is_pair ? 0 : far_lending_price(s, l)) add(l, price < l.quoted_mark() ? Side::BUY_ : Side::SELL_);
+    if (int64_t price = l.is_pair ? 0 : far_lending_price(s, l))
+      add(l, price < l.quoted_mark() ? Side::BUY_ : Side::SELL_);
   };
   add_losing_side(moved);
   for (const auto& option : moved.options) add_losing_side(*option.second);
@@ -43,12 +46,15 @@ inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
   for (auto& pair : s.listings) {
     if (!pair->is_pair) continue;
     bool shares_coin = moved.base_id == pair->base_id || moved.base_id == pair->currency_id;
-    if (shares_coin || is_valued_by(s, pair->base_id, moved) || is_valued_by(s, pair->currency_id, moved)) add(*pair, 0);
+    if (shares_coin || is_valued_by(s, pair->base_id, moved) || is_valued_by(s, pair->currency_id, moved))
+      add(*pair, 0);
   }
   return orders;
 }
 
-inline auto trim_rank(const Order* o) { return std::tuple(is_protective(o), o->flags & OrderFlag::REDUCE_ONLY_, ~o->order_id); }
+inline auto trim_rank(const Order* o) {
+  return std::tuple(is_protective(o), o->flags & OrderFlag::REDUCE_ONLY_, ~o->order_id);
+}
 
 // The plain orders, in any pair, that sell or buy back the coins that a stop protects.
 inline std::vector<Order*> competitors(State& s, const Order* stop) {

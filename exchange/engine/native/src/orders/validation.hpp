@@ -20,35 +20,32 @@ struct Scope {
 }
 template <class... Scopes>
 [[gnu::always_inline]] inline bool is_killed(const State& s, Scopes... scopes) {
-  if (s.kill_switches.empty()) [[likely]] return false;
+  if (s.kill_switches.empty()) [[likely]]
+    return false;
   return (... || is_engaged(s, scopes));
 }
 
 // The price that an order is valued at (R8.6): without one of its own the last (else reference)
 // price, and a stop's stop price where that is higher; 0 = there is none. The last price stands for
 // a lower limit of a sale too.
-[[gnu::always_inline]]
-inline int64_t valued_at(const Listing& l, int side, int64_t price, int64_t stop_price) {
+[[gnu::always_inline]] inline int64_t valued_at(const Listing& l, int side, int64_t price, int64_t stop_price) {
   if (price && side == Side::BUY_) return price;
   return std::max({price, l.mark(), price ? 0 : stop_price});
 }
 // R8.6 fat finger.
-[[gnu::always_inline]]
-inline bool is_notional_too_large(const Listing& l, int64_t price, int64_t qty) {
+[[gnu::always_inline]] inline bool is_notional_too_large(const Listing& l, int64_t price, int64_t qty) {
   const Instrument& i = l.instrument;
   if (!i.max_order_notional) return false;
   Int256 value = product(static_cast<i128>(price) * qty, static_cast<uint64_t>(i.contract_multiplier));
   return value > Int256(i.max_order_notional);
 }
-[[gnu::always_inline]]
-inline bool is_level_full(Listing& l, int side, int64_t price, int64_t qty) {
+[[gnu::always_inline]] inline bool is_level_full(Listing& l, int side, int64_t price, int64_t qty) {
   if (l.open_count < (1u << 22)) return false;  // so many orders of kQtyMax fit
   Level* level = l.book.side(side).find(price);
   return level && static_cast<i128>(level->qty) + qty > INT64_MAX;
 }
 
-[[gnu::always_inline]]
-inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
+[[gnu::always_inline]] inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
   MemberEntry* m = s.member(o.member_id);
   if (!m) return R::UNKNOWN_MEMBER_;
   if (m->row.standing != Standing::ACTIVE_) return R::MEMBER_DISABLED_;
@@ -80,8 +77,7 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
     if ((o.flags & OrderFlag::PRICE_SCALED_) != l.scale_flag) return R::PRICE_SCALE_MISMATCH_;
   }
   if (o.stp && !is_StpMode(o.stp)) return R::INVALID_STP_MODE_;
-  if (o.order_qty < 1 || (o.order_qty > kQtyMax && o.order_qty > l.qty_ceiling()))
-    return R::INVALID_QUANTITY_;
+  if (o.order_qty < 1 || (o.order_qty > kQtyMax && o.order_qty > l.qty_ceiling())) return R::INVALID_QUANTITY_;
   if (!l.lot.divides(o.order_qty)) return R::QUANTITY_NOT_A_LOT_MULTIPLE_;
   bool priced = is_priced(o.ord_type);
   if (priced && !o.price) return R::PRICE_REQUIRED_;
@@ -91,13 +87,13 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
   bool gtd = o.time_in_force == TimeInForce::GTD_;
   if (gtd ? o.expire_ts_ns <= s.now_ns() || o.expire_ts_ns > kTimestampMax : o.expire_ts_ns != 0)
     return R::INVALID_EXPIRE_TIME_;
-  if (!o.source.empty() && (o.source == "liquidation" || o.source == "adl")) [[unlikely]] return R::INSTRUCTION_NOT_SUPPORTED_;
+  if (!o.source.empty() && (o.source == "liquidation" || o.source == "adl")) [[unlikely]]
+    return R::INSTRUCTION_NOT_SUPPORTED_;
   return 0;
 }
 
-[[gnu::always_inline]] inline Reason refuse_size_and_price(State& s, Listing& l, const NewOrder& o,
-                                    const OrderTerms& t, const Origin& origin,
-                                    const AccountLimits* limits) {
+[[gnu::always_inline]] inline Reason refuse_size_and_price(State& s, Listing& l, const NewOrder& o, const OrderTerms& t,
+                                                           const Origin& origin, const AccountLimits* limits) {
   const Instrument& i = l.instrument;
   if (o.order_qty < i.min_order_qty) return R::BELOW_MIN_ORDER_QTY_;
   if (o.order_qty > i.max_order_qty) return R::ABOVE_MAX_ORDER_QTY_;
@@ -107,13 +103,11 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
     if (is_order_too_large(*limits, l, o.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
     if (limits->max_order_notional) {
       int64_t price = reach_of(s, l, o, t).worst;
-      if (product(static_cast<i128>(price) * o.order_qty, l.scale64) >
-          Int256(limits->max_order_notional))
+      if (product(static_cast<i128>(price) * o.order_qty, l.scale64) > Int256(limits->max_order_notional))
         return R::ABOVE_MAX_ORDER_NOTIONAL_;
     }
   }
-  if (!(o.flags & OrderFlag::DARK_BOOK_) && is_level_full(l, o.side, o.price, o.order_qty))
-    return R::LIMIT_REACHED_;
+  if (!(o.flags & OrderFlag::DARK_BOOK_) && is_level_full(l, o.side, o.price, o.order_qty)) return R::LIMIT_REACHED_;
   if (o.price && !l.band().holds(o.price)) return out_of_static_band(s, l, o.price);
   if (limits) {
     int64_t price = o.price;
@@ -124,14 +118,14 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
   if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
   if ((o.flags & kPostOnly) && o.ord_type == OrdType::LIMIT_) {
     int64_t taken = price_taken(s, l, o.side, o.price, o.order_qty);
-    if (taken &&
-        !((o.flags & OrderFlag::POST_ONLY_REPRICE_) && price_beside(l, o.side, taken)))
+    if (taken && !((o.flags & OrderFlag::POST_ONLY_REPRICE_) && price_beside(l, o.side, taken)))
       return R::POST_ONLY_WOULD_TAKE_;
   }
   return 0;
 }
 
-[[gnu::noinline]] inline Reason refuse_by_mark(State& s, Listing& l, NewOrder o, const OrderTerms& t, const Origin& origin) {
+[[gnu::noinline]] inline Reason refuse_by_mark(State& s, Listing& l, NewOrder o, const OrderTerms& t,
+                                               const Origin& origin) {
   if (is_sized_at_release(l, o, t)) {
     i128 room = std::max<i128>(room_to_reduce(s, o.account_id, l.id(), o.side), l.instrument.min_order_qty);
     o.order_qty = static_cast<int64_t>(std::min<i128>(o.order_qty, room));
@@ -145,33 +139,34 @@ inline Reason refuse_sender(State& s, const NewOrder& o, uint32_t session_id) {
 }
 
 // R8.6 to R8.13.
-[[gnu::always_inline]] inline Reason refuse_risk(State& s, Listing& l, const NewOrder& o,
-                                                 const OrderTerms& t, const Origin& origin) {
-  if (l.needs_price_checks(o.side, o.price)) [[unlikely]] return refuse_by_mark(s, l, o, t, origin);
+[[gnu::always_inline]] inline Reason refuse_risk(State& s, Listing& l, const NewOrder& o, const OrderTerms& t,
+                                                 const Origin& origin) {
+  if (l.needs_price_checks(o.side, o.price)) [[unlikely]]
+    return refuse_by_mark(s, l, o, t, origin);
   const AccountLimits* limits = limits_of(s, o.account_id);
   if (Reason r = refuse_size_and_price(s, l, o, t, origin, limits)) return r;
   return limits ? refuse_new(s, l, o, t) : 0;
 }
-[[gnu::noinline]] inline Reason refuse_trailing_stop(State& s, Listing& l, const NewOrder& o,
-                                                     const OrderTerms& t, const Origin& origin) {
+[[gnu::noinline]] inline Reason refuse_trailing_stop(State& s, Listing& l, const NewOrder& o, const OrderTerms& t,
+                                                     const Origin& origin) {
   OrderTerms first = t;
   first.stop_price = first_stop_price(l, o.side, t);
   return refuse_risk(s, l, o, first, origin);
 }
 
-[[gnu::always_inline]]
-inline Reason refuse_new_order(State& s, const NewOrder& o, const Origin& origin,
-                               const OrderTerms& t) {
+[[gnu::always_inline]] inline Reason refuse_new_order(State& s, const NewOrder& o, const Origin& origin,
+                                                      const OrderTerms& t) {
   uint32_t session_id = origin.session_id;
   if (Reason r = refuse_sender(s, o, session_id)) return r;
   Listing* l = s.listing(o.instrument_id);
   if (!l) return R::UNKNOWN_SYMBOL_;
   if (l->is_retired()) return l->why_gone();
-  if (l->phase != Phase::CONTINUOUS_ || l->hours.extended_from || o.time_in_force == TimeInForce::AT_THE_OPENING_) [[unlikely]]
-    if (Reason r = refuse_in_session(s, *l, o, t, o.flags)) return l->is_expired(s.now_ns()) ? R::INSTRUMENT_EXPIRED_ : r;
+  if (l->phase != Phase::CONTINUOUS_ || l->hours.extended_from || o.time_in_force == TimeInForce::AT_THE_OPENING_)
+      [[unlikely]]
+    if (Reason r = refuse_in_session(s, *l, o, t, o.flags))
+      return l->is_expired(s.now_ns()) ? R::INSTRUMENT_EXPIRED_ : r;
   if (Reason r = refuse_fields(s, *l, o)) return r;
-  bool plain_flags = o.flags == 0 || o.flags == OrderFlag::POST_ONLY_ ||
-                     o.flags == OrderFlag::POST_ONLY_REPRICE_;
+  bool plain_flags = o.flags == 0 || o.flags == OrderFlag::POST_ONLY_ || o.flags == OrderFlag::POST_ONLY_REPRICE_;
   bool plain_type = o.ord_type == OrdType::LIMIT_ || o.ord_type == OrdType::MARKET_;
   if (!plain_flags || !plain_type || has_terms(t)) {
     if (Reason r = refuse_terms(s, *l, o, t)) return r;
@@ -182,7 +177,8 @@ inline Reason refuse_new_order(State& s, const NewOrder& o, const Origin& origin
     if (Reason r = refuse_entry(s, *l, o, t)) return r;
   }
   if (is_rate_exceeded(s, o.member_id, o.account_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
-  if (is_trailing(o.ord_type)) [[unlikely]] return refuse_trailing_stop(s, *l, o, t, origin);
+  if (is_trailing(o.ord_type)) [[unlikely]]
+    return refuse_trailing_stop(s, *l, o, t, origin);
   return refuse_risk(s, *l, o, t, origin);
 }
 

@@ -83,11 +83,11 @@ struct PerpetualBooks {
   std::deque<PerpetualAccount> accounts;  // by id; it grows on demand
   LiquidationRound round;
   std::map<PoolId, Int256> endangered;  // the pools below maintenance margin, with their deficits
-  std::map<PoolId, uint64_t> warned;    // when each can be warned again
-  std::set<PoolId> unwarned;            // the pools that are due a warning
-  std::set<PoolId> touched;             // by the running command
-  PoolId liquidated{};                  // the pool whose forced order is trading, or zeros
-  std::string refusal;                  // the detail of the rejection that is about to be reported
+  std::map<PoolId, uint64_t> warned;  // when each can be warned again
+  std::set<PoolId> unwarned;  // the pools that are due a warning
+  std::set<PoolId> touched;  // by the running command
+  PoolId liquidated{};  // the pool whose forced order is trading, or zeros
+  std::string refusal;  // the detail of the rejection that is about to be reported
 
   PerpetualAccount& of(uint32_t account_id) {
     if (accounts.size() <= account_id) accounts.resize(size_t{account_id} + 1);

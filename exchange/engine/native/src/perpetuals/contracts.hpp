@@ -43,7 +43,8 @@ inline const char* fault_of(const PerpetualTerms& t) {
   if (const char* fault = fault_of(c.terms)) return refuse(R::INVALID_FIELD_, fault);
   const Listing& l = s.at(c.terms.instrument_id);
   if (l.perpetual) return c.terms == l.perpetual->terms ? refuse(R::NO_CHANGE_) : v;
-  if (!l.is_future() || l.instrument.expiry_ts_ns || l.instrument.price_offset || l.has_margin_terms() || !l.options.empty())
+  if (!l.is_future() || l.instrument.expiry_ts_ns || l.instrument.price_offset || l.has_margin_terms() ||
+      !l.options.empty())
     return refuse(R::INVALID_FIELD_, "a perpetual is a future without expiry, price offset, margin terms or options");
   for (auto& a : s.accounts)
     if (s.position(a->row.account_id, l.id())) return refuse(R::POSITIONS_EXIST_);
@@ -82,7 +83,8 @@ namespace perp {
 // Refuses an update of the instrument that would change what positions mean.
 inline Verdict judge_update(const Listing& l, const Instrument& i, bool changes_units) {
   if (!changes_units && !i.expiry_ts_ns && !(l.instrument.lot_size % i.lot_size)) return permit();
-  return refuse(R::INVALID_FIELD_, "a perpetual keeps its currency and units, has no expiry, and its lot can only be divided");
+  return refuse(R::INVALID_FIELD_,
+                "a perpetual keeps its currency and units, has no expiry, and its lot can only be divided");
 }
 
 // Refuses a final price whose deficits the fund cannot pay: no position is left to bear them.
@@ -95,7 +97,8 @@ inline Verdict judge_update(const Listing& l, const Instrument& i, bool changes_
     });
   for (auto& [pool, qty] : held) deficits += max(-worth_of(s, pool).equity - move * qty, 0);
   if (deficits <= means) return permit();
-  return refuse(R::INSUFFICIENT_BALANCE_, needs_text("at this settlement price the insurance fund", deficits, means, l.currency));
+  return refuse(R::INSUFFICIENT_BALANCE_,
+                needs_text("at this settlement price the insurance fund", deficits, means, l.currency));
 }
 
 // Closes all positions at a price, and ends the funding.

@@ -5,7 +5,9 @@
 
 namespace lockstep::perp {
 
-inline int64_t within(i128 value, int64_t bound) { return static_cast<int64_t>(std::clamp<i128>(value, -bound, bound)); }
+inline int64_t within(i128 value, int64_t bound) {
+  return static_cast<int64_t>(std::clamp<i128>(value, -bound, bound));
+}
 
 // The rate that follows from the interval's premiums so far.
 inline int64_t funding_rate(const Contract& c, uint32_t rules_version) {

@@ -7,16 +7,21 @@
 namespace lockstep::perp {
 
 inline uint32_t fund_of(const Listing& l) { return l.perpetual->terms.insurance_account_id; }
-[[gnu::noinline]] inline Int256 fund_means(State& s, const Listing& l) { return free_cash(s, fund_of(l), l.currency_id); }
-inline Listing& listing_of(State& s, const PoolId& pool) { return s.at(pool.instrument_id ? pool.instrument_id : pool.wallet_id); }
+[[gnu::noinline]] inline Int256 fund_means(State& s, const Listing& l) {
+  return free_cash(s, fund_of(l), l.currency_id);
+}
+inline Listing& listing_of(State& s, const PoolId& pool) {
+  return s.at(pool.instrument_id ? pool.instrument_id : pool.wallet_id);
+}
 
-[[gnu::noinline]]
-inline void report_payment(Emitter& out, const Listing& l, uint32_t account_id, const Int256& amount, uint8_t cause) {
+[[gnu::noinline]] inline void report_payment(Emitter& out, const Listing& l, uint32_t account_id, const Int256& amount,
+                                             uint8_t cause) {
   out.emit(VariationSettled{account_id, l.id(), l.perpetual->mark, {}, amount, l.currency, cause});
 }
 
 // Moves a signed amount from a pool to the fund.
-inline void pay_fund(State& s, Emitter& out, const Listing& l, const PoolId& pool, const Int256& amount, uint8_t cause) {
+inline void pay_fund(State& s, Emitter& out, const Listing& l, const PoolId& pool, const Int256& amount,
+                     uint8_t cause) {
   if (!amount) return;
   s.perpetuals.add(pool, -amount);
   renew_side_warning(s, pool);

@@ -59,10 +59,12 @@ inline void note_forced(State& s, Emitter& out, PositionEntry& p, const PoolWort
 // lacks falls on the position that lost it, so those who gained it bear it.
 inline Int256 forced_reach(State& s, const PositionEntry& p, const PoolWorth& w) {
   Int256 means = w.equity.negative() ? w.equity + fund_cover(s, *p.listing, realised_deficit(w)) : w.equity;
-  return min(w.distance(means, contract_of(p).mark), quotient(max(means, unrealised_of(p)), abs(size_of(*p.listing, p.qty()))));
+  return min(w.distance(means, contract_of(p).mark),
+             quotient(max(means, unrealised_of(p)), abs(size_of(*p.listing, p.qty()))));
 }
 
-inline Order* liquidation_order(State& s, Emitter& out, const PositionEntry& p, const PoolWorth& w, int64_t qty, uint16_t flags) {
+inline Order* liquidation_order(State& s, Emitter& out, const PositionEntry& p, const PoolWorth& w, int64_t qty,
+                                uint16_t flags) {
   out.emit(LiquidationOrdered{p.account_id, p.instrument_id, s.head.last_order_id + 1, qty, w.equity, w.maintenance,
                               w.maintenance, 0, p.listing->currency});
   return accept_forced(s, out, p.account_id, *p.listing, {qty, "LIQ", "liquidation", flags, p.side});
@@ -94,10 +96,12 @@ inline bool close_in_book(State& s, Emitter& out, const PositionEntry& p, const 
   i128 kept = 0;
   if (w.equity.negative()) {
     // Right after a failover, only far orders may be left in the book.
-    if (s.rules_version < kRules11 || s.now_ns() < l.perpetual->backstop.back_ns) rate = std::min(rate, terms.tiers[0].maintenance_rate);
+    if (s.rules_version < kRules11 || s.now_ns() < l.perpetual->backstop.back_ns)
+      rate = std::min(rate, terms.tiers[0].maintenance_rate);
   } else {
     for (const MarginTier& tier : terms.tiers)
-      if (Int256(tier.notional_cap) < abs(marked_value(p))) kept = static_cast<i128>(tier.notional_cap / size_of(l, mark).low());
+      if (Int256(tier.notional_cap) < abs(marked_value(p)))
+        kept = static_cast<i128>(tier.notional_cap / size_of(l, mark).low());
     kept -= kept % l.instrument.lot_size;
   }
   int64_t qty = forced_qty(l, -sign * p.qty() - kept);
@@ -137,7 +141,8 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
   Int256 most = quotient(others.equity, size_of(l, qty) * tick);
   int64_t price = price_through(l, -sign, max(min(wanted, most), 0) * tick);
   Order* own = liquidation_order(s, out, p, w, sign * qty, OrderFlag::DARK_BOOK_);
-  Order* met = accept_forced(s, out, other.account_id, l, {-sign * qty, "ADL", "adl", OrderFlag::DARK_BOOK_, other.side});
+  Order* met =
+      accept_forced(s, out, other.account_id, l, {-sign * qty, "ADL", "adl", OrderFlag::DARK_BOOK_, other.side});
   cross_forced(s, out, p.pool(), own, met, price);
   note_forced(s, out, other, others);
   fit_account(s, out, other.account_id, l.id());
@@ -186,10 +191,15 @@ inline void visit_next(State& s, Emitter& out) {
   auto next = endangered.lower_bound({turn.account_id, turn.wallet_id, turn.instrument_id, turn.side});
   PoolId pool = (next == endangered.end() ? endangered.begin() : next)->first;
   bool is_done = !liquidation_step(s, out, pool);
-  turn = {turn.due_ns, turn.visits - is_done, pool.account_id, pool.wallet_id, pool.instrument_id + (is_done && !pool.side),
+  turn = {turn.due_ns,
+          turn.visits - is_done,
+          pool.account_id,
+          pool.wallet_id,
+          pool.instrument_id + (is_done && !pool.side),
           static_cast<uint8_t>(pool.side + (is_done && pool.side))};
   if (is_done && s.rules_version >= kRules11 && !s.perpetuals.warned.contains(pool))
-    if (PoolWorth w = worth_of(s, pool); w.gross && w.surplus().negative()) warn(s, out, pool);  // it waits, so its owner can still add margin
+    if (PoolWorth w = worth_of(s, pool); w.gross && w.surplus().negative())
+      warn(s, out, pool);  // it waits, so its owner can still add margin
   // Otherwise a round would count a carried deficit twice.
   if (!is_done && s.rules_version >= kRules11 && !worth_of(s, pool).surplus().negative()) --turn.visits;
 }

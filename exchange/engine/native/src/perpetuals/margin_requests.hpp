@@ -58,7 +58,8 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
   if (v.reason) return v;
   Listing& l = s.at(c.instrument_id);
   if (uint32_t most = l.perpetual->terms.tiers[0].max_leverage; c.leverage > most)
-    return refuse(R::INVALID_FIELD_, "leverage " + std::to_string(c.leverage) + " is above the maximum of " + std::to_string(most));
+    return refuse(R::INVALID_FIELD_,
+                  "leverage " + std::to_string(c.leverage) + " is above the maximum of " + std::to_string(most));
   if (c.mode > MarginMode::ISOLATED_) return refuse(R::INVALID_FIELD_, "mode");
   PositionEntry defaults;
   PositionEntry& p = perp::position_or(s, c.account_id, l, perp::side_for(s, c.account_id, Side::BUY_, 0), defaults);
@@ -66,7 +67,8 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
   if (!worst) return v;
   Int256 others = perp::of_relatives(s, p.account_id, l);
   std::string detail = c.leverage > p.leverage ? perp::above_tier(l, c.leverage, worst, others) : "";
-  if (detail.empty() && p.side && c.mode == MarginMode::ISOLATED_ && !p.is_isolated()) detail = perp::splits_tiers(s, p, true, own, others);
+  if (detail.empty() && p.side && c.mode == MarginMode::ISOLATED_ && !p.is_isolated())
+    detail = perp::splits_tiers(s, p, true, own, others);
   if (!detail.empty()) return refuse(R::POSITION_LIMIT_EXCEEDED_, detail);
   std::vector<std::tuple<PositionEntry*, perp::Plan, perp::Plan>> plans;  // there and back
   bool moves = false, is_stale = perp::worth_of(s, p.wallet()).is_stale, changes_mode = c.mode && c.mode != p.mode;
@@ -102,7 +104,8 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
   if (v.reason) return v;
   if (abs(c.amount) < Int256(1) || abs(c.amount) > Int256(kNotionalMax)) return refuse(R::INVALID_FIELD_, "amount");
   if (c.isolated && s.is_hedged(c.account_id, c.instrument_id) ? !is_PositionSide(c.position_side) : c.position_side)
-    return refuse(R::POSITION_SIDE_MISMATCH_, "isolated margin in hedge mode needs a position side, and nothing else takes one");
+    return refuse(R::POSITION_SIDE_MISMATCH_,
+                  "isolated margin in hedge mode needs a position side, and nothing else takes one");
   Listing& l = s.at(c.instrument_id);
   PositionEntry defaults;
   const PositionEntry& p = perp::position_or(s, c.account_id, l, c.position_side, defaults);
@@ -112,7 +115,8 @@ inline std::string shortfall_after(State& s, const PositionEntry& p, const Int25
   PoolId source = c.isolated && c.amount.negative() ? p.pool() : p.wallet();
   if (!is_deposit && perp::worth_of(s, source).is_stale) return refuse(R::NO_INDEX_PRICE_, perp::kStaleDetail);
   Int256 means = is_deposit ? free_cash(s, c.account_id, l.currency_id) : perp::removable(s, source);
-  if (abs(c.amount) > means) return refuse(R::INSUFFICIENT_BALANCE_, needs_text("the transfer", abs(c.amount), means, l.currency));
+  if (abs(c.amount) > means)
+    return refuse(R::INSUFFICIENT_BALANCE_, needs_text("the transfer", abs(c.amount), means, l.currency));
   if (!is_deposit) return v;
   Verdict held = refuse_uncleared(s, c.account_id, l.currency_id, c.amount);
   return held.reason ? held : v;

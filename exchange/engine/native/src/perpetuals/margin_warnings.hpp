@@ -18,7 +18,8 @@ namespace lockstep::perp {
   for (auto& [id, p] : books.of(pool.account_id).positions)
     if (p.pool() == pool && abs(marked_value(p)) > largest.first) largest = {abs(marked_value(p)), p.instrument_id};
   PoolWorth w = worth_of(s, pool);
-  out.emit(MarginWarning{pool.account_id, largest.second, pool.instrument_id != 0, w.equity, w.maintenance, s.at(pool.wallet_id).currency, pool.side});
+  out.emit(MarginWarning{pool.account_id, largest.second, pool.instrument_id != 0, w.equity, w.maintenance,
+                         s.at(pool.wallet_id).currency, pool.side});
 }
 
 // Sends one slice of warnings; returns whether there were any.

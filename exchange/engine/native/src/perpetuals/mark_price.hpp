@@ -42,7 +42,8 @@ inline void sample_premium(Listing& l, uint64_t elapsed_ns, int64_t latest) {
   int64_t latest = s.rules_version >= kRules12 ? row.index_price : c.index_price;
   if (l.supplied.until_ts_ns) sample_premium(l, s.now_ns() - c.sampled_ns, latest);
   int64_t tick = l.instrument.tick_size;
-  i128 mark = row.mark_price ? row.mark_price : i128{row.index_price} * (kWholeRate + within(c.basis, c.terms.basis_cap)) / kWholeRate;
+  i128 mark = row.mark_price ? row.mark_price
+                             : i128{row.index_price} * (kWholeRate + within(c.basis, c.terms.basis_cap)) / kWholeRate;
   c.mark = std::max<int64_t>(as_price(mark + tick / 2) / tick, 1) * tick;
   c.index_price = row.index_price;
   c.sampled_ns = s.now_ns();

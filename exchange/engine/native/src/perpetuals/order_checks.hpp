@@ -16,9 +16,9 @@ inline constexpr const char* kStaleDetail = "positions can only be reduced until
 struct Ticket {
   uint32_t account_id;
   int side, flags;
-  int64_t qty, price;     // its margin is computed at `price`; 0 = the mark
+  int64_t qty, price;  // its margin is computed at `price`; 0 = the mark
   uint64_t replaces = 0;  // the resting order that it stands for
-  int64_t tried = 0;      // a price at which it must be able to execute
+  int64_t tried = 0;  // a price at which it must be able to execute
 };
 
 // Why an order is refused, or else how far through the mark it can execute.
@@ -45,7 +45,9 @@ inline void each_relative_value(State& s, uint32_t account_id, const Listing& l,
 }
 
 // The value that the other side of a hedge can reach.
-inline Int256 of_other_side(const State& s, const PositionEntry& p) { return p.other ? orders_of(s, *p.other).worst() : Int256(); }
+inline Int256 of_other_side(const State& s, const PositionEntry& p) {
+  return p.other ? orders_of(s, *p.other).worst() : Int256();
+}
 
 // The sum of those values.
 inline Int256 of_relatives(State& s, uint32_t account_id, const Listing& l) {
@@ -55,17 +57,22 @@ inline Int256 of_relatives(State& s, uint32_t account_id, const Listing& l) {
 }
 
 // Why one owner's pools would need much less maintenance margin than a single one, or "".
-[[gnu::noinline]] inline std::string splits_tiers(State& s, const PositionEntry& p, bool is_isolated, const Int256& value, Int256 others) {
+[[gnu::noinline]] inline std::string splits_tiers(State& s, const PositionEntry& p, bool is_isolated,
+                                                  const Int256& value, Int256 others) {
   if (others && !trades_by_edition(s, kUnsplitTiersEditions)) others = {};
   if (!value || !(others || (p.side && is_isolated))) return "";
   const Listing& l = *p.listing;
   const PerpetualTerms& terms = l.perpetual->terms;
   Int256 own = of_other_side(s, p);
-  Int256 apart = maintenance_of(terms, value) + maintenance_of(terms, own), together = maintenance_of(terms, value + own + others);
-  if (others) each_relative_value(s, p.account_id, l, [&](const Int256& other) { apart += maintenance_of(terms, other); });
+  Int256 apart = maintenance_of(terms, value) + maintenance_of(terms, own),
+         together = maintenance_of(terms, value + own + others);
+  if (others)
+    each_relative_value(s, p.account_id, l, [&](const Int256& other) { apart += maintenance_of(terms, other); });
   if (times(apart, 100) >= times(together, kSplitMaintenancePercent)) return "";
-  return (std::string(others ? "the owner's accounts" : "both sides") + " would keep " + cash_text(apart) + " " + l.currency +
-          " of maintenance margin, not " + cash_text(together) + (others ? "; use one account" : "; use cross margin")).substr(0, kTextMax);
+  return (std::string(others ? "the owner's accounts" : "both sides") + " would keep " + cash_text(apart) + " " +
+          l.currency + " of maintenance margin, not " + cash_text(together) +
+          (others ? "; use one account" : "; use cross margin"))
+      .substr(0, kTextMax);
 }
 
 // Why a value is too large for a leverage, or "". Both sides of a hedge count together, and a family counts as one.
@@ -76,7 +83,8 @@ inline std::string above_tier(const Listing& l, uint32_t leverage, const Int256&
   if (value + others <= cap || !value) return "";
   return ("leverage " + std::to_string(leverage) + " allows " + cash_text(cap) + " " + l.currency +
           ", position and orders come to " + cash_text(value + others) +
-          (others ? " with those of the owner's other accounts" : "")).substr(0, kTextMax);
+          (others ? " with those of the owner's other accounts" : ""))
+      .substr(0, kTextMax);
 }
 
 [[gnu::cold]] inline std::string ends_at(const std::string& what, const Listing& l, int sign, const Int256& reach) {
@@ -87,7 +95,8 @@ inline std::string above_tier(const Listing& l, uint32_t leverage, const Int256&
 [[gnu::cold]] inline std::string band_text(const State& s, const Listing& l) {
   std::string text = "the band around the mark";
   if (s.rules_version < kRules11) return text;
-  return text + " (" + price_text(l, l.perpetual->mark) + (l.supplied.until_ts_ns ? ", from the index)" : ", from the stale index)");
+  return text + " (" + price_text(l, l.perpetual->mark) +
+         (l.supplied.until_ts_ns ? ", from the index)" : ", from the stale index)");
 }
 
 // Why an order could take the open interest beyond its cap, or "". A trade raises it only if both
@@ -107,7 +116,8 @@ inline std::string above_tier(const Listing& l, uint32_t leverage, const Int256&
   }
   Int256 value = (c.open_interest + opened) * size_of(l, c.mark), cap = c.terms.open_interest_cap;
   if (opened <= 0 || value <= cap) return "";
-  return "open interest is capped at " + cash_text(cap) + " " + l.currency + ", and could reach " + cash_text(value) + " with this order";
+  return "open interest is capped at " + cash_text(cap) + " " + l.currency + ", and could reach " + cash_text(value) +
+         " with this order";
 }
 
 inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64_t price, uint64_t replaces) {
@@ -132,12 +142,15 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
   side.value += size * price;
   Int256 after = sides.worst();
   bool reduces = t.flags & OrderFlag::REDUCE_ONLY_ || (t.qty <= closable && after == before);
-  if (!reduces && (!l.supplied.until_ts_ns || worth_of(s, p.wallet()).is_stale)) return {R::NO_INDEX_PRICE_, kStaleDetail};
-  Int256 through = t.tried ? std::max<int64_t>(sign * (t.tried - mark), 0) : 0, reach = at_rate(mark, l.perpetual->terms.price_band);
+  if (!reduces && (!l.supplied.until_ts_ns || worth_of(s, p.wallet()).is_stale))
+    return {R::NO_INDEX_PRICE_, kStaleDetail};
+  Int256 through = t.tried ? std::max<int64_t>(sign * (t.tried - mark), 0) : 0,
+         reach = at_rate(mark, l.perpetual->terms.price_band);
   if (through > reach) return {R::PRICE_OUT_OF_BAND_, ends_at(band_text(s, l), l, sign, reach)};
   if (closable > 0 && (reduces || p.is_isolated())) {
     reach = min(reach, closing_reach(s, p, static_cast<int64_t>(std::min<i128>(t.qty, closable)), price, t.replaces));
-    if (t.tried && Int256(sign * (t.tried - mark)) > reach) return {R::INSUFFICIENT_MARGIN_, ends_at("the position's margin", l, sign, reach)};
+    if (t.tried && Int256(sign * (t.tried - mark)) > reach)
+      return {R::INSUFFICIENT_MARGIN_, ends_at("the position's margin", l, sign, reach)};
   }
   if (reduces) return {0, "", reach};
   if (PoolWorth w = worth_of(s, p.pool()); w.surplus().negative())
@@ -164,7 +177,8 @@ inline Int256 closing_reach(State& s, const PositionEntry& p, int64_t qty, int64
   else if (t.price || l.phase == Phase::CONTINUOUS_)
     t.tried = t.price ? t.price : l.book.opposite(t.side).best_price();
   Allowance found = allowance(s, l, t);
-  if (!found.reason && !stop_price && !(found.detail = above_cap(s, l, t)).empty()) found.reason = R::POSITION_LIMIT_EXCEEDED_;
+  if (!found.reason && !stop_price && !(found.detail = above_cap(s, l, t)).empty())
+    found.reason = R::POSITION_LIMIT_EXCEEDED_;
   s.perpetuals.refusal = found.detail;
   return found.reason;
 }
@@ -173,7 +187,8 @@ inline bool has_most_orders(State& s, uint32_t account_id, Listing& l) {
   PositionEntry defaults;
   const PositionEntry& p = position_or(s, account_id, l, side_for(s, account_id, Side::BUY_, 0), defaults);
   // The first order of a list that is being checked is open, but in no book and not in `order_ids`.
-  if (p.order_ids.size() + (p.other ? p.other->order_ids.size() : 0) + p.line->contingent < kOpenOrdersMax - 1) return false;
+  if (p.order_ids.size() + (p.other ? p.other->order_ids.size() : 0) + p.line->contingent < kOpenOrdersMax - 1)
+    return false;
   size_t count = 0;
   s.account(account_id)->each_open([&](Order* o) { count += o->instrument_id == l.id(); });
   return count >= kOpenOrdersMax;

@@ -52,7 +52,8 @@ inline PositionEntry& position_or(State& s, uint32_t account_id, Listing& l, uin
   auto& positions = s.perpetuals.of(account_id).positions;
   if (auto found = positions.find(position_key(l.id(), side)); found != positions.end()) return found->second;
   spare = {{account_id, l.id(), l.perpetual->wallet_id, l.perpetual->terms.default_leverage, MarginMode::CROSS_},
-           &l, &s.line(account_id, l.id())};
+           &l,
+           &s.line(account_id, l.id())};
   spare.side = side;
   return spare;
 }
@@ -84,7 +85,8 @@ inline PositionEntry& position_holding(State& s, uint32_t account_id, Listing& l
 // Visits an account's one position in a perpetual, or its long and its short, if they are kept.
 inline void each_position(State& s, uint32_t account_id, uint32_t instrument_id, auto&& visit) {
   auto& positions = s.perpetuals.of(account_id).positions;
-  for (auto at = positions.lower_bound(position_key(instrument_id, 0)); at != positions.end() && at->second.instrument_id == instrument_id; ++at)
+  for (auto at = positions.lower_bound(position_key(instrument_id, 0));
+       at != positions.end() && at->second.instrument_id == instrument_id; ++at)
     visit(at->second);
 }
 // The open orders that work on a position.
@@ -100,7 +102,9 @@ inline Int256 marked_value(const PositionEntry& p) {
   return times(size_of(*p.listing, p.qty()), static_cast<uint64_t>(contract_of(p).mark));
 }
 inline Int256 unrealised_of(const PositionEntry& p) { return marked_value(p) - p.cost(); }
-inline Int256 maintenance_of(const PositionEntry& p) { return maintenance_of(contract_of(p).terms, abs(marked_value(p))); }
+inline Int256 maintenance_of(const PositionEntry& p) {
+  return maintenance_of(contract_of(p).terms, abs(marked_value(p)));
+}
 inline Int256 initial_for(const PerpetualPosition& p, const Int256& value) { return ceil_div(abs(value), p.leverage); }
 // Funding that is fixed but not booked; positive = the account receives it.
 inline Int256 funding_due(const PositionEntry& p) {
@@ -188,13 +192,15 @@ struct Commitments {
 };
 
 // An isolated position pays for the orders that close it; the wallet for all that can open.
-[[gnu::noinline]] inline Commitments commitments_of(State& s, const PoolId& pool, const PoolWorth& w, uint64_t without = 0) {
+[[gnu::noinline]] inline Commitments commitments_of(State& s, const PoolId& pool, const PoolWorth& w,
+                                                    uint64_t without = 0) {
   Commitments c{w.funding_owed};
   for (auto& [id, p] : s.perpetuals.of(pool.account_id).positions) {
     if ((pool != p.pool() && pool != p.wallet()) || !(p.line->buy_qty || p.line->sell_qty)) continue;
     Sides sides = orders_of(s, p, without);
     for (int sign : {1, -1})
-      if (pool.instrument_id ? sign * p.qty() < 0 : sides.of(sign).qty > 0 || !p.is_isolated()) c.cost += sides.of(sign).cost;
+      if (pool.instrument_id ? sign * p.qty() < 0 : sides.of(sign).qty > 0 || !p.is_isolated())
+        c.cost += sides.of(sign).cost;
     if (pool.instrument_id) continue;
     c.initial += initial_for(p, sides.worst()) - initial_for(p, marked_value(p));
     c.maintenance += maintenance_of(contract_of(p).terms, sides.worst()) - maintenance_of(p);

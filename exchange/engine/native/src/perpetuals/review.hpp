@@ -18,7 +18,8 @@ inline void request_slice(State& s) {
 // The positions of a pool share its surplus by value. A short also needs more margin as it loses.
 inline int64_t safe_mark(const PositionEntry& p, const PoolWorth& w, bool warns) {
   const Perpetual& c = contract_of(p);
-  Int256 surplus = w.surplus() - (warns ? w.cushion() : 0) - int{4 * kPerpetualsMax};  // each position rounds its margin up
+  Int256 surplus =
+      w.surplus() - (warns ? w.cushion() : 0) - int{4 * kPerpetualsMax};  // each position rounds its margin up
   if (surplus.negative()) return p.qty() > 0 ? kPriceMax + 1 : -1;
   Int256 distance = w.distance(surplus, c.mark);
   if (p.qty() > 0) return as_price(Int256(c.mark) - distance);
@@ -46,7 +47,8 @@ inline void reindex(PositionEntry& p, const PoolWorth& w, bool warns) {
   bool had_one = p.rank.entry, has_other = p.other && p.other->rank.entry;
   if (had_one) before.by_rank.erase(p.rank);
   if ((p.rank = rank).entry) now.by_rank.insert(rank);
-  if (!has_other && had_one != bool(rank.entry)) had_one ? c.holders.erase(p.account_id) : c.holders.insert(p.account_id);
+  if (!has_other && had_one != bool(rank.entry))
+    had_one ? c.holders.erase(p.account_id) : c.holders.insert(p.account_id);
 }
 
 // Notes and returns whether a pool is below its maintenance margin.

@@ -22,24 +22,25 @@ inline PositionEntry& party(State& s, const TradeRecord& r, bool is_buyer) {
     return position_or(s, o->account_id, l, side_for(s, o->account_id, o->side, o->flags), spare);
   };
   const PositionEntry &buyer = position(r.buy_order_id, spares[0]), &seller = position(r.sell_order_id, spares[1]);
-  Int256 moved = buyer.pool() == seller.pool() ? 0 : size_of(l, (mark - r.price) * r.qty - (mark - now.price) * now.qty);
+  Int256 moved =
+      buyer.pool() == seller.pool() ? 0 : size_of(l, (mark - r.price) * r.qty - (mark - now.price) * now.qty);
   for (bool is_buyer : {true, false}) {
     Int256 loss = is_buyer ? now.buy_fee - r.buy_fee + moved : now.sell_fee - r.sell_fee - moved;
     const PositionEntry& p = is_buyer ? buyer : seller;
     std::string who = is_buyer ? "the buyer's wallet" : "the seller's wallet";
     uint64_t forced_id = std::max(p.forced_trade_id, p.other ? p.other->forced_trade_id : 0);
     if (now.qty != r.qty && forced_id > r.trade_id)
-      return refuse(R::TRADE_FINAL_, who + " was liquidated or deleveraged since, in trade " + std::to_string(forced_id) +
-                                         "; correct the price instead, or settle in cash");
+      return refuse(R::TRADE_FINAL_, who + " was liquidated or deleveraged since, in trade " +
+                                         std::to_string(forced_id) + "; correct the price instead, or settle in cash");
     Int256 means = worth_of(s, p.pool()).equity;
     if (p.is_isolated()) means += max(worth_of(s, p.wallet()).surplus(), 0);
-    if (loss > max(means, 0))
-      return refuse(R::INSUFFICIENT_BALANCE_, needs_text(who, loss, means, l.currency));
+    if (loss > max(means, 0)) return refuse(R::INSUFFICIENT_BALANCE_, needs_text(who, loss, means, l.currency));
   }
   return permit();
 }
 
-inline void pay_revised(State& s, Emitter& out, const TradeRecord& r, const PositionEntry& p, const Int256& realised, const Int256& fee) {
+inline void pay_revised(State& s, Emitter& out, const TradeRecord& r, const PositionEntry& p, const Int256& realised,
+                        const Int256& fee) {
   s.perpetuals.add(p.pool(), realised - fee);
   s.add_cash(0, p.listing->currency_id, fee);
   if (realised) out.emit(VariationSettled{p.account_id, r.instrument_id, r.price, {}, realised, r.currency});
@@ -49,7 +50,8 @@ inline void pay_revised(State& s, Emitter& out, const TradeRecord& r, const Posi
 inline void merge_sides(State& s, Emitter& out, const TradeRecord& r, PositionEntry& flipped) {
   PositionEntry *source = &flipped, *target = flipped.other;
   Int256 qty = source->side_qty + target->side_qty;
-  if (qty && side_holding(!qty.negative()) == source->side) std::swap(source, target);  // a trade between the two has flipped both
+  if (qty && side_holding(!qty.negative()) == source->side)
+    std::swap(source, target);  // a trade between the two has flipped both
   target->side_qty += std::exchange(source->side_qty, {});
   target->side_cost += std::exchange(source->side_cost, {});
   if (source->is_isolated()) s.perpetuals.move(source->pool(), target->pool(), s.perpetuals.balance(source->pool()));

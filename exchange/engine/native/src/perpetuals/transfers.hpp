@@ -7,7 +7,8 @@
 namespace lockstep::perp {
 
 // Isolated margin is reported as passing through the wallet.
-[[gnu::cold]] inline void fund_pool(State& s, Emitter& out, const Listing& l, const PoolId& pool, const Int256& amount) {
+[[gnu::cold]] inline void fund_pool(State& s, Emitter& out, const Listing& l, const PoolId& pool,
+                                    const Int256& amount) {
   s.add_cash(pool.account_id, l.currency_id, -amount);
   s.perpetuals.add(pool, amount);
   out.emit(MarginMoved{pool.account_id, l.id(), 0, amount, l.currency});
@@ -27,7 +28,8 @@ inline bool fits_side(const State& s, const TransferLeg& leg, SideMoves& moved) 
   if (leg.position_side > PositionSide::SHORT_) return false;
   if (!leg.currency.empty()) return true;
   uint8_t side = side_of(s, leg);
-  Int256 qty = (moved[{leg.account_id, leg.instrument_id, side}] += leg.amount) + s.side_qty(leg.account_id, leg.instrument_id, side);
+  Int256 qty = (moved[{leg.account_id, leg.instrument_id, side}] += leg.amount) +
+               s.side_qty(leg.account_id, leg.instrument_id, side);
   qty = signed_by(side == PositionSide::LONG_ ? 1 : -1, qty);
   return !qty.negative() && qty <= Int256(kPositionMax);
 }
@@ -38,7 +40,8 @@ inline bool fits_side(const State& s, const TransferLeg& leg, SideMoves& moved) 
   PositionEntry& p = kept_position(s, leg.account_id, l, side_of(s, leg));
   i128 before = p.qty();
   book_funding(s, out, p);
-  if (!leg.currency.empty()) return fund_pool(s, out, l, before && p.side == leg.position_side ? p.pool() : p.wallet(), leg.amount);
+  if (!leg.currency.empty())
+    return fund_pool(s, out, l, before && p.side == leg.position_side ? p.pool() : p.wallet(), leg.amount);
   auto qty = static_cast<int64_t>(leg.amount.w[0]);
   Int256 realised = trade_position(s, p, qty, leg.price);
   note_quantity(s, out, p, before);

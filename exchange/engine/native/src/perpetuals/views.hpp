@@ -9,14 +9,15 @@ inline void show_contract(State& s, Out& rows, uint32_t instrument_id) {
   const Listing* l = s.listing(instrument_id);
   if (!l || !l->perpetual) return;
   const Contract& c = *l->perpetual;
-  put_row(rows, PerpetualView{c.terms, c.mark, c.index_price, l->supplied.until_ts_ns, funding_rate(c, s.rules_version), c.last_funding_rate,
-                              c.next_funding_ns, c.open_interest, s.balance(fund_of(*l), l->currency_id),
-                              s.perpetuals.endangered.size()});
+  put_row(rows, PerpetualView{c.terms, c.mark, c.index_price, l->supplied.until_ts_ns, funding_rate(c, s.rules_version),
+                              c.last_funding_rate, c.next_funding_ns, c.open_interest,
+                              s.balance(fund_of(*l), l->currency_id), s.perpetuals.endangered.size()});
 }
 
 inline void show_fund_covers(State& s, Out& rows) {
   for (auto& [id, contract] : s.perpetuals.contracts)
-    if (const Listing& l = s.at(id); !l.is_retired()) put_row(rows, FundCoverView{id, fund_means(s, l), fund_cover(s, l), l.currency});
+    if (const Listing& l = s.at(id); !l.is_retired())
+      put_row(rows, FundCoverView{id, fund_means(s, l), fund_cover(s, l), l.currency});
 }
 
 inline void show_wallets(State& s, Out& rows, uint32_t account_id) {
@@ -46,10 +47,10 @@ inline void show_positions(State& s, Out& rows, uint32_t account_id, bool ranked
       }
     PoolWorth w = worth_of(s, p.pool());
     Int256 initial = initial_for(p, marked_value(p));
-    put_row(rows, PerpetualPositionView{p.instrument_id, p.leverage, p.mode, p.qty(), p.cost(), c.mark, unrealised_of(p),
-                                        p.is_isolated() ? w.balance : Int256(), initial,
-                                        initial_for(p, orders_of(s, p).worst()) - initial, maintenance_of(p), w.surplus(),
-                                        funding_due(p), rank, count, p.side});
+    put_row(rows, PerpetualPositionView{p.instrument_id, p.leverage, p.mode, p.qty(), p.cost(), c.mark,
+                                        unrealised_of(p), p.is_isolated() ? w.balance : Int256(), initial,
+                                        initial_for(p, orders_of(s, p).worst()) - initial, maintenance_of(p),
+                                        w.surplus(), funding_due(p), rank, count, p.side});
   }
 }
 

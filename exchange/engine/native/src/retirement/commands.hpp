@@ -18,8 +18,8 @@ inline void effect(State& s, Emitter& out, const SetIdWindow& c) {
 // Takes in an order of a snapshot or a recall; null if it is there already or belongs to nobody.
 inline Order* restore_order(State& s, const OrderRow& r) {
   const OrderState& t = r.order;
-  if (!s.listing(t.instrument_id) || !s.account(t.account_id) || !s.member(t.member_id) ||
-      !t.order_id || s.orders.find(t.order_id) || !is_Side(t.side))
+  if (!s.listing(t.instrument_id) || !s.account(t.account_id) || !s.member(t.member_id) || !t.order_id ||
+      s.orders.find(t.order_id) || !is_Side(t.side))
     return nullptr;
   Order* o = s.order_pool.take();
   o->order_id = t.order_id;
@@ -57,12 +57,11 @@ inline void recall(State& s, const RecallOrder& c) {
 }
 inline void recall(State& s, const RecallTrade& c) {
   TradeRecord r = c.record;
-  if (!s.is_retired_trade(r.trade_id) || !s.listing(r.instrument_id) ||
-      !s.account(r.buy_account_id) || !s.account(r.sell_account_id))
+  if (!s.is_retired_trade(r.trade_id) || !s.listing(r.instrument_id) || !s.account(r.buy_account_id) ||
+      !s.account(r.sell_account_id))
     return;
   auto bound = s.trades.final_before.find(r.instrument_id);
-  if (r.status == kStands && bound != s.trades.final_before.end() && r.trade_id < bound->second)
-    r.status = kFinal;
+  if (r.status == kStands && bound != s.trades.final_before.end() && r.trade_id < bound->second) r.status = kFinal;
   r.currency = s.currencies[s.currency_id(r.currency)];
   s.trades.recalled.try_emplace(r.trade_id, r);
 }

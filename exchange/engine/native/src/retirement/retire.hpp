@@ -21,7 +21,8 @@ inline void start_retiring(State& s) {
 }
 [[gnu::always_inline]] inline void free_order(State& s, Order* o) {
   s.orders.erase(o->order_id);
-  if (o->has_earlier_ids) [[unlikely]] s.earlier_ids.forget(o);
+  if (o->has_earlier_ids) [[unlikely]]
+    s.earlier_ids.forget(o);
   s.drop_extras(o);
   s.order_pool.give(o);
 }
@@ -87,7 +88,8 @@ inline void begin_trading_day(State& s, uint64_t ended_ns) {
   }
   s.trades.drop_before(oldest);
   s.trades.recalled.erase(s.trades.recalled.begin(), s.trades.recalled.lower_bound(oldest));
-  for (auto* last_trades : {&s.exercised, &s.liquidated}) std::erase_if(*last_trades, [&](auto& row) { return row.second < oldest; });
+  for (auto* last_trades : {&s.exercised, &s.liquidated})
+    std::erase_if(*last_trades, [&](auto& row) { return row.second < oldest; });
   s.orders.each([](Order* o) { o->is_day_trade = false; });
 }
 
@@ -104,8 +106,7 @@ inline void begin_trading_day(State& s, uint64_t ended_ns) {
     s.retired.release_aged(w.day_start_ns / kSecondNs);
     w.carried_ns = 0;
   }
-  if (second / 3600 != previous / 3600 && s.remembered_requests.size() > kManyRequests)
-    forget_requests(s, s.now_ns());
+  if (second / 3600 != previous / 3600 && s.remembered_requests.size() > kManyRequests) forget_requests(s, s.now_ns());
 }
 // Retires the oldest recent trades, in one event.
 inline void retire_trades(State& s, Emitter& out, size_t count) {
@@ -128,7 +129,10 @@ inline void retire_trades(State& s, Emitter& out, size_t count) {
 
 [[gnu::always_inline]] inline void retire(State& s, const RecentId& id, uint64_t run_ns) {
   const Remembered* r = id.name;
-  RetiredId record{s.stored_key(r), static_cast<uint32_t>(r->fingerprint()), r->outcome, uint16_t(r->reason),
+  RetiredId record{s.stored_key(r),
+                   static_cast<uint32_t>(r->fingerprint()),
+                   r->outcome,
+                   uint16_t(r->reason),
                    r->is_refused() ? r->ts_ns / 1'000'000 : r->order_id,
                    id.ts_ns - r->ts_ns > kLateNamesNs};
   if (Order* o = id.order) {

@@ -21,12 +21,17 @@ struct [[gnu::packed]] PackedId {
   uint32_t fingerprint;
 
   uint16_t reason() const { return ord_status ? 0 : uint16_t(instrument_id); }
-  uint64_t full_ref(uint64_t id_base) const {
-    return ref && outcome != EventKind::REJECTED_ ? id_base + ref : ref;
-  }
+  uint64_t full_ref(uint64_t id_base) const { return ref && outcome != EventKind::REJECTED_ ? id_base + ref : ref; }
   RetiredId row(uint64_t id_base) const {
-    return {key, fingerprint, uint8_t(outcome), reason(), full_ref(id_base), uint8_t(is_aged),
-            uint8_t(ord_status), ord_status ? instrument_id : 0u, uint8_t(is_day_trade)};
+    return {key,
+            fingerprint,
+            uint8_t(outcome),
+            reason(),
+            full_ref(id_base),
+            uint8_t(is_aged),
+            uint8_t(ord_status),
+            ord_status ? instrument_id : 0u,
+            uint8_t(is_day_trade)};
   }
 };
 static_assert(sizeof(PackedId) == ClientIdTable::kRetiredSize);
@@ -68,27 +73,33 @@ class RetiredIds {
   // Appends a record and returns its place, which the caller enters in the table.
   [[gnu::always_inline]] uint32_t append(uint32_t member_id, uint64_t second, const RetiredId& r,
                                          bool is_released = false, bool starts_run = false) {
-    if (member_id >= queues_.size() || !queues_[member_id]) [[unlikely]] add_queue(member_id);
+    if (member_id >= queues_.size() || !queues_[member_id]) [[unlikely]]
+      add_queue(member_id);
     Queue& q = *queues_[member_id];
     Run* run = q.first == q.end ? nullptr : &q.runs.back();
-    if (starts_run || !run || run->second != second || run->count == kRunMax ||
-        (q.released == q.end) != is_released) [[unlikely]]
+    if (starts_run || !run || run->second != second || run->count == kRunMax || (q.released == q.end) != is_released)
+        [[unlikely]]
       run = &q.runs.emplace_back(second, 0);
     ++run->count;
-    if (q.end % kChunk == 0) [[unlikely]] add_chunk(q, member_id);
+    if (q.end % kChunk == 0) [[unlikely]]
+      add_chunk(q, member_id);
     auto place = static_cast<uint32_t>(q.tail * kChunk + q.end++ % kChunk);
     if (is_released) q.released = q.end;
     lockstep::prefetch(records_ + place + 8);
-    records_[place] = {r.key, r.ref & ~0ull >> 16, r.outcome & 15u, r.ord_status & 15u,
+    records_[place] = {r.key,
+                       r.ref & ~0ull >> 16,
+                       r.outcome & 15u,
+                       r.ord_status & 15u,
                        (r.ord_status ? r.instrument_id : r.reason) & 0x3FFFFFu,
-                       r.is_aged & 1u, r.is_day_trade & 1u, r.fingerprint};
+                       r.is_aged & 1u,
+                       r.is_day_trade & 1u,
+                       r.fingerprint};
     ++size_;
     if (r.ord_status) by_order_.put(r.ref, place, member_id);
     return place | kRetired;
   }
   // Appends a record of a snapshot, which can be found by its key after `flush`.
-  void add(uint32_t member_id, uint64_t second, const RetiredId& r, bool is_released = false,
-           bool starts_run = false) {
+  void add(uint32_t member_id, uint64_t second, const RetiredId& r, bool is_released = false, bool starts_run = false) {
     uint32_t place = append(member_id, second, r, is_released, starts_run);
     index_.prefetch(r.key);
     enter(std::exchange(pending_[size_ % kAhead], place));
@@ -152,8 +163,7 @@ class RetiredIds {
       if (!queues_[id]) continue;
       auto& runs = queues_[id]->runs;
       uint64_t count = 0;
-      for (auto run = runs.rbegin(); run != runs.rend() && run->second >= since_second; ++run)
-        count += run->count;
+      for (auto run = runs.rbegin(); run != runs.rend() && run->second >= since_second; ++run) count += run->count;
       if (count > most.second) most = {id, count};
     }
     return most;
@@ -199,8 +209,8 @@ class RetiredIds {
   };
   struct Queue {
     uint64_t collected = 0, first = 0, end = 0;  // positions, in this order
-    uint64_t released = 0;                       // aged ids before it are free again
-    uint32_t head = 0, tail = 0;                 // chunks; head 0 = none
+    uint64_t released = 0;  // aged ids before it are free again
+    uint32_t head = 0, tail = 0;  // chunks; head 0 = none
     std::deque<Run> runs;
   };
 
@@ -239,7 +249,7 @@ class RetiredIds {
   std::vector<Chunk> chunks_;
   std::vector<uint32_t> free_;
   std::vector<std::unique_ptr<Queue>> queues_;  // by member id
-  std::vector<Queue*> expired_;                 // that have records to collect
+  std::vector<Queue*> expired_;  // that have records to collect
   IdPages by_order_;
   ClientIdTable& index_;
 };

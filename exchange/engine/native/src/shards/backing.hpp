@@ -9,7 +9,8 @@ namespace lockstep {
 // In proportion to initial margin, so that both shards are as far from a call as before.
 inline Int256 share_of_spare(State& s, const AccountLimits& limits, uint32_t asset, const Int256& margin) {
   Int256 spare = link_of(s, asset) ? free_cash(s, limits.account_id, asset) : free_margin(s, limits, asset);
-  Int256 moved = max(in_root(s, margin, asset), 1), kept = max(collateral(s, limits.account_id, asset).initial(limits), 0);
+  Int256 moved = max(in_root(s, margin, asset), 1),
+         kept = max(collateral(s, limits.account_id, asset).initial(limits), 0);
   return share(spare, static_cast<int64_t>(perp::quotient(times(moved, kBasisPoints), moved + kept).w[0]));
 }
 

@@ -7,9 +7,7 @@
 
 namespace lockstep {
 
-inline std::vector<Order*> ended_by(State& s, const ExportSymbol& c) {
-  return s.select(0, 0, c.instrument_id, 0);
-}
+inline std::vector<Order*> ended_by(State& s, const ExportSymbol& c) { return s.select(0, 0, c.instrument_id, 0); }
 // Those that their session's loss cancels, which the other shard would not learn of.
 inline std::vector<Order*> session_orders(State& s, std::vector<Order*> orders) {
   std::erase_if(orders, [&](Order* o) {
@@ -43,11 +41,11 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   Listing& l = s.at(c.instrument_id);
   if (is_call(l.phase) || is_in_closing_call(l) || l.session.reopen_ns)
     return "an auction or a circuit breaker halt is running; wait for its end";
-  if (l.session.rules.breaker_scope == BreakerScope::MARKET_)
-    return "it is the index of this shard's circuit breaker";
+  if (l.session.rules.breaker_scope == BreakerScope::MARKET_) return "it is the index of this shard's circuit breaker";
   if (is_killed(s, Scope{KillScope::INSTRUMENT_, l.id()})) return "its kill switch is engaged; release it";
   for (Listing* other : active_listings(s)) {
-    if (uint32_t id = other->instrument.option.underlying_id; id && (other == &l || id == l.id() || std::ranges::count(l.extra_of, other)))
+    if (uint32_t id = other->instrument.option.underlying_id;
+        id && (other == &l || id == l.id() || std::ranges::count(l.extra_of, other)))
       return "option " + other->symbol + " must stay with its underlying";
     if (other != &l && other->margin.spread_group_id == l.id())
       return "future " + other->symbol + " is in its spread group; take that out";
@@ -73,7 +71,8 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   Verdict v = judge_write(s, c.write);
   if (!v.reason) v = refuse_listing(s, c.instrument_id);
   if (v.reason) return v;
-  if (s.at(c.instrument_id).perpetual) return refuse(R::CANNOT_MOVE_, "a perpetual stays with its wallets and insurance fund");
+  if (s.at(c.instrument_id).perpetual)
+    return refuse(R::CANNOT_MOVE_, "a perpetual stays with its wallets and insurance fund");
   if (has_holds_in(s, c.instrument_id))
     return refuse(R::CANNOT_MOVE_, "an order is at another venue; try again when it is booked");
   std::string why = obstacle(s, c);
@@ -99,8 +98,7 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   }
   s.names->each([&](const Remembered* r) {
     if (!is_naming(r->outcome) || !is_ours(r->member_id, r->order_id)) return;
-    if (Order* o = named_order(s, r); !o || !o->leaves_qty)
-      found.emplace_back(r->member_id, s.stored_key(r));
+    if (Order* o = named_order(s, r); !o || !o->leaves_qty) found.emplace_back(r->member_id, s.stored_key(r));
   });
   std::sort(found.begin(), found.end());
   std::vector<UsedId> rows;
@@ -118,12 +116,14 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   };
   for (Order* o : orders) s.earlier_ids.each_of(o, [&](uint64_t key) { found.emplace(o->order_id, key); });
   s.names->each([&](const Remembered* r) {
-    if (Order* o = is_naming(r->outcome) ? moves(r->order_id) : nullptr; o && o->name != r) found.emplace(r->order_id, r->key);
+    if (Order* o = is_naming(r->outcome) ? moves(r->order_id) : nullptr; o && o->name != r)
+      found.emplace(r->order_id, r->key);
   });
-  s.retired.each_since(earlier(s.now_ns() / kSecondNs, s.window.id_window.horizon_s), [&](uint32_t, const RetiredId& r) {
-    if (is_naming(r.outcome) && moves(r.ref)) found.emplace(r.ref, r.key);
-    return true;
-  });
+  s.retired.each_since(earlier(s.now_ns() / kSecondNs, s.window.id_window.horizon_s),
+                       [&](uint32_t, const RetiredId& r) {
+                         if (is_naming(r.outcome) && moves(r.ref)) found.emplace(r.ref, r.key);
+                         return true;
+                       });
   std::vector<PairRow> rows;
   for (auto [order_id, key] : found) rows.push_back({order_id, key});
   return rows;
@@ -146,8 +146,8 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   p.orders.reserve(orders.size());
   for (Order* o : orders) {
     const Extras& x = o->extras();
-    p.orders.push_back({o->entry_ts_ns, o->state(), x.shown_qty, x.linked_id, o->is_waiting, x.worst_price,
-                        x.cap_price, x.terms});
+    p.orders.push_back(
+        {o->entry_ts_ns, o->state(), x.shown_qty, x.linked_id, o->is_waiting, x.worst_price, x.cap_price, x.terms});
   }
   auto queue = [&](const Queue& q) {
     for (Order* o = q.head; o; o = o->next) p.places.push_back({o->order_id});
@@ -254,8 +254,8 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   // A retry is then rejected with SYMBOL_MOVED, and sent to the new shard.
   for (Order* o : orders) const_cast<Remembered*>(o->name)->set_fingerprint(0);
   bool takes_base = l.is_pair && std::ranges::none_of(active_listings(s), [&](Listing* x) {
-    return x != &l && (x->base_asset == l.base_asset || x->currency == l.base_asset);
-  });
+                      return x != &l && (x->base_asset == l.base_asset || x->currency == l.base_asset);
+                    });
   for (uint32_t id = 1; id < trading.size(); ++id) {
     MovedAccount row = take_account(s, out, c, *s.account(id), before[id], takes_base);
     if (!before[id].empty() || row.base) p.accounts.push_back(row);

@@ -39,7 +39,8 @@ inline Listing* listing_named(State& s, std::string_view symbol) {
   if (Verdict v = judge_write(s, c.write); v.reason) return v;
   Delivery d(s, c);
   if (!d.is_whole) return refuse(R::INVALID_FIELD_, "parcel");
-  if ((c.halts | c.resumes) & ~(HaltScope::MARKET_ | HaltScope::ASSET_CLASS_)) return refuse(R::INVALID_FIELD_, "halts");
+  if ((c.halts | c.resumes) & ~(HaltScope::MARKET_ | HaltScope::ASSET_CLASS_))
+    return refuse(R::INVALID_FIELD_, "halts");
   Listing* l = listing_named(s, d.parcel.head[0].instrument.symbol);
   if (l && !l->is_moved()) return refuse(R::SYMBOL_EXISTS_, l->symbol);
   for (const MovedAccount& row : d.parcel.accounts)
@@ -114,8 +115,7 @@ class Import {
       out.emit(RestrictionChanged{1, own(row), c.operator_, c.reason});
     }
     for (const QuoteProtection& row : p.protections)
-      if (s.quotes.guards.try_emplace(row.account_id, QuoteGuard{row}).second)
-        out.emit(QuoteProtectionChanged{0, row});
+      if (s.quotes.guards.try_emplace(row.account_id, QuoteGuard{row}).second) out.emit(QuoteProtectionChanged{0, row});
   }
   void take_terms() {
     for (MarginTerms row : p.margins) {
@@ -164,7 +164,8 @@ class Import {
     }
     if (p.schedule.empty() || s.is_emergency) return;
     t.schedule.assign(p.schedule.begin(), p.schedule.end());
-    out.emit(ScheduleChanged{l.id(), static_cast<uint32_t>(p.schedule.size()), p.schedule[0].ts_ns, p.schedule[0].phase});
+    out.emit(
+        ScheduleChanged{l.id(), static_cast<uint32_t>(p.schedule.size()), p.schedule[0].ts_ns, p.schedule[0].phase});
   }
   void take_annex() {
     for (const TradingHours& row : p.hours) {
@@ -225,9 +226,21 @@ class Import {
   u128 fingerprint_of(const Order* o) const {
     uint8_t stp = o->stp == l.instrument.stp_default ? 0 : o->stp;
     Identity i = o->name->identity();
-    NewOrder plain{o->member_id, o->account_id, l.id(), o->side, o->ord_type, o->time_in_force, stp, o->flags,
-                   o->order_qty, is_priced(o->ord_type) ? o->price : 0, o->extras().expire_ts_ns, o->cl_ord_id(),
-                   i.scope == o->account_id ? 0 : i.scope, i.source, i.tags};
+    NewOrder plain{o->member_id,
+                   o->account_id,
+                   l.id(),
+                   o->side,
+                   o->ord_type,
+                   o->time_in_force,
+                   stp,
+                   o->flags,
+                   o->order_qty,
+                   is_priced(o->ord_type) ? o->price : 0,
+                   o->extras().expire_ts_ns,
+                   o->cl_ord_id(),
+                   i.scope == o->account_id ? 0 : i.scope,
+                   i.source,
+                   i.tags};
     if (!o->has_terms()) return lockstep::fingerprint_of(CommandKind::NEW_ORDER_, plain);
     return lockstep::fingerprint_of(CommandKind::NEW_ORDER_WITH_TERMS_, NewOrderWithTerms{plain, o->terms()});
   }
@@ -263,7 +276,8 @@ class Import {
     for (const BracketExit& row : p.exits) {
       if (!id_of(row.parent_id)) finished[row.parent_id] = ++s.head.last_order_id;
       Order* o = order_of(row.order_id);
-      s.brackets.add(s.extras_of(o), {id_of(row.parent_id), o->order_id, id_of(row.sibling_id), row.due_qty, row.limit_qty});
+      s.brackets.add(s.extras_of(o),
+                     {id_of(row.parent_id), o->order_id, id_of(row.sibling_id), row.due_qty, row.limit_qty});
       s.brackets.note(o);
     }
   }
@@ -277,7 +291,8 @@ class Import {
     });
     std::sort(known.begin(), known.end());
     for (auto [member_id, key] : p.used_ids)
-      if (s.member(member_id) && !s.retired.find(member_id, key) && !std::ranges::binary_search(known, std::pair(member_id, key)))
+      if (s.member(member_id) && !s.retired.find(member_id, key) &&
+          !std::ranges::binary_search(known, std::pair(member_id, key)))
         s.retired.add(member_id, s.now_ns() / kSecondNs, {key, 0, EventKind::ACCEPTED_});
     s.retired.flush();
     s.expect_former_keys();

@@ -29,7 +29,8 @@ namespace lockstep {
 }
 
 // The credit in use, as R8.11 would count it for an order in the instrument.
-[[gnu::cold]] inline Int256 credit_used_with(State& s, uint32_t account_id, const Instrument& i, const MovedAccount* row) {
+[[gnu::cold]] inline Int256 credit_used_with(State& s, uint32_t account_id, const Instrument& i,
+                                             const MovedAccount* row) {
   const AccountEntry& a = *s.account(account_id);
   uint32_t currency = s.currency_id(i.currency);
   Int256 worst = row ? row->cost : Int256(), equity = row ? row->cash : Int256();
@@ -46,7 +47,8 @@ namespace lockstep {
 }
 
 // Why these figures would take an account or its family above its credit share, or "".
-[[gnu::cold]] inline std::string above_credit_share(State& s, const Instrument& i, const std::vector<MovedAccount>& rows) {
+[[gnu::cold]] inline std::string above_credit_share(State& s, const Instrument& i,
+                                                    const std::vector<MovedAccount>& rows) {
   std::map<uint32_t, const MovedAccount*> arriving;
   for (const MovedAccount& row : rows) arriving[row.account_id] = &row;
   auto problem = [&](const AccountEntry& a, bool with_relatives) -> std::string {
@@ -57,7 +59,8 @@ namespace lockstep {
     if (with_relatives) s.each_relative(a.row.account_id, count);
     if (used <= limit) return "";
     return (s.member(a.row.member_id)->name + "/" + a.name + " would use " + cash_text(used) +
-            " of credit on the new shard, but its share is " + cash_text(limit) + "; raise its limit, or have it reduce")
+            " of credit on the new shard, but its share is " + cash_text(limit) +
+            "; raise its limit, or have it reduce")
         .substr(0, kTextMax);
   };
   std::set<uint32_t> checked;

@@ -74,7 +74,9 @@ struct Parcel {
       }
       return true;
     };
-    auto read_newer = [&](auto& rows, uint32_t since = kRules10) { return !in.left() || (rules_version >= since && read(rows)); };
+    auto read_newer = [&](auto& rows, uint32_t since = kRules10) {
+      return !in.left() || (rules_version >= since && read(rows));
+    };
     return each(read) && each_newer(read_newer) && read_newer(valuations, kRules11) && read_newer(hours, kRules12) &&
            read_newer(discovery, kRules12) && read_newer(credit, kRules12) && head.size() == 1;
   }
@@ -82,9 +84,8 @@ struct Parcel {
  private:
   template <class F>
   bool each(F&& f) {
-    return f(head) && f(trail) && f(late) && f(schedule) && f(fees) && f(restrictions) &&
-           f(protections) && f(accounts) && f(orders) && f(places) && f(triggered) && f(exits) &&
-           f(used_ids);
+    return f(head) && f(trail) && f(late) && f(schedule) && f(fees) && f(restrictions) && f(protections) &&
+           f(accounts) && f(orders) && f(places) && f(triggered) && f(exits) && f(used_ids);
   }
   template <class F>
   bool each_newer(F&& f) {

@@ -133,8 +133,7 @@ class Capture {
     size_t bytes = file_size.rlim_cur < kBytesMax ? file_size.rlim_cur : kBytesMax;
     if (ftruncate(0, static_cast<off_t>(bytes)) != 0) _exit(errno);
     void* at;
-    while ((at = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, 0, 0)) ==
-           MAP_FAILED) {
+    while ((at = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, 0, 0)) == MAP_FAILED) {
       if (errno != ENOMEM || bytes <= kBytesMin) _exit(errno);
       bytes /= 2;
     }
@@ -183,8 +182,7 @@ class Capture {
     return ended_ = true;
   }
   static std::string fate(int status) {
-    if (WIFSIGNALED(status))
-      return "the process that wrote it was ended by signal " + std::to_string(WTERMSIG(status));
+    if (WIFSIGNALED(status)) return "the process that wrote it was ended by signal " + std::to_string(WTERMSIG(status));
     int why = WEXITSTATUS(status);
     if (why == kBroken) return "the state could not be encoded";
     return "the process that wrote it failed: " + std::generic_category().message(why);

@@ -8,13 +8,11 @@
 namespace lockstep {
 
 struct CaptureObject {
-  PyObject_HEAD
-  Capture* capture;
+  PyObject_HEAD Capture* capture;
 };
 
 struct BytesObject {
-  PyObject_HEAD
-  MappedFile* file;
+  PyObject_HEAD MappedFile* file;
 };
 
 inline PyObject* capture_error = nullptr;
@@ -23,8 +21,8 @@ inline PyTypeObject* bytes_type = nullptr;
 
 inline int bytes_view(PyObject* object, Py_buffer* view, int flags) {
   MappedFile* file = reinterpret_cast<BytesObject*>(object)->file;
-  return PyBuffer_FillInfo(view, object, const_cast<uint8_t*>(file->data()),
-                           static_cast<Py_ssize_t>(file->size()), 1, flags);
+  return PyBuffer_FillInfo(view, object, const_cast<uint8_t*>(file->data()), static_cast<Py_ssize_t>(file->size()), 1,
+                           flags);
 }
 
 // Without the GIL: what is behind a `Part` takes its time to go.
@@ -40,9 +38,7 @@ void destroy(PyObject* object) {
   Py_DECREF(type);
 }
 
-inline Capture& capture_of(PyObject* object) {
-  return *reinterpret_cast<CaptureObject*>(object)->capture;
-}
+inline Capture& capture_of(PyObject* object) { return *reinterpret_cast<CaptureObject*>(object)->capture; }
 
 // Without the GIL: a fork takes milliseconds, in the size of the process.
 inline PyObject* begin_capture(State& state) {
@@ -85,9 +81,7 @@ inline PyObject* capture_abandon(PyObject* object, PyObject*) {
   Py_RETURN_NONE;
 }
 
-inline PyObject* capture_child(PyObject* object, void*) {
-  return PyLong_FromLong(capture_of(object).child());
-}
+inline PyObject* capture_child(PyObject* object, void*) { return PyLong_FromLong(capture_of(object).child()); }
 
 inline void add_capture_types(PyObject* module) {
   static PyMethodDef methods[] = {
@@ -114,10 +108,8 @@ inline void add_capture_types(PyObject* module) {
       {Py_tp_doc, const_cast<char*>("The bytes of a snapshot, read in place.")},
       {0, nullptr},
   };
-  static PyType_Spec bytes_spec = {"exchange.engine.native._core.SnapshotBytes",
-                                   sizeof(BytesObject), 0,
-                                   Py_TPFLAGS_DEFAULT | Py_TPFLAGS_DISALLOW_INSTANTIATION,
-                                   bytes_slots};
+  static PyType_Spec bytes_spec = {"exchange.engine.native._core.SnapshotBytes", sizeof(BytesObject), 0,
+                                   Py_TPFLAGS_DEFAULT | Py_TPFLAGS_DISALLOW_INSTANTIATION, bytes_slots};
   capture_type = reinterpret_cast<PyTypeObject*>(py::checked(PyType_FromSpec(&spec)));
   bytes_type = reinterpret_cast<PyTypeObject*>(py::checked(PyType_FromSpec(&bytes_spec)));
   capture_error = py::add_error(module, "exchange.engine.native._core.CaptureError");

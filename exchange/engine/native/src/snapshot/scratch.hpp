@@ -19,8 +19,7 @@ struct PageAllocator {
   PageAllocator(const PageAllocator<U>&) {}
 
   T* allocate(size_t n) {
-    void* at = mmap(nullptr, n * sizeof(T), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
-                    0);
+    void* at = mmap(nullptr, n * sizeof(T), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (at == MAP_FAILED) throw std::bad_alloc();
     return static_cast<T*>(at);
   }

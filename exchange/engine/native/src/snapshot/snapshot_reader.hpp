@@ -33,8 +33,7 @@ class SnapshotReader {
     try {
       load();
     } catch (const std::exception& e) {
-      throw BadSnapshot("snapshot is damaged near byte " + std::to_string(in_.at() - begin_) +
-                        ": " + e.what());
+      throw BadSnapshot("snapshot is damaged near byte " + std::to_string(in_.at() - begin_) + ": " + e.what());
     }
     return std::move(state_);
   }
@@ -139,8 +138,7 @@ class SnapshotReader {
       s.sessions[r.session_id] = {r.session_id, r.member_id, r.cancel_on_disconnect, {}};
     });
     section<KillSwitchRow>([&](const KillSwitchRow& r) {
-      s.kill_switches[{r.scope, r.target_id}] = {std::string(r.operator_), std::string(r.reason),
-                                                 r.ts_ns};
+      s.kill_switches[{r.scope, r.target_id}] = {std::string(r.operator_), std::string(r.reason), r.ts_ns};
     });
     section<OrderRow>([&](const OrderRow& r) {
       if (!restore_order(s, r)) throw BadSnapshot("an order is of nobody");
@@ -162,16 +160,18 @@ class SnapshotReader {
       listing(r.instrument_id).peg_bid = r.bid;
       listing(r.instrument_id).peg_ask = r.ask;
     });
-    section<QueueRow>([&](const QueueRow& r) {
-      Order& o = order(r.order_id);
-      Listing& l = listing(o.instrument_id);
-      if (o.is_resting) throw BadSnapshot("an order stands in two queues");
-      if (is_parked(l, &o))
-        l.book.park(&o);
-      else
-        l.book.put(&o);
-      if (o.is_whole()) l.whole(o.side).insert({o.price, o.order_id, &o});
-    }, [this](auto... row) { reach_for_queued(row...); });
+    section<QueueRow>(
+        [&](const QueueRow& r) {
+          Order& o = order(r.order_id);
+          Listing& l = listing(o.instrument_id);
+          if (o.is_resting) throw BadSnapshot("an order stands in two queues");
+          if (is_parked(l, &o))
+            l.book.park(&o);
+          else
+            l.book.put(&o);
+          if (o.is_whole()) l.whole(o.side).insert({o.price, o.order_id, &o});
+        },
+        [this](auto... row) { reach_for_queued(row...); });
     load_memories();
     load_risk();
     load_dark();
@@ -189,9 +189,12 @@ class SnapshotReader {
     }
     if (s.rules_version >= kRules11) {
       section<ExercisedRow>([&](const ExercisedRow& r) { s.liquidated[{r.account_id, r.instrument_id}] = r.trade_id; });
-      section<MassCancelRow>([&](const MassCancelRow& r) { s.mass_cancels[{r.member_id, r.account_id, r.side, r.quotes_only, r.reason}] = r.ts_ns; });
+      section<MassCancelRow>([&](const MassCancelRow& r) {
+        s.mass_cancels[{r.member_id, r.account_id, r.side, r.quotes_only, r.reason}] = r.ts_ns;
+      });
       section<PriceGuard>([&](const PriceGuard& r) {
-        if (!r.scenarios.empty() && r.scenarios.size() != std::size(kScenarioFifths)) throw BadSnapshot("an option has invalid scenarios");
+        if (!r.scenarios.empty() && r.scenarios.size() != std::size(kScenarioFifths))
+          throw BadSnapshot("an option has invalid scenarios");
         listing(r.valuation.instrument_id).guard = r;
         s.stale_count += r.valuation.is_stale;
       });
@@ -236,31 +239,33 @@ class SnapshotReader {
   }
   void load_memories() {
     State& s = *state_;
-    section<RememberedOrderRow>([&](const RememberedOrderRow& r) {
-      auto make = [&](const Identity& identity) {
-        return s.names->make(r.member_id, r.cl_ord_id, identity, r.orig_cl_ord_id,
-                             r.is_refused ? &r.refused : nullptr);
-      };
-      Remembered* n = nullptr;
-      if (r.order_id && (s.rules_version < kRules9 || s.orders.find(r.order_id))) {
-        Order& o = order(r.order_id);
-        if (is_naming(r.outcome) && !o.name->outcome && o.member_id == r.member_id &&
-            o.cl_ord_id() == r.cl_ord_id && o.name->scope() == r.id_scope) {
-          if (!r.orig_cl_ord_id.empty()) s.names->forget(std::exchange(o.name, make(o.name->identity())));
-          n = const_cast<Remembered*>(o.name);
-        }
-      }
-      if (!n) n = make(r.is_refused ? identity_of(r.refused) : Identity{r.id_scope});
-      n->set_fingerprint(r.fingerprint);
-      n->outcome = r.outcome;
-      n->reason = r.reason & 0x7FFFu;
-      n->order_id = r.order_id;
-      n->ts_ns = r.ts_ns;
-      s.names->put(n);
-    }, [this](auto... row) { reach_for_memory(row...); });
+    section<RememberedOrderRow>(
+        [&](const RememberedOrderRow& r) {
+          auto make = [&](const Identity& identity) {
+            return s.names->make(r.member_id, r.cl_ord_id, identity, r.orig_cl_ord_id,
+                                 r.is_refused ? &r.refused : nullptr);
+          };
+          Remembered* n = nullptr;
+          if (r.order_id && (s.rules_version < kRules9 || s.orders.find(r.order_id))) {
+            Order& o = order(r.order_id);
+            if (is_naming(r.outcome) && !o.name->outcome && o.member_id == r.member_id &&
+                o.cl_ord_id() == r.cl_ord_id && o.name->scope() == r.id_scope) {
+              if (!r.orig_cl_ord_id.empty()) s.names->forget(std::exchange(o.name, make(o.name->identity())));
+              n = const_cast<Remembered*>(o.name);
+            }
+          }
+          if (!n) n = make(r.is_refused ? identity_of(r.refused) : Identity{r.id_scope});
+          n->set_fingerprint(r.fingerprint);
+          n->outcome = r.outcome;
+          n->reason = r.reason & 0x7FFFu;
+          n->order_id = r.order_id;
+          n->ts_ns = r.ts_ns;
+          s.names->put(n);
+        },
+        [this](auto... row) { reach_for_memory(row...); });
     section<RememberedRequestRow>([&](const RememberedRequestRow& r) {
-      s.remembered_requests[{r.owner, std::string(r.request_id)}] = {
-          r.fingerprint, r.target_id, r.reason, r.ts_ns, std::string(r.detail)};
+      s.remembered_requests[{r.owner, std::string(r.request_id)}] = {r.fingerprint, r.target_id, r.reason, r.ts_ns,
+                                                                     std::string(r.detail)};
     });
     section<TimerRow>([&](const TimerRow& r) {
       if (r.kind == TimerKind::GOOD_TILL_DATE) order(r.target_id);
@@ -303,8 +308,7 @@ class SnapshotReader {
       Line& l = s.holding(r.account_id, r.instrument_id);
       l.cost = r.cost;
       l.realised = r.realised;
-      l.opened_qty = static_cast<i128>(static_cast<u128>(r.opened_qty.w[1]) << 64 |
-                                       r.opened_qty.w[0]);
+      l.opened_qty = static_cast<i128>(static_cast<u128>(r.opened_qty.w[1]) << 64 | r.opened_qty.w[0]);
     });
     bool has_trades = false;
     section<TradeRecord>([&](const TradeRecord& r) {
@@ -323,9 +327,8 @@ class SnapshotReader {
                                    : known(s.member(r.target_id), "member").bucket;
       b = {true, r.level, r.ts_ns};
     });
-    section<DayTradeRow>([&](const DayTradeRow& r) {
-      known(s.account(r.account_id), "account").day_trades[r.trading_day] = r.count;
-    });
+    section<DayTradeRow>(
+        [&](const DayTradeRow& r) { known(s.account(r.account_id), "account").day_trades[r.trading_day] = r.count; });
     section<CallRow>([&](const CallRow& r) {
       known(s.account(r.account_id), "account");
       s.calls[{r.account_id, std::string(r.currency)}] = r.deadline_ts_ns;
@@ -360,9 +363,7 @@ class SnapshotReader {
       t.has_traded = r.has_traded != 0;
       t.dynamic_base = r.dynamic_base;
     });
-    section<TrailRow>([&](const TrailRow& r) {
-      listing(r.instrument_id).session.trail.push_back({r.ts_ns, r.price});
-    });
+    section<TrailRow>([&](const TrailRow& r) { listing(r.instrument_id).session.trail.push_back({r.ts_ns, r.price}); });
     section<LateMinuteRow>([&](const LateMinuteRow& r) {
       Int256 value(r.value);
       value.w[2] = r.value_high;
@@ -388,7 +389,8 @@ class SnapshotReader {
       if (r.value > s.accounts.size()) throw BadSnapshot("snapshot is damaged: a fence has an unknown account");
       if (r.value) s.enclose(instrument_id, static_cast<uint32_t>(r.value));
     });
-    section<PairRow>([&](const PairRow& r) { s.fences.in_the_money.insert(listing(static_cast<uint32_t>(r.key)).id()); });
+    section<PairRow>(
+        [&](const PairRow& r) { s.fences.in_the_money.insert(listing(static_cast<uint32_t>(r.key)).id()); });
     section<PairRow>([&](const PairRow& r) { s.paid_minimum[r.key] = r.value; });
   }
 
@@ -401,7 +403,8 @@ class SnapshotReader {
     });
     section<MarkChanged>([&](const MarkChanged& r) {
       listing(r.mark.instrument_id);
-      if (!r.mark.scenarios.empty() && r.mark.scenarios.size() != kScenarios) throw BadSnapshot("scenarios are missing");
+      if (!r.mark.scenarios.empty() && r.mark.scenarios.size() != kScenarios)
+        throw BadSnapshot("scenarios are missing");
       s.put_supplied(r);
     });
     section<OptionState>([&](const OptionState& r) {
@@ -433,7 +436,8 @@ class SnapshotReader {
       s.put_guard(r);
     });
     section<RunawayHeldRow>([&](const RunawayHeldRow& r) {
-      known(s.runaway.find({r.scope, r.target_id}, r.currency), "runaway limits").held[listing(r.instrument_id).id()] = r.qty;
+      known(s.runaway.find({r.scope, r.target_id}, r.currency), "runaway limits").held[listing(r.instrument_id).id()] =
+          r.qty;
     });
     load_perpetuals();
   }
@@ -452,10 +456,12 @@ class SnapshotReader {
       known(s.account(r.account_id), "account");
       const Perpetual& c = contract(r.instrument_id);
       bool has_side = s.is_hedged(r.account_id, r.instrument_id) ? is_PositionSide(r.side) : !r.side;
-      if (!has_side || abs(r.side_qty) > Int256(i128{1} << 100)) throw BadSnapshot("a position does not fit its perpetual");
+      if (!has_side || abs(r.side_qty) > Int256(i128{1} << 100))
+        throw BadSnapshot("a position does not fit its perpetual");
       PositionEntry& p = perp::kept_position(s, r.account_id, s.at(r.instrument_id), r.side);
       static_cast<PerpetualPosition&>(p) = r;
-      if (r.wallet_id != c.wallet_id || !r.leverage || r.leverage > kLeverageMax || (p.qty() && c.mark <= 0) || p.is_flipped())
+      if (r.wallet_id != c.wallet_id || !r.leverage || r.leverage > kLeverageMax || (p.qty() && c.mark <= 0) ||
+          p.is_flipped())
         throw BadSnapshot("a position does not fit its perpetual");
     });
     section<PoolRow>([&](const PoolRow& r) {
@@ -465,7 +471,8 @@ class SnapshotReader {
       s.perpetuals.add({r.account_id, r.wallet_id, r.instrument_id, r.side}, r.balance);
     });
     if (s.rules_version >= kRules11) {
-      section<Backstop>([&](const Backstop& r) { known(listing(r.instrument_id).perpetual, "perpetual").backstop = r; });
+      section<Backstop>(
+          [&](const Backstop& r) { known(listing(r.instrument_id).perpetual, "perpetual").backstop = r; });
       section<WarnedRow>([&](const WarnedRow& r) {
         known(s.account(r.account_id), "account");
         contract(r.wallet_id);

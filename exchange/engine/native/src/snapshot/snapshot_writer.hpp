@@ -93,7 +93,8 @@ class SnapshotWriter {
       for (auto& [key, trade_id] : s_.liquidated) row(ExercisedRow{key.first, key.second, trade_id});
       end();
       begin();
-      for (auto& [key, ts_ns] : s_.mass_cancels) row(MassCancelRow{get<0>(key), get<1>(key), get<2>(key), get<3>(key), get<4>(key), ts_ns});
+      for (auto& [key, ts_ns] : s_.mass_cancels)
+        row(MassCancelRow{get<0>(key), get<1>(key), get<2>(key), get<3>(key), get<4>(key), ts_ns});
       end();
       begin();
       for (auto& l : s_.listings)
@@ -172,8 +173,7 @@ class SnapshotWriter {
     for (auto& [id, e] : s_.sessions) row(SessionRow{id, e.member_id, e.cancel_on_disconnect});
     end();
     begin();
-    for (auto& [key, k] : s_.kill_switches)
-      row(KillSwitchRow{key.first, key.second, k.operator_, k.reason, k.ts_ns});
+    for (auto& [key, k] : s_.kill_switches) row(KillSwitchRow{key.first, key.second, k.operator_, k.reason, k.ts_ns});
     end();
   }
   void orders() {
@@ -262,9 +262,7 @@ class SnapshotWriter {
   void remembered_orders() {
     Scratch<Named> names;
     names.reserve(s_.names->size());
-    s_.names->each([&](const Remembered* r) {
-      names.push_back({beginning_of(r->name()), r->member_id, r});
-    });
+    s_.names->each([&](const Remembered* r) { names.push_back({beginning_of(r->name()), r->member_id, r}); });
     std::sort(names.begin(), names.end());
     begin();
     for (size_t i = 0; i < names.size(); ++i) {
@@ -273,9 +271,9 @@ class SnapshotWriter {
         prefetch(names[i + kAhead].memory + 1);
       }
       const Remembered* r = names[i].memory;
-      row(RememberedOrderRow{r->member_id, r->fingerprint(), r->outcome, uint16_t(r->reason), r->order_id,
-                             r->ts_ns, r->is_refused(), r->is_refused() ? r->refused() : OrderState{},
-                             r->name(), r->orig(), r->scope()});
+      row(RememberedOrderRow{r->member_id, r->fingerprint(), r->outcome, uint16_t(r->reason), r->order_id, r->ts_ns,
+                             r->is_refused(), r->is_refused() ? r->refused() : OrderState{}, r->name(), r->orig(),
+                             r->scope()});
     }
     end();
   }
@@ -283,8 +281,7 @@ class SnapshotWriter {
     remembered_orders();
     begin();
     for (auto& [key, r] : s_.remembered_requests)
-      row(RememberedRequestRow{key.first, r.fingerprint, r.target_id, r.reason, r.ts_ns, key.second,
-                               r.detail});
+      row(RememberedRequestRow{key.first, r.fingerprint, r.target_id, r.reason, r.ts_ns, key.second, r.detail});
     end();
     begin();
     for (auto& t : s_.timers) row(TimerRow{t.ts_ns, t.kind, t.target_id});
@@ -292,8 +289,7 @@ class SnapshotWriter {
     begin();
     for (auto& a : s_.accounts)
       for (Line* l : a->lines())
-        if (l->qty)
-          row(PositionRow{a->row.account_id, l->instrument_id, l->qty < 0, magnitude(l->qty)});
+        if (l->qty) row(PositionRow{a->row.account_id, l->instrument_id, l->qty < 0, magnitude(l->qty)});
     end();
   }
   void cash(uint32_t account_id, const AccountEntry& a) {
@@ -332,8 +328,7 @@ class SnapshotWriter {
     for (auto& a : s_.accounts)
       for (Line* l : a->lines())
         if (l->has_holding)
-          row(HoldingRow{a->row.account_id, l->instrument_id, l->cost, l->realised,
-                         Int256(l->opened_qty)});
+          row(HoldingRow{a->row.account_id, l->instrument_id, l->cost, l->realised, Int256(l->opened_qty)});
     end();
     begin();
     s_.trades.each([&](const TradeRecord& r) { row(r); });
@@ -363,11 +358,10 @@ class SnapshotWriter {
     begin();
     for (auto& l : s_.listings) {
       const SessionState& t = l->session;
-      row(SessionStateRow{t.rules, t.call_length_ns, t.call_end_ns, t.uncross_ns, t.is_extended,
-                          t.next_phase, t.indicated.price, t.indicated.volume,
-                          t.indicated.imbalance_side, t.indicated.imbalance_qty, t.halted_from,
-                          t.holds, t.reopen_ns, t.is_barred, t.levels_tripped, t.auction_close, t.has_traded,
-                          t.dynamic_base});
+      row(SessionStateRow{t.rules, t.call_length_ns, t.call_end_ns, t.uncross_ns, t.is_extended, t.next_phase,
+                          t.indicated.price, t.indicated.volume, t.indicated.imbalance_side, t.indicated.imbalance_qty,
+                          t.halted_from, t.holds, t.reopen_ns, t.is_barred, t.levels_tripped, t.auction_close,
+                          t.has_traded, t.dynamic_base});
     }
     end();
     begin();
@@ -377,13 +371,11 @@ class SnapshotWriter {
     begin();
     for (auto& l : s_.listings)
       for (const LateMinute& each : l->session.late)
-        row(LateMinuteRow{l->id(), each.minute, each.first_trade_id, each.qty, each.value.low(),
-                          each.value.w[2]});
+        row(LateMinuteRow{l->id(), each.minute, each.first_trade_id, each.qty, each.value.low(), each.value.w[2]});
     end();
     begin();
     for (auto& l : s_.listings)
-      for (auto& step : l->session.schedule)
-        row(ScheduleRow{l->id(), step.ts_ns, step.phase, step.call_ns});
+      for (auto& step : l->session.schedule) row(ScheduleRow{l->id(), step.ts_ns, step.phase, step.call_ns});
     end();
     begin();
     for (auto& end : s_.day_ends) row(end);
@@ -519,14 +511,16 @@ class SnapshotWriter {
     end();
     begin();
     for (auto& a : books.accounts)
-      for (auto& [pool, amount] : a.balances) row(PoolRow{pool.account_id, pool.wallet_id, pool.instrument_id, amount, pool.side});
+      for (auto& [pool, amount] : a.balances)
+        row(PoolRow{pool.account_id, pool.wallet_id, pool.instrument_id, amount, pool.side});
     end();
     if (s_.rules_version >= kRules11) {
       begin();
       for (auto& [id, contract] : books.contracts) row(contract.backstop);
       end();
       begin();
-      for (auto& [pool, again_ns] : books.warned) row(WarnedRow{pool.account_id, pool.wallet_id, pool.instrument_id, again_ns, pool.side});
+      for (auto& [pool, again_ns] : books.warned)
+        row(WarnedRow{pool.account_id, pool.wallet_id, pool.instrument_id, again_ns, pool.side});
       end();
     }
     begin();
@@ -558,8 +552,7 @@ class SnapshotWriter {
     dark_.clear();
     for (const DarkSide* side : {&dark.bids, &dark.offers})
       for (Order* o = side->orders.head; o; o = o->next) dark_.push_back(o);
-    std::sort(dark_.begin(), dark_.end(),
-              [](const Order* a, const Order* b) { return a->place() < b->place(); });
+    std::sort(dark_.begin(), dark_.end(), [](const Order* a, const Order* b) { return a->place() < b->place(); });
     for (Order* o : dark_) row(DarkPlaceRow{o->order_id});
   }
 

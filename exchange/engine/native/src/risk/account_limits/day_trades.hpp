@@ -9,9 +9,7 @@ inline constexpr uint8_t kBuyer = 1, kSeller = 2;  // bits of TradeRecord::day_t
 
 inline u128 magnitude(i128 v) { return static_cast<u128>(v < 0 ? -v : v); }
 
-inline bool opens(i128 position, int64_t qty) {
-  return !position || (position > 0) == (qty > 0);
-}
+inline bool opens(i128 position, int64_t qty) { return !position || (position > 0) == (qty > 0); }
 // How much of an execution against a position closes it: all of it, or all of the position.
 inline uint64_t closing_qty(i128 position, int64_t qty) {
   u128 held = magnitude(position), traded = magnitude(qty);
@@ -69,9 +67,7 @@ void each_side(State& s, const TradeRecord& r, F&& f) {
 // Takes note of the new terms of a corrected trade, before they are booked.
 inline void take_again(State& s, const TradeRecord& r) {
   if (r.trade_id < s.window.day_first_trade_id) return;
-  each_side(s, r, [&](uint8_t, Order* o, int64_t qty) {
-    move_opened(s.holding(o->account_id, r.instrument_id), qty);
-  });
+  each_side(s, r, [&](uint8_t, Order* o, int64_t qty) { move_opened(s.holding(o->account_id, r.instrument_id), qty); });
 }
 // Forgets what a trade opened or closed, after it was taken out of the books.
 inline void give_back_opened(State& s, const TradeRecord& r) {

@@ -20,7 +20,8 @@ inline i128 worst_qty(State& s, uint32_t account_id, const Listing& l, int side)
 // Whether an order exceeds a main account's limit that has another unit than its own.
 inline bool is_above_main_qty(const State& s, uint32_t account_id, const Listing& l, int64_t qty) {
   const AccountLimits& main = s.main_account(account_id).stated;
-  return (main.flags ^ s.account(account_id)->limits.flags) & AccountFlag::DISPLAY_ORDER_QTY_ && is_order_too_large(main, l, qty);
+  return (main.flags ^ s.account(account_id)->limits.flags) & AccountFlag::DISPLAY_ORDER_QTY_ &&
+         is_order_too_large(main, l, qty);
 }
 
 // Why buying a signed quantity could take the family beyond its position limit, or "".
@@ -33,7 +34,8 @@ inline std::string above_family_position(State& s, uint32_t account_id, const Li
   if (own <= 0 || total <= most) return "";
   size_t decimals = l.instrument.qty_decimals;
   return (main.name + " and its sub-accounts may hold " + number_text(most, decimals) + " " + l.symbol +
-          ", positions and orders come to " + number_text(total, decimals)).substr(0, kTextMax);
+          ", positions and orders come to " + number_text(total, decimals))
+      .substr(0, kTextMax);
 }
 
 // R18.13: why buying a signed quantity could take a side of a hedge beyond the limit, or "".
@@ -44,7 +46,8 @@ inline std::string above_side_limit(State& s, const AccountEntry& a, const Listi
   if (total <= most) return "";
   size_t decimals = l.instrument.qty_decimals;
   return (std::string(more > 0 ? "the long" : "the short") + " may be " + number_text(most, decimals) + " " + l.symbol +
-          ", position and orders come to " + number_text(total, decimals)).substr(0, kTextMax);
+          ", position and orders come to " + number_text(total, decimals))
+      .substr(0, kTextMax);
 }
 
 // An account's worst case and its loss, as R8.11 counts them for an order in an instrument.

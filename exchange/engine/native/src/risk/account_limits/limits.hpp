@@ -6,8 +6,7 @@
 
 namespace lockstep {
 
-inline constexpr int kDisplayFlags =
-    AccountFlag::DISPLAY_POSITION_ | AccountFlag::DISPLAY_ORDER_QTY_;
+inline constexpr int kDisplayFlags = AccountFlag::DISPLAY_POSITION_ | AccountFlag::DISPLAY_ORDER_QTY_;
 
 inline constexpr int kMarginFlags = AccountFlag::HOUSE_ADD_ON_ | AccountFlag::PORTFOLIO_MARGIN_;
 
@@ -41,7 +40,8 @@ inline Verdict judge(State& s, const SetAccountLimits& c) {
 }
 inline void effect(State& s, Emitter& out, const SetAccountLimits& c) {
   AccountEntry& a = *s.account(c.limits.account_id);
-  if (a.limits.max_position != c.limits.max_position || (a.limits.flags ^ c.limits.flags) & AccountFlag::DISPLAY_POSITION_)
+  if (a.limits.max_position != c.limits.max_position ||
+      (a.limits.flags ^ c.limits.flags) & AccountFlag::DISPLAY_POSITION_)
     a.position_limits.clear();
   put_account_limits(s, c.limits);
   out.emit(AccountLimitsChanged{c.limits});
@@ -85,8 +85,7 @@ inline const char* fault_of(const FeeSchedule& f) {
   constexpr int64_t most = 100'000;
   if (f.tier > 255) return "tier";
   if (f.maker_ppm < -most || f.maker_ppm > most) return "maker_ppm";
-  if (f.taker_ppm < -most || f.taker_ppm > most || f.maker_ppm + f.taker_ppm < 0)
-    return "taker_ppm";
+  if (f.taker_ppm < -most || f.taker_ppm > most || f.maker_ppm + f.taker_ppm < 0) return "taker_ppm";
   if (f.auction_ppm < 0 || f.auction_ppm > most) return "auction_ppm";
   constexpr int64_t fixed_max = 1'000'000'000'000'000'000;
   if (f.maker_per_unit < -fixed_max || f.maker_per_unit > fixed_max) return "maker_per_unit";

@@ -20,7 +20,8 @@ inline bool is_order_too_large(const AccountLimits& limits, const Listing& l, in
 
 // An account's `max_position` in base units of an instrument, adjusted for its splits.
 inline i128 position_limit(const AccountEntry& a, const Listing& l) {
-  if (auto found = a.position_limits.find(l.id()); found != a.position_limits.end()) [[unlikely]] return found->second;
+  if (auto found = a.position_limits.find(l.id()); found != a.position_limits.end()) [[unlikely]]
+    return found->second;
   return base_limit(a.limits.max_position, a.limits.flags & AccountFlag::DISPLAY_POSITION_, l);
 }
 
@@ -75,8 +76,7 @@ inline void derive_rates(const State& s, MemberEntry& m) {
 // The shards, the edition or the rules version may have changed.
 [[gnu::cold]] inline void derive_all_limits(State& s) {
   uint32_t count = 0;
-  if (has_edition(s, kDividingEditions))
-    s.records.each(kShardMap, "", 0, [&](const StoredRecord&) { ++count; });
+  if (has_edition(s, kDividingEditions)) s.records.each(kShardMap, "", 0, [&](const StoredRecord&) { ++count; });
   s.shares = std::max(count, 1u);
   for (auto& a : s.accounts) derive_account(s, *a);
   for (auto& m : s.members) derive_rates(s, *m);

@@ -17,8 +17,8 @@ inline i128 bucket_level(const Bucket& b, uint64_t rate, uint64_t burst, uint64_
 [[gnu::always_inline]] inline uint64_t level_needed(uint64_t count, uint64_t rate, uint64_t burst) {
   return count == 1 ? kToken : std::min(count, burst ? burst : rate) * kToken;
 }
-[[gnu::always_inline]]
-inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id, uint32_t session_id, uint64_t count = 1) {
+[[gnu::always_inline]] inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id,
+                                                    uint32_t session_id, uint64_t count = 1) {
   MemberEntry* m = s.member(member_id);
   if (!m || !m->has_limits) return false;
   const MemberLimits& l = m->limits;
@@ -28,8 +28,8 @@ inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id, 
   if (!l.session_rate || !session_id) return false;
   SessionEntry* session = s.session(session_id);
   Bucket none;
-  return bucket_level(session ? session->bucket : none, l.session_rate, l.session_burst,
-                      s.now_ns()) < level_needed(count, l.session_rate, l.session_burst);
+  return bucket_level(session ? session->bucket : none, l.session_rate, l.session_burst, s.now_ns()) <
+         level_needed(count, l.session_rate, l.session_burst);
 }
 // For an order that was accepted, so its member exists.
 [[gnu::always_inline]] inline void take_token(State& s, uint32_t member_id, uint32_t account_id, uint32_t session_id) {
@@ -42,8 +42,7 @@ inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id, 
   };
   if (l.order_rate) take(*s.account(account_id)->rate_bucket, l.order_rate, l.order_burst);
   if (l.session_rate && session_id)
-    if (SessionEntry* session = s.session(session_id))
-      take(session->bucket, l.session_rate, l.session_burst);
+    if (SessionEntry* session = s.session(session_id)) take(session->bucket, l.session_rate, l.session_burst);
 }
 
 }  // namespace lockstep

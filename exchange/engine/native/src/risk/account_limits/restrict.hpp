@@ -5,18 +5,18 @@
 
 namespace lockstep {
 
-[[gnu::always_inline]]
-inline bool is_restricted(const State& s, uint32_t member, uint32_t account, uint32_t instrument) {
+[[gnu::always_inline]] inline bool is_restricted(const State& s, uint32_t member, uint32_t account,
+                                                 uint32_t instrument) {
   // Nobody trades an index: one lot of it could halt the whole market (R7.3).
   if (s.listing(instrument)->session.rules.breaker_scope == BreakerScope::MARKET_) [[unlikely]]
     return true;
   auto& rows = s.restrictions;
-  if (rows.empty()) [[likely]] return false;
+  if (rows.empty()) [[likely]]
+    return false;
   uint32_t main = s.accounts[account - 1]->row.parent_id;
   if (main && (rows.contains({0, main, 0}) || rows.contains({0, main, instrument}))) return true;
-  return rows.contains({member, 0, 0}) || rows.contains({0, account, 0}) ||
-         rows.contains({0, 0, instrument}) || rows.contains({member, 0, instrument}) ||
-         rows.contains({0, account, instrument});
+  return rows.contains({member, 0, 0}) || rows.contains({0, account, 0}) || rows.contains({0, 0, instrument}) ||
+         rows.contains({member, 0, instrument}) || rows.contains({0, account, instrument});
 }
 template <class Command>
 Verdict judge_restriction(State& s, const Command& c, bool restricting) {
@@ -26,8 +26,7 @@ Verdict judge_restriction(State& s, const Command& c, bool restricting) {
   if (!r.member_id && !r.account_id && !r.instrument_id) return refuse(R::INVALID_FIELD_, "member");
   if (r.member_id && !s.member(r.member_id)) return refuse(R::UNKNOWN_TARGET_, "member");
   if (r.account_id && !s.account(r.account_id)) return refuse(R::UNKNOWN_TARGET_, "account");
-  if (r.instrument_id && !s.listing(r.instrument_id))
-    return refuse(R::UNKNOWN_TARGET_, "instrument");
+  if (r.instrument_id && !s.listing(r.instrument_id)) return refuse(R::UNKNOWN_TARGET_, "instrument");
   if (s.is_moved(r.instrument_id)) return refuse(R::SYMBOL_MOVED_);
   bool listed = s.restrictions.contains({r.member_id, r.account_id, r.instrument_id});
   if (restricting) return listed ? refuse(R::ALREADY_RESTRICTED_) : permit();

@@ -56,8 +56,9 @@ inline Prospect appraise_with(State& s, uint32_t account_id, uint32_t currency, 
 
 // An account in one currency alone, in which it is worth `w` with the change.
 inline Collateral own_collateral(State& s, uint32_t account_id, uint32_t currency, const Prospect& w, const Change& c) {
-  Collateral own{w.equity, w.gross, w.worst, w.worst_of_one, w.fees, w.gross - w.own.gross, w.worst - w.own.worst,
-                 w.own.maintenance, w.own.initial};
+  Collateral own{
+      w.equity,          w.gross,      w.worst, w.worst_of_one, w.fees, w.gross - w.own.gross, w.worst - w.own.worst,
+      w.own.maintenance, w.own.initial};
   auto add = [&](const Line& line, i128 more) {
     const Listing& l = s.at(line.instrument_id);
     if (l.currency_id != currency || !l.instrument.option.underlying_id || l.underlying) return;
@@ -72,7 +73,8 @@ inline Collateral own_collateral(State& s, uint32_t account_id, uint32_t currenc
   return own;
 }
 
-inline void add_in_root(State& s, Collateral& to, uint32_t account_id, uint32_t asset, const Change& c, Offsets offsets) {
+inline void add_in_root(State& s, Collateral& to, uint32_t account_id, uint32_t asset, const Change& c,
+                        Offsets offsets) {
   Prospect w = appraise_with(s, account_id, asset, c, offsets);
   Collateral own = own_collateral(s, account_id, asset, w, c);
   Flow flow = flow_with(s, account_id, asset, c);
@@ -105,8 +107,8 @@ inline void list_currencies(AccountEntry& a) {
 }
 
 // An account in the pool of a currency, as it would be with a change to its open orders.
-[[gnu::noinline]] inline Collateral collateral(State& s, uint32_t account_id, uint32_t currency,
-                                               const Change& c = {}, Offsets offsets = Offsets::applied) {
+[[gnu::noinline]] inline Collateral collateral(State& s, uint32_t account_id, uint32_t currency, const Change& c = {},
+                                               Offsets offsets = Offsets::applied) {
   const AssetLink* link = link_of(s, currency);
   if (!link) return own_collateral(s, account_id, currency, appraise_with(s, account_id, currency, c, offsets), c);
   // Afterwards `totals` names every asset that matters, and nothing below adds to it.
@@ -149,7 +151,9 @@ inline bool is_in_margin_call(State& s, uint32_t account_id, uint32_t currency) 
 // For valuation only: while it lives, the instrument is as if a mark had been supplied.
 class PricedAt {
  public:
-  PricedAt(State& s, Listing& l, int64_t price) : s_(s), l_(l), supplied_(l.supplied.mark.mark_price) { set(price, true); }
+  PricedAt(State& s, Listing& l, int64_t price) : s_(s), l_(l), supplied_(l.supplied.mark.mark_price) {
+    set(price, true);
+  }
   PricedAt(const PricedAt&) = delete;
   PricedAt& operator=(const PricedAt&) = delete;
   ~PricedAt() { set(supplied_, false); }

@@ -26,9 +26,7 @@ inline constexpr i128 kBoundMax = i128{1} << 104;
 struct Corridor {
   int64_t low = 0, high = 0;
 
-  static Corridor around(int64_t mark) {
-    return {mark - mark / 33, mark + std::min(mark / 33, INT64_MAX - mark)};
-  }
+  static Corridor around(int64_t mark) { return {mark - mark / 33, mark + std::min(mark / 33, INT64_MAX - mark)}; }
   static i128 drift(i128 value) { return (value + 15) >> 4; }
   bool holds(int64_t mark) const { return low <= mark && mark <= high; }
 };
@@ -37,8 +35,8 @@ struct Corridor {
 struct Bounds {
   uint32_t currency = 0;
   bool has_shorts = false;
-  i128 ordered = 0;   // at most what orders have added since the exact valuation
-  i128 equity = 0;    // at least, without cash
+  i128 ordered = 0;  // at most what orders have added since the exact valuation
+  i128 equity = 0;  // at least, without cash
   i128 exposure = 0;  // the rest at most, without `ordered`
   i128 fees = 0, gross = 0, reserved = 0;
   int64_t initial_bp = 0, maintenance_bp = 0;  // at least the rates of every instrument

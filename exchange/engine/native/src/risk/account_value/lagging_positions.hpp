@@ -42,7 +42,8 @@ inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t curren
     return line && is_involved(*line);
   };
   auto add_rate = [&](uint32_t asset) {
-    for (const AssetLink* link = link_of(s, asset); link && link->pair; link = link_of(s, link->parent)) add(link->pair);
+    for (const AssetLink* link = link_of(s, asset); link && link->pair; link = link_of(s, link->parent))
+      add(link->pair);
   };
   while (!s.lagging.empty() && !still_lags(s, s.at(*s.lagging.begin()))) continue;
   if (s.lagging.empty()) return found;

@@ -23,7 +23,8 @@ inline Int256 order_loss(const Leg& leg, int64_t price) {
 }
 
 // The loss in anything but a pair, with a change to the open orders, in the root currency.
-[[gnu::cold]] inline LendingLoss lending_loss(State& s, const AccountLimits& limits, const Listing& l, int64_t price, const Change& c) {
+[[gnu::cold]] inline LendingLoss lending_loss(State& s, const AccountLimits& limits, const Listing& l, int64_t price,
+                                              const Change& c) {
   uint32_t currency = l.currency_id;
   Leg leg = leg_of(s, limits.account_id, l, c);
   Int256 loss = Int256(leg.position) * (leg.mark - price) * l.scale + order_loss(leg, price);

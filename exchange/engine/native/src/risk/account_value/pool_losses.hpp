@@ -18,7 +18,8 @@ struct PairLoss {
 [[gnu::cold]] inline Int256 asset_excess(State& s, uint32_t account_id, uint32_t asset, int side, const Change& c) {
   Worth worth = appraise(s, account_id, asset);
   Flow flow = flow_with(s, account_id, asset, c);
-  return side == Side::BUY_ ? flow.incoming + max(worth.cash, worth.equity) : flow.outgoing - min(worth.cash, worth.equity);
+  return side == Side::BUY_ ? flow.incoming + max(worth.cash, worth.equity)
+                            : flow.outgoing - min(worth.cash, worth.equity);
 }
 
 // How far a side's orders take the position past zero. A coin's orders in all pairs count.
@@ -37,8 +38,8 @@ inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing
 }
 
 // Orders count a width worse than the mark, unless they close and lose less than a width.
-[[gnu::cold]] inline PairLoss pair_loss(State& s, uint32_t account_id, const Listing& pair, int side, const Change& c = {},
-                                        const Listing* skipped = nullptr) {
+[[gnu::cold]] inline PairLoss pair_loss(State& s, uint32_t account_id, const Listing& pair, int side,
+                                        const Change& c = {}, const Listing* skipped = nullptr) {
   const Listing* cause = lagging_cause(s, pair, skipped);
   if (!cause || !pair.quoted_mark()) return {};
   Leg leg = leg_of(s, account_id, pair, c);
@@ -77,7 +78,8 @@ inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing
 // The losses on a pool's assets and orders in pairs, by the id of the pair that causes them.
 // `collateral` must have listed the account's assets, with the same change.
 using PoolLosses = std::map<uint32_t, LendingLoss>;
-[[gnu::cold]] inline PoolLosses pool_losses(State& s, const AccountLimits& limits, uint32_t root, const Change& c, const Listing* skipped) {
+[[gnu::cold]] inline PoolLosses pool_losses(State& s, const AccountLimits& limits, uint32_t root, const Change& c,
+                                            const Listing* skipped) {
   uint32_t account_id = limits.account_id;
   AccountEntry& a = valued(s, account_id);
   PoolLosses losses;

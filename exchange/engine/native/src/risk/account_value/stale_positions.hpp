@@ -8,7 +8,8 @@ namespace lockstep {
 
 // The value of such holdings in a currency's pool, with `limits` less their initial margin.
 // Options count at least at their strike.
-[[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency, const AccountLimits* limits = nullptr) {
+[[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency,
+                                            const AccountLimits* limits = nullptr) {
   Int256 total;
   if (!s.stale_count) return total;
   uint32_t root = root_of(s, currency);
@@ -21,7 +22,8 @@ namespace lockstep {
     total += in_root(s, value, l.currency_id);
   }
   for (auto& [asset, link] : asset_links(s).by_asset)
-    if (link.pair && link.pair->guard.valuation.is_stale && link.root == root) total += in_root(s, abs(s.balance(account_id, asset)), asset);
+    if (link.pair && link.pair->guard.valuation.is_stale && link.root == root)
+      total += in_root(s, abs(s.balance(account_id, asset)), asset);
   return total;
 }
 

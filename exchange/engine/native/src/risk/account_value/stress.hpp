@@ -87,7 +87,9 @@ inline void show_pools(State& s, Out& rows, uint32_t account_id, int64_t within)
   }
   for (auto& [pool, p] : worst) {
     perp::PoolWorth w = perp::worth_of(s, pool);
-    show_if_near(rows, {0, account_id, p->mode, p->instrument_id, w.equity, w.maintenance, w.gross, p->listing->currency}, within);
+    show_if_near(rows,
+                 {0, account_id, p->mode, p->instrument_id, w.equity, w.maintenance, w.gross, p->listing->currency},
+                 within);
   }
 }
 
@@ -102,7 +104,8 @@ inline void show_margin_account(State& s, Out& rows, AccountEntry& a, int64_t wi
   for (const std::string& currency : currencies) {
     Collateral w = collateral(s, a.row.account_id, s.currency_id(currency));
     Int256 required = w.maintenance(a.limits);
-    if (required > Int256()) show_if_near(rows, {0, a.row.account_id, 0, 0, w.equity, required, w.gross, currency}, within);
+    if (required > Int256())
+      show_if_near(rows, {0, a.row.account_id, 0, 0, w.equity, required, w.gross, currency}, within);
   }
 }
 

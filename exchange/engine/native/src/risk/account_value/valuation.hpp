@@ -22,9 +22,7 @@ enum class Offsets { applied, initial_only, ignored };
 inline Int256 value_at(int64_t mark, const Listing& l, const Line& line) {
   return mark ? at_mark(line.qty, mark, l) : line.cost;
 }
-inline Int256 position_value(const Listing& l, const Line& line) {
-  return value_at(l.quoted_mark(), l, line);
-}
+inline Int256 position_value(const Listing& l, const Line& line) { return value_at(l.quoted_mark(), l, line); }
 // What is retired nobody can sell: it secures nothing.
 inline Int256 securing_value(int64_t mark, const Listing& l, const Line& line) {
   Int256 value = value_at(mark, l, line);
@@ -74,19 +72,26 @@ inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) 
 
 // What the open orders of a side can execute: reduce-only orders no more than the position. In hedge
 // mode only those count that open, as the others work on the other position.
-[[gnu::always_inline]]
-inline i128 open_qty(const State& s, uint32_t account_id, const Line& line, int side) {
+[[gnu::always_inline]] inline i128 open_qty(const State& s, uint32_t account_id, const Line& line, int side) {
   bool is_buy = side == Side::BUY_;
   i128 qty = is_buy ? line.buy_qty : line.sell_qty;
-  if (!line.has_reducers) [[likely]] return qty;
+  if (!line.has_reducers) [[likely]]
+    return qty;
   return qty - uncounted_qty(s, account_id, line, is_buy);
 }
 
 // A line at given marks, as it would be with a change to its open orders.
 [[gnu::always_inline]] inline Leg leg_at(const State& s, uint32_t account_id, const Listing& l, const Line& line,
                                          int64_t mark, const Change* change) {
-  Leg leg{&l, line.qty, line.buy_qty, line.sell_qty, mark, kNoSpot,
-          line.qty ? securing_value(mark, l, line) : Int256(), line.buy_value, line.sell_value};
+  Leg leg{&l,
+          line.qty,
+          line.buy_qty,
+          line.sell_qty,
+          mark,
+          kNoSpot,
+          line.qty ? securing_value(mark, l, line) : Int256(),
+          line.buy_value,
+          line.sell_value};
   if (line.has_reducers) [[unlikely]] {
     leg.buy_qty = open_qty(s, account_id, line, Side::BUY_);
     leg.sell_qty = open_qty(s, account_id, line, Side::SELL_);
@@ -124,12 +129,14 @@ inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || l
 }
 
 // The most that the open buys of a stake can cost in fees and accrued interest.
-[[gnu::always_inline]]
-inline Int256 worst_buy_fee(const Stake& stake, const Listing& l, const Int256& value, i128 qty, const Change* c) {
+[[gnu::always_inline]] inline Int256 worst_buy_fee(const Stake& stake, const Listing& l, const Int256& value, i128 qty,
+                                                   const Change* c) {
   Int256 fee = fee_of(value, stake.fee_ppm);
-  if (!stake.fixed) [[likely]] return fee;
+  if (!stake.fixed) [[likely]]
+    return fee;
   if (stake.accrues) fee += l.worst_interest(qty);
-  return fee + worst_fixed_fee(*stake.fixed, l, qty, stake.line->buy_orders + (c && c->side == Side::BUY_ ? c->orders : 0));
+  return fee +
+         worst_fixed_fee(*stake.fixed, l, qty, stake.line->buy_orders + (c && c->side == Side::BUY_ ? c->orders : 0));
 }
 
 inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
@@ -180,9 +187,12 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   Leg leg = leg_at(s, stake.owner->row.account_id, l, line, s.stakes.mark_for(stake, l), change);
   const Int256 &value = leg.value, &buys = leg.buy_value;
   Int256 sold = leg.sold(), worst = leg.worst_case(sold);
-  if (line.has_reducers) [[unlikely]] sold = max(sold, leg.at_mark(line.sell_qty));
-  Int256 buy_fees = worst_buy_fee(stake, l, buys, leg.buy_qty, change), sell_fees = fee_of(leg.sell_value, stake.fee_ppm);
-  if (stake.fixed) [[unlikely]] sell_fees += worst_fixed_fee(*stake.fixed, l, leg.sell_qty, 0);
+  if (line.has_reducers) [[unlikely]]
+    sold = max(sold, leg.at_mark(line.sell_qty));
+  Int256 buy_fees = worst_buy_fee(stake, l, buys, leg.buy_qty, change),
+         sell_fees = fee_of(leg.sell_value, stake.fee_ppm);
+  if (stake.fixed) [[unlikely]]
+    sell_fees += worst_fixed_fee(*stake.fixed, l, leg.sell_qty, 0);
   if (own && l.has_own_margin) *own = own_sums_of(stake.owner->limits, leg, worst);
   bool is_future = l.is_future();
   Sums sums{.equity = equity_of(value, l, line),
@@ -195,7 +205,8 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
             .exposure = abs(value) + max(buys, sold),
             .shorts = line.qty < 0,
             .unbounded = !l.is_bounded};
-  if (l.underlying && !change) [[unlikely]] bound_option(sums, stake.owner->limits, l, line);
+  if (l.underlying && !change) [[unlikely]]
+    bound_option(sums, stake.owner->limits, l, line);
   return sums;
 }
 
@@ -243,13 +254,15 @@ inline std::vector<Leg> legs_of(const State& s, uint32_t account_id, const RiskG
   std::vector<Leg> legs;
   legs.reserve(group.lines.size());
   for (const Line* line : group.lines)
-    if (const Listing& l = s.at(line->instrument_id); l.has_own_margin && (is_involved(*line) || c.instrument_id == l.id()))
+    if (const Listing& l = s.at(line->instrument_id);
+        l.has_own_margin && (is_involved(*line) || c.instrument_id == l.id()))
       legs.push_back(leg_of(s, account_id, l, c));
   return legs;
 }
 
 inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c = {}) {
-  return uncovered_calls(legs_of(s, account_id, group, c), [&](const Listing& l) { return leg_of(s, account_id, l, c); });
+  return uncovered_calls(legs_of(s, account_id, group, c),
+                         [&](const Listing& l) { return leg_of(s, account_id, l, c); });
 }
 
 // The value of the cover that a cash account's short calls lack in the risk groups that an instrument covers.
@@ -279,8 +292,9 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
       if (level == kMaintenance && offsets == Offsets::initial_only) break;
       bool is_changed = (&group == changed || group.has_extras) && level == kInitial;  // maintenance ignores orders
       auto compute = [&](const Change& c) {
-        return relief(a.limits, s.at(at->first.second), legs_of(s, account_id, group, c),
-                      [&](const Listing& l) { return leg_of(s, account_id, l, c); }, level);
+        return relief(
+            a.limits, s.at(at->first.second), legs_of(s, account_id, group, c),
+            [&](const Listing& l) { return leg_of(s, account_id, l, c); }, level);
       };
       if (!is_changed && (!group.relief[level] || group.has_extras)) group.relief[level] = compute({});
       (level == kInitial ? own.initial : own.maintenance) -= is_changed ? compute(change) : *group.relief[level];
@@ -315,7 +329,7 @@ inline Worth appraise(State& s, uint32_t account_id, uint32_t currency, Offsets 
 // An account as it would be with a change, in the currency of that.
 struct Prospect : Worth {
   Int256 worst_of_one;  // in the instrument of the change
-  bool is_worse;        // than the worst case without it
+  bool is_worse;  // than the worst case without it
 };
 
 inline Prospect appraise(State& s, uint32_t account_id, const Change& change, Offsets offsets = Offsets::applied) {
@@ -328,7 +342,8 @@ inline Prospect appraise(State& s, uint32_t account_id, const Change& change, Of
   Sums changed = sums_of(s, stake, l, &change, group ? &own : nullptr);
   then.exchange(stake.sums, changed);
   if (group) then.own.exchange(stake.own, own);
-  if (then.own.legs && offsets != Offsets::ignored) apply_offsets(s, a, l.currency_id, then.own, offsets, group, change);
+  if (then.own.legs && offsets != Offsets::ignored)
+    apply_offsets(s, a, l.currency_id, then.own, offsets, group, change);
   then.worst_of_one = changed.worst;
   then.is_worse = changed.worst > stake.sums.worst;
   return then;

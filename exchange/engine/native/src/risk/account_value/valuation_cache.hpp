@@ -13,12 +13,12 @@ namespace lockstep {
 struct alignas(64) Stake {
   Line* line = nullptr;
   AccountEntry* owner = nullptr;
-  uint32_t fee_ppm = 0;    // the most that the owner pays there
+  uint32_t fee_ppm = 0;  // the most that the owner pays there
   bool is_marked = false;  // it stands in `marked` of its instrument
-  bool accrues = false;    // its buys reserve interest; `fixed` is then set
+  bool accrues = false;  // its buys reserve interest; `fixed` is then set
   const FeeSchedule* fixed = nullptr;  // the owner's fees, if some are fixed; known with `fee_ppm`
-  Sums sums;                           // as they stand in the totals of its owner
-  RiskGroup* group = nullptr;          // these two for an instrument that `is_grouped`
+  Sums sums;  // as they stand in the totals of its owner
+  RiskGroup* group = nullptr;  // these two for an instrument that `is_grouped`
   OwnSums own;
 };
 
@@ -33,8 +33,8 @@ class Stakes {
     revoke(a);
   }
   // The same, keeping the headroom, for a signed change to the open orders of one side.
-  [[gnu::always_inline]] void orders_change(AccountEntry& a, Listing& l, Line& line, const Order* o,
-                                            int64_t qty, const Int256& value) {
+  [[gnu::always_inline]] void orders_change(AccountEntry& a, Listing& l, Line& line, const Order* o, int64_t qty,
+                                            const Int256& value) {
     if (a.valued_in != era_) return;
     if (!line.is_stale) outdate(a, line);
     if ((qty > 0 || !value.negative()) && a.headroom.era == era_) add_order(a, l, line, o->is_buy(), qty, value);
@@ -98,13 +98,14 @@ class Stakes {
   }
   // The bounds that cover buying or selling on a line, if any; the corridor is valid afterwards.
   [[gnu::always_inline]] Bounds* bounds_for(AccountEntry& a, Listing& l, Line& line, bool is_buy) {
-    if (!l.has_plain_bounds && !widen_bounds(a, l, is_buy)) [[unlikely]] return nullptr;
-    if (line.watched_in != era_) [[unlikely]] watch(of(a, line), l);
+    if (!l.has_plain_bounds && !widen_bounds(a, l, is_buy)) [[unlikely]]
+      return nullptr;
+    if (line.watched_in != era_) [[unlikely]]
+      watch(of(a, line), l);
     return a.headroom.in(l.currency_id);
   }
   // The most that an order adds to the exposure. A sale counts at the mark if that is higher.
-  [[gnu::always_inline]]
-  static i128 order_bound(const Listing& l, bool is_buy, int64_t qty, const Int256& value) {
+  [[gnu::always_inline]] static i128 order_bound(const Listing& l, bool is_buy, int64_t qty, const Int256& value) {
     constexpr int rounding = 16;  // an eighth of it covers the rounding of fees
     int64_t sold = std::max<int64_t>(qty, 0) * !is_buy;
     return std::max(saturated(value), saturated(product(i128{sold} * l.corridor.high, l.scale64))) + rounding;
@@ -118,14 +119,16 @@ class Stakes {
                                             const Int256& value) {
     Charge charge;
     if (l.underlying) charge.margin = saturated(is_buy ? max(value, 0) : short_charge(a.limits, l, qty));
-    if (l.has_fixed_fees) charge.fees = saturated(l.fixed_fee(l.most_per_unit, std::max<int64_t>(qty, 0), l.most_per_order));
+    if (l.has_fixed_fees)
+      charge.fees = saturated(l.fixed_fee(l.most_per_unit, std::max<int64_t>(qty, 0), l.most_per_order));
     if (is_buy && l.instrument.bond.coupon_ppm) charge.fees += saturated(l.worst_interest(std::max<int64_t>(qty, 0)));
     return charge;
   }
 
   // The cash, positions or limits of an account change.
   [[gnu::always_inline]] void needs_sweep(AccountEntry& a) {
-    if (a.is_swept) [[unlikely]] sweep_again(a);
+    if (a.is_swept) [[unlikely]]
+      sweep_again(a);
   }
   [[gnu::noinline]] void sweep_again(AccountEntry& a) {
     a.is_swept = false;
@@ -155,14 +158,17 @@ class Stakes {
   }
   // The stake of a line, in an account whose totals are kept; a new one is stale.
   Stake& of(AccountEntry& a, Line& line) {
-    if (!line.stake) [[unlikely]] add(a, line);
+    if (!line.stake) [[unlikely]]
+      add(a, line);
     return *line.stake;
   }
   // The mark of an instrument, during `refresh` or after it; the stake is stale once that moves.
   int64_t mark_for(Stake& stake, Listing& l) {
-    if (l.marked_in != era_) [[unlikely]] keep_mark(l, l.quoted_mark());
+    if (l.marked_in != era_) [[unlikely]]
+      keep_mark(l, l.quoted_mark());
     if (!std::exchange(stake.is_marked, true)) l.marked.push_back(&stake);
-    if (stake.line->watched_in != era_) [[unlikely]] watch(stake, l);
+    if (stake.line->watched_in != era_) [[unlikely]]
+      watch(stake, l);
     return l.kept_mark;
   }
 
@@ -175,12 +181,14 @@ class Stakes {
     if (l.perpetual) return;
     Bounds* b = bounds_for(a, l, line, is_buy);
     if (!b || (b->ordered += order_bound(l, is_buy, qty, value)) >= kBoundMax) return revoke(a);
-    if (l.has_plain_bounds) [[likely]] return;
+    if (l.has_plain_bounds) [[likely]]
+      return;
     Charge charge = charge_of(a, l, is_buy, qty, value);
     b->equity -= charge.margin;
     b->fees += charge.fees;
     b->reserved += charge.fees;
-    bool needs_cover = l.underlying && a.limits.account_type == AccountType::CASH_ && !is_buy && line.sell_qty + qty > line.qty;
+    bool needs_cover =
+        l.underlying && a.limits.account_type == AccountType::CASH_ && !is_buy && line.sell_qty + qty > line.qty;
     if (needs_cover || charge.margin >= kBoundMax || !b->fits()) revoke(a);
   }
   // Makes an account's bounds cover an instrument's own rates; false if they cannot cover it.
@@ -223,13 +231,15 @@ class Stakes {
     // Quotes move the mark no further than up to the bid or down to the ask.
     const Bbo& best = l.book.shown();
     bool is_held_inside = !l.is_guarded || (l.guard.valuation.low <= c.high && l.guard.valuation.high >= c.low);
-    if (!l.is_modelled && is_held_inside && c.holds(l.mark()) && best.bid <= c.high && (!best.ask || best.ask >= c.low)) return true;
+    if (!l.is_modelled && is_held_inside && c.holds(l.mark()) && best.bid <= c.high && (!best.ask || best.ask >= c.low))
+      return true;
     return c.holds(l.quoted_mark());
   }
 
   [[gnu::noinline]] void check_corridors() {
     for (Listing* l : unchecked_) {
-      if (are_corridors_held_) [[unlikely]] return;
+      if (are_corridors_held_) [[unlikely]]
+        return;
       l->is_corridor_kept = true;
       if (is_in_corridor(*l)) continue;
       move_corridor(*l);
@@ -312,7 +322,8 @@ class Stakes {
   }
 
   void keep_mark(Listing& l, int64_t mark) const {
-    if (l.underlying) [[unlikely]] follow_underlying(l);
+    if (l.underlying) [[unlikely]]
+      follow_underlying(l);
     l.kept_mark = mark;
     l.marked_in = era_;
     l.is_mark_kept = true;

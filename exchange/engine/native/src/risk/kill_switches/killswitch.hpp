@@ -29,40 +29,33 @@ inline Verdict judge(State& s, const ReleaseKillSwitch& c) { return judge_switch
 inline std::vector<Order*> ended_by(State& s, const EngageKillSwitch& c) {
   uint32_t id = c.target_id;
   switch (c.scope) {
-    case KillScope::SESSION_:
-      return s.of_session(id);
+    case KillScope::SESSION_: return s.of_session(id);
     case KillScope::ACCOUNT_: {
       std::vector<Order*> found;
       for (uint32_t covered : s.covered_by(id)) s.account(covered)->each_open([&](Order* o) { found.push_back(o); });
       return State::by_id(std::move(found));
     }
-    case KillScope::MEMBER_:
-      return s.select(id, 0, 0, 0);
-    case KillScope::INSTRUMENT_:
-      return s.select(0, 0, id, 0);
+    case KillScope::MEMBER_: return s.select(id, 0, 0, 0);
+    case KillScope::INSTRUMENT_: return s.select(0, 0, id, 0);
   }
   return s.select(0, 0, 0, 0);
 }
 inline uint64_t ended_count(State& s, const EngageKillSwitch& c) {
   uint32_t id = c.target_id;
   switch (c.scope) {
-    case KillScope::SESSION_:
-      return ended_by(s, c).size();
+    case KillScope::SESSION_: return ended_by(s, c).size();
     case KillScope::ACCOUNT_: {
       uint64_t count = 0;
       for (uint32_t covered : s.covered_by(id)) count += s.account(covered)->open_count;
       return count;
     }
-    case KillScope::MEMBER_:
-      return s.open_within(id, 0);
-    case KillScope::INSTRUMENT_:
-      return s.open_within(0, id);
+    case KillScope::MEMBER_: return s.open_within(id, 0);
+    case KillScope::INSTRUMENT_: return s.open_within(0, id);
   }
   return s.open_count;
 }
 inline void effect(State& s, Emitter& out, const EngageKillSwitch& c) {
-  s.kill_switches[{c.scope, c.target_id}] = {std::string(c.operator_), std::string(c.reason),
-                                             s.now_ns()};
+  s.kill_switches[{c.scope, c.target_id}] = {std::string(c.operator_), std::string(c.reason), s.now_ns()};
   out.emit(KillSwitchChanged{c.scope, c.target_id, 1, c.operator_, c.reason});
   cancel_all(s, out, ended_by(s, c), CancelReason::KILL_SWITCH_);
 }
@@ -77,8 +70,7 @@ inline Verdict judge(State& s, const OperatorCancel& c) {
   if (c.side && !is_Side(c.side)) return refuse(R::INVALID_SIDE_, "side");
   if (c.member_id && !s.member(c.member_id)) return refuse(R::UNKNOWN_TARGET_, "member");
   if (c.account_id && !s.account(c.account_id)) return refuse(R::UNKNOWN_TARGET_, "account");
-  if (c.instrument_id && !s.listing(c.instrument_id))
-    return refuse(R::UNKNOWN_TARGET_, "instrument");
+  if (c.instrument_id && !s.listing(c.instrument_id)) return refuse(R::UNKNOWN_TARGET_, "instrument");
   return s.is_moved(c.instrument_id) ? refuse(R::SYMBOL_MOVED_) : permit();
 }
 inline std::vector<Order*> ended_by(State& s, const OperatorCancel& c) {

@@ -26,7 +26,9 @@ inline std::string would_open(State& s, uint32_t account_id, const Listing& l, i
   if (Int256(qty) <= room) return "";
   return std::string("the account is reduce-only and can ") + (more > 0 ? "buy " : "sell ") +
          number_text(max(room, 0), l.instrument.qty_decimals) + " more " + l.symbol +
-         (qty > (more > 0 ? -held : held) ? "" : l.is_pair ? "; replace its other closing order" : "; flag it reduce-only");
+         (qty > (more > 0 ? -held : held) ? ""
+          : l.is_pair                     ? "; replace its other closing order"
+                                          : "; flag it reduce-only");
 }
 
 // Lowers or cancels what could open a position, if the account is reduce-only.

@@ -19,7 +19,7 @@ struct RunawayBook {
   using Target = std::pair<uint8_t, uint32_t>;  // KillScope and id
 
   std::map<Target, std::map<std::string, RunawayGuard, std::less<>>> guards;  // by currency
-  std::set<Target> touched;                                                   // by the running command
+  std::set<Target> touched;  // by the running command
 
   RunawayGuard& put(const RunawayCounts& counts) {
     const RunawayLimits& limits = counts.limits;

@@ -35,7 +35,8 @@ inline void hold_positions(State& s, RunawayGuard& guard, uint32_t account_id) {
 template <class F>
 void each_guard(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
   s.runaway.each_of({KillScope::ACCOUNT_, account_id}, f);
-  if (uint32_t main = account_id ? s.account(account_id)->row.parent_id : 0) s.runaway.each_of({KillScope::ACCOUNT_, main}, f);
+  if (uint32_t main = account_id ? s.account(account_id)->row.parent_id : 0)
+    s.runaway.each_of({KillScope::ACCOUNT_, main}, f);
   s.runaway.each_of({KillScope::MEMBER_, account_id ? s.account(account_id)->row.member_id : member_id}, f);
 }
 

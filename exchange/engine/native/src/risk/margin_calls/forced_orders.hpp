@@ -44,7 +44,8 @@ struct Forced {
 };
 
 // Accepts and reports the venue's order; the caller executes it.
-[[gnu::noinline]] inline Order* accept_forced(State& s, Emitter& out, uint32_t account_id, Listing& l, const Forced& forced) {
+[[gnu::noinline]] inline Order* accept_forced(State& s, Emitter& out, uint32_t account_id, Listing& l,
+                                              const Forced& forced) {
   int side = forced.qty > 0 ? Side::BUY_ : Side::SELL_;
   uint32_t member_id = s.account(account_id)->row.member_id;
   std::string name = forced.prefix + "-" + std::to_string(s.head.last_order_id + 1);
@@ -64,8 +65,8 @@ struct Forced {
   c.cl_ord_id = name;
   Order* o = accept(s, l, c, 0);
   s.extras_of(o).cap_price = reach_of_forced(l, side);
-  remember(s, const_cast<Remembered*>(o->name),
-           {CommandKind::NEW_ORDER_, 0, 0, NameKey(member_id, name)}, EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
+  remember(s, const_cast<Remembered*>(o->name), {CommandKind::NEW_ORDER_, 0, 0, NameKey(member_id, name)},
+           EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
   out.emit(Accepted{o->state()});
   if (forced.position_side) {
     OrderTerms terms;
@@ -81,7 +82,8 @@ struct Forced {
 inline int64_t force(State& s, Emitter& out, uint32_t account_id, Listing& l, i128 position) {
   int64_t qty = forced_qty(l, position);
   if (!qty) return 0;
-  Order* o = accept_forced(s, out, account_id, l, {position > 0 ? -qty : qty, "LIQ", s.rules_version >= kRules11 ? "liquidation" : ""});
+  Order* o = accept_forced(s, out, account_id, l,
+                           {position > 0 ? -qty : qty, "LIQ", s.rules_version >= kRules11 ? "liquidation" : ""});
   drop_unsafe_orders(s, out, l, o->side, o->cap_price());
   match(s, out, l, o);
   if (o->cum_qty && s.rules_version >= kRules11) {

@@ -44,7 +44,8 @@ class Payoff {
       Int256 worst;
       for (size_t at = from; at < to; ++at) worst = min(worst, totals_[at]);
       for (size_t at = from; at < to; ++at)
-        if (i128 gain = sign * gains[at]; gain > 0) most = min(most, floor_div(totals_[at] - worst, static_cast<u128>(gain)));
+        if (i128 gain = sign * gains[at]; gain > 0)
+          most = min(most, floor_div(totals_[at] - worst, static_cast<u128>(gain)));
     }
     if (sign > 0 && slope_of(l)) most = min(most, floor_div(max(slope_, 0), slope_of(l)));
     return static_cast<int64_t>(most.w[0]);
@@ -57,8 +58,10 @@ class Payoff {
     std::vector<i128> gains;
     int64_t mark = marks_.at(l.id());
     for (int64_t price : prices_) {
-      i128 value = l.underlying ? intrinsic(l, std::min<i128>(i128{spot_at(l, underlying_, price)} + extras_.at(l.id()), kPriceMax))
-                                : i128{price} + underlying_.instrument.price_offset;
+      i128 value =
+          l.underlying
+              ? intrinsic(l, std::min<i128>(i128{spot_at(l, underlying_, price)} + extras_.at(l.id()), kPriceMax))
+              : i128{price} + underlying_.instrument.price_offset;
       gains.push_back((value - mark) * l.scale64);
     }
     return gains;

@@ -112,12 +112,16 @@ class Liquidation {
     for (Listing* l : listings) found.push_back({l, held(*l)});
     return found;
   }
-  bool is_open(const Listing& l) const { return l.phase == Phase::CONTINUOUS_ && !l.hours.extended_from && !exhausted_.contains(l.id()); }
+  bool is_open(const Listing& l) const {
+    return l.phase == Phase::CONTINUOUS_ && !l.hours.extended_from && !exhausted_.contains(l.id());
+  }
 
   // The positions by falling margin, and the spot pairs on which it holds options.
   std::vector<Listing*> holdings() {
     std::set<std::pair<Int256, uint32_t>> ranked;
-    auto add = [&](const Listing& l) { ranked.insert({-margin_of(limits_, leg_of(s, account_id_, l), kMaintenance), l.id()}); };
+    auto add = [&](const Listing& l) {
+      ranked.insert({-margin_of(limits_, leg_of(s, account_id_, l), kMaintenance), l.id()});
+    };
     for (const Line* line : s.account(account_id_)->lines()) {
       const Listing& l = s.at(line->instrument_id);
       if (!line->qty || !is_called(s, currency_, l)) continue;
@@ -225,7 +229,8 @@ class Liquidation {
   std::vector<Order*> orders = s.select(0, account_id, 0, 0);
   std::erase_if(orders, [&](Order* o) { return !is_called(s, currency, s.at(o)) || o->is_suspended(); });
   for (Order* o : orders)
-    if (held_qty(s, account_id, s.at(o)) * (o->is_buy() ? 1 : -1) >= 0) cancel(s, out, o, CancelReason::FORCED_LIQUIDATION_);
+    if (held_qty(s, account_id, s.at(o)) * (o->is_buy() ? 1 : -1) >= 0)
+      cancel(s, out, o, CancelReason::FORCED_LIQUIDATION_);
   fit_to_position(s, out, orders, CancelReason::FORCED_LIQUIDATION_);
   Liquidation liquidation(s, out, account_id, currency);
   liquidation.run();

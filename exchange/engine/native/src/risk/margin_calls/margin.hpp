@@ -48,18 +48,15 @@ inline auto calls_of(const State& s, uint32_t account_id) {
   using Calls = decltype(s.calls);
   return Calls(s.calls.lower_bound({account_id, ""}), s.calls.lower_bound({account_id + 1, ""}));
 }
-inline void set_deadline(State& s, uint32_t account_id, const std::string& currency,
-                         uint64_t deadline) {
+inline void set_deadline(State& s, uint32_t account_id, const std::string& currency, uint64_t deadline) {
   s.calls[{account_id, currency}] = deadline;
   s.timers.insert({deadline, TimerKind::LIQUIDATION, account_id});
 }
-inline void tell_margin_call(State& s, Emitter& out, uint32_t account_id,
-                             const std::string& currency, int status) {
+inline void tell_margin_call(State& s, Emitter& out, uint32_t account_id, const std::string& currency, int status) {
   Judgement j = judge_margin(s, account_id, currency);
   out.emit(MarginCall{account_id, static_cast<uint8_t>(status), 0, j.equity, j.required, currency});
 }
-inline void end_margin_call(State& s, Emitter& out, uint32_t account_id,
-                            const std::string& currency, int status) {
+inline void end_margin_call(State& s, Emitter& out, uint32_t account_id, const std::string& currency, int status) {
   auto found = s.calls.find({account_id, currency});
   uint64_t deadline = found->second;
   s.calls.erase(found);
@@ -85,8 +82,7 @@ inline bool can_close(State& s, uint32_t account_id, const std::string& currency
 inline void postpone_liquidations(State& s, uint64_t until_ns) {
   auto calls = s.calls;
   for (auto& [key, deadline] : calls)
-    if (deadline < until_ns && can_close(s, key.first, key.second))
-      set_deadline(s, key.first, key.second, until_ns);
+    if (deadline < until_ns && can_close(s, key.first, key.second)) set_deadline(s, key.first, key.second, until_ns);
 }
 
 // Timer MARGIN_SWEEP: judges the margin accounts, by account and currency. One whose headroom rules
@@ -125,8 +121,7 @@ inline void sweep(State& s, Emitter& out) {
         uint64_t grace = limits->call_grace_ns ? limits->call_grace_ns : kGraceNs;
         uint64_t deadline = s.now_ns() + grace;
         set_deadline(s, account_id, currency, deadline);
-        out.emit(MarginCall{account_id, MarginCallStatus::CALLED_, deadline, j.equity, j.required,
-                            currency});
+        out.emit(MarginCall{account_id, MarginCallStatus::CALLED_, deadline, j.equity, j.required, currency});
       } else if (!j.is_deficient) {
         end_margin_call(s, out, account_id, currency, MarginCallStatus::MET_);
       } else if (call->second <= s.now_ns() && can_close(s, account_id, currency)) {
@@ -151,15 +146,11 @@ inline bool may_reduce(State& s, const Order& o) {
 // Before rules version 10: cancels orders, and closes whole positions, the largest first.
 inline void close_positions(State& s, Emitter& out, uint32_t account_id, const std::string& currency) {
   std::vector<Order*> orders = s.select(0, account_id, 0, 0);
-  std::erase_if(orders, [&](Order* o) {
-    return !is_called(s, currency, s.at(o)) || may_reduce(s, *o);
-  });
+  std::erase_if(orders, [&](Order* o) { return !is_called(s, currency, s.at(o)) || may_reduce(s, *o); });
   for (Order* o : orders) cancel(s, out, o, CancelReason::FORCED_LIQUIDATION_);
   std::vector<std::pair<Int256, uint32_t>> sized;
   for (Line* line : s.account(account_id)->lines())
-    if (line->qty)
-      sized.push_back(
-          {-abs(position_value(*s.listing(line->instrument_id), *line)), line->instrument_id});
+    if (line->qty) sized.push_back({-abs(position_value(*s.listing(line->instrument_id), *line)), line->instrument_id});
   std::sort(sized.begin(), sized.end());
   for (auto& [size, instrument_id] : sized) {
     Listing& l = *s.listing(instrument_id);

@@ -9,7 +9,9 @@
 namespace lockstep {
 
 inline const char* fault_of(const MarginTerms& t) {
-  auto is_within = [](u128 initial, u128 maintenance) { return std::min<u128>(initial, 1) <= maintenance && maintenance <= initial; };
+  auto is_within = [](u128 initial, u128 maintenance) {
+    return std::min<u128>(initial, 1) <= maintenance && maintenance <= initial;
+  };
   if (t.initial_bp > 1'000'000) return "initial_bp";
   if (!is_within(t.initial_bp, t.maintenance_bp)) return "maintenance_bp";
   if (t.initial_amount > kMarginAmountMax) return "initial_amount";
@@ -71,7 +73,8 @@ const char* misfit(const State& s, const Listing& l, TermsOf&& terms_of) {
   };
   for (auto& l : s.listings) {
     if (l->is_retired() || !(changed.contains(l->id()) || changed.contains(l->margin.spread_group_id))) continue;
-    if (const char* fault = misfit(s, *l, terms_of)) return refuse(R::INVALID_FIELD_, "terms[" + l->symbol + "]." + fault);
+    if (const char* fault = misfit(s, *l, terms_of))
+      return refuse(R::INVALID_FIELD_, "terms[" + l->symbol + "]." + fault);
   }
   bool is_same = std::ranges::all_of(c.terms, [&](auto& row) { return row == s.at(row.instrument_id).margin; });
   return is_same ? refuse(R::NO_CHANGE_) : permit();
@@ -91,7 +94,8 @@ inline Verdict judge(State& s, const SetMarks& c) {
   for (const SuppliedMark& row : c.marks) {
     const Listing& l = s.at(row.instrument_id);
     if (!row.scenarios.empty() && !l.underlying) return refuse(R::INVALID_FIELD_, "marks[" + l.symbol + "].scenarios");
-    if (l.perpetual && row.mark_price && !row.index_price) return refuse(R::INVALID_FIELD_, "marks[" + l.symbol + "].index_price");
+    if (l.perpetual && row.mark_price && !row.index_price)
+      return refuse(R::INVALID_FIELD_, "marks[" + l.symbol + "].index_price");
   }
   return permit();
 }

@@ -47,7 +47,7 @@ inline int64_t within_position_max(i128 qty, int64_t least = -kPositionMax) {
 struct Series {
   const Leg* leg;
   int64_t short_qty, long_qty;
-  int64_t strike;    // negated for a put
+  int64_t strike;  // negated for a put
   int64_t unfilled;  // of `short_qty`: open sales. They have earned no premium, so none counts for them.
 
   // The part of `short_qty` that is a position.
@@ -77,10 +77,11 @@ inline std::vector<Series> series_of(const std::vector<Leg>& legs, MarginLevel l
     const Listing& l = *leg.listing;
     if (!l.underlying || l.is_retired() || !leg.low(level)) continue;
     int64_t short_qty = within_position_max(-leg.low(level), 0);
-    found.push_back({&leg, short_qty, within_position_max(leg.low(level), 0), l.is_call_option() ? l.strike() : -l.strike(),
-                     short_qty - within_position_max(-leg.position, 0)});
+    found.push_back({&leg, short_qty, within_position_max(leg.low(level), 0),
+                     l.is_call_option() ? l.strike() : -l.strike(), short_qty - within_position_max(-leg.position, 0)});
   }
-  std::ranges::sort(found, {}, [](const Series& one) { return std::tuple(~one.expiry(), one.strike, one.option().id()); });
+  std::ranges::sort(found, {},
+                    [](const Series& one) { return std::tuple(~one.expiry(), one.strike, one.option().id()); });
   return found;
 }
 
@@ -89,8 +90,8 @@ using CoverUsed = std::map<std::pair<uint32_t, bool>, Int256>;
 
 // How much of a short option its further shares cover, at most `qty`; `used` gets their weights.
 // The short options of other risk groups have those shares first.
-[[gnu::cold, gnu::noinline]] inline int64_t cover_extras(const Listing& option, int64_t qty, const LegOf& leg_of, MarginLevel level,
-                                                         CoverUsed& used) {
+[[gnu::cold, gnu::noinline]] inline int64_t cover_extras(const Listing& option, int64_t qty, const LegOf& leg_of,
+                                                         MarginLevel level, CoverUsed& used) {
   bool is_call = option.is_call_option();
   for (const Extra& one : option.extras) {
     const Listing& l = *one.share;
@@ -103,7 +104,8 @@ using CoverUsed = std::map<std::pair<uint32_t, bool>, Int256>;
         spare -= Int256(within_position_max(-leg_of(*other).low(level), 0)) * Int256(weight_in(*other, l));
     qty = static_cast<int64_t>(min(floor_div(max(spare, 0), weight_in(option, l)), qty).w[0]);
   }
-  for (const Extra& one : option.extras) used[{one.share->id(), is_call}] += Int256(qty) * Int256(weight_in(option, *one.share));
+  for (const Extra& one : option.extras)
+    used[{one.share->id(), is_call}] += Int256(qty) * Int256(weight_in(option, *one.share));
   return qty;
 }
 
@@ -172,7 +174,8 @@ inline Int256 spread_saving(const AccountLimits& limits, const std::vector<Serie
       i128 saving = naked - std::max<i128>(width - sold->leg->mark, -bought.leg->mark);
       if (saving <= 0) break;
       int64_t qty = std::min(sold->short_qty, bought.long_qty), held = sold->match(qty);
-      saved += product(saving, static_cast<uint64_t>(held)) + product(std::min(saving, naked), static_cast<uint64_t>(qty - held));
+      saved += product(saving, static_cast<uint64_t>(held)) +
+               product(std::min(saving, naked), static_cast<uint64_t>(qty - held));
       if (!(bought.long_qty -= qty)) pool.erase(at);
     }
   }
@@ -241,7 +244,8 @@ inline Int256 pairing_saving(const AccountLimits& limits, std::vector<Series>& s
   for (auto at = series.begin(); at != series.end();) {
     auto first = at;
     std::vector<Series*> calls, puts;
-    for (; at != series.end() && at->contract() == first->contract(); ++at) (at->strike > 0 ? calls : puts).push_back(&*at);
+    for (; at != series.end() && at->contract() == first->contract(); ++at)
+      (at->strike > 0 ? calls : puts).push_back(&*at);
     Int256 whole = one_spread_saving(limits, {first, at}, level);
     Int256 saving = spread_saving(limits, calls, level) + spread_saving(limits, puts, level);
     saving += straddle_saving(limits, calls, puts, level);
@@ -287,7 +291,8 @@ inline Int256 calendar_saving(const AccountLimits& limits, const Listing& root, 
     if (!l.is_future() || l.is_retired() || !leg.mark || !is_alike) continue;
     Int256 net = ceil_div(used[{l.id(), true}], weight_of(l)) - ceil_div(used[{l.id(), false}], weight_of(l));
     auto covering = static_cast<i128>(net.low());
-    int64_t low = within_position_max(leg.low(level) - covering), high = within_position_max(leg.high(level) - covering);
+    int64_t low = within_position_max(leg.low(level) - covering),
+            high = within_position_max(leg.high(level) - covering);
     Int256 unit = outright(limits, l, level, leg.at_mark(1), 1);
     whole += unit * Int256(std::max(-low, high));
     lows.push_back({low, unit});
@@ -304,7 +309,8 @@ inline Int256 calendar_saving(const AccountLimits& limits, const Listing& root, 
   CoverUsed used;
   Int256 saved;
   cover(series, leg_of, level, used, [&](const Series& one, int64_t qty, int64_t held) {
-    saved += one.leg->at_price(qty, naked_price(limits, *one.leg, level)) + cover_credit(limits, one, level) * Int256(held);
+    saved +=
+        one.leg->at_price(qty, naked_price(limits, *one.leg, level)) + cover_credit(limits, one, level) * Int256(held);
   });
   saved += pairing_saving(limits, series, level) + calendar_saving(limits, root, legs, used, level);
   if (!(limits.flags & AccountFlag::PORTFOLIO_MARGIN_)) return saved;

@@ -55,7 +55,8 @@ inline std::optional<Int256> portfolio_margin(const std::vector<Leg>& legs, int6
       margin += max(leg.at_price(-low, least), leg.at_price(high, std::min(least, leg.mark)));
     }
     // The grid moves its further shares with the underlying, but they can go the other way.
-    if (!leg.listing->extras.empty()) apart += share(leg.at_price(std::max(-low, high), with_extras(*leg.listing, 0)), 2 * scan_bp);
+    if (!leg.listing->extras.empty())
+      apart += share(leg.at_price(std::max(-low, high), with_extras(*leg.listing, 0)), 2 * scan_bp);
     if (level == kInitial) slippage += portfolio_slippage(leg);
   }
   for (const Int256& loss : losses) margin = max(margin, loss);

@@ -10,7 +10,8 @@ namespace lockstep {
   std::string counted = price_text(l, lag.price), mark = price_text(l, l.quoted_mark());
   text += "; " + l.symbol;
   if (lag.price == far_lending_price(s, l))
-    text += " is at " + mark + ", but credit is based on its lending price " + counted + ", which catches up daily or with staff approval";
+    text += " is at " + mark + ", but credit is based on its lending price " + counted +
+            ", which catches up daily or with staff approval";
   else
     text += " counts at " + counted + ", not at its valuation price " + mark + ", until further trading confirms one";
   return text.substr(0, kTextMax);
@@ -27,7 +28,8 @@ namespace lockstep {
 }
 
 // The reason why a change to an order of `order_qty` is refused, or 0.
-[[gnu::noinline]] inline Reason refuse_doubtful(State& s, const AccountLimits& limits, const Change& c, int64_t order_qty) {
+[[gnu::noinline]] inline Reason refuse_doubtful(State& s, const AccountLimits& limits, const Change& c,
+                                                int64_t order_qty) {
   bool is_margin = limits.account_type == AccountType::MARGIN_;
   if (!is_margin && !limits.credit_limit) return 0;
   uint32_t currency = s.at(c.instrument_id).currency_id;

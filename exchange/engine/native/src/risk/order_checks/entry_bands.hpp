@@ -37,7 +37,8 @@ namespace lockstep {
 }
 
 // `stop_price`: of a stop that waits, else 0; it stands for the last price until that has passed it.
-inline bool breaks_collar(State& s, const AccountLimits& limits, Listing& l, int side, int64_t price, int64_t stop_price) {
+inline bool breaks_collar(State& s, const AccountLimits& limits, Listing& l, int side, int64_t price,
+                          int64_t stop_price) {
   if (!collar_bp(limits)) return false;
   int64_t mark = l.anchor();
   bool is_later = !mark || (side == Side::BUY_ ? stop_price > mark : stop_price < mark);

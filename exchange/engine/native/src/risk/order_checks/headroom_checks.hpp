@@ -31,8 +31,14 @@ inline bool has_used_day_trades(const AccountEntry& a) {
       if (sums.exposure || sums.equity || a.dues.contains(currency)) return;
       continue;
     }
-    Bounds b{currency, sums.shorts != 0, 0, saturated(sums.equity), saturated(sums.exposure),
-             saturated(sums.fees), saturated(sums.gross), saturated(sums.buys + sums.buy_fees),
+    Bounds b{currency,
+             sums.shorts != 0,
+             0,
+             saturated(sums.equity),
+             saturated(sums.exposure),
+             saturated(sums.fees),
+             saturated(sums.gross),
+             saturated(sums.buys + sums.buy_fees),
              std::max(margin_bp(a.limits, kInitial), a.highest_bp[kInitial]),
              std::max(margin_bp(a.limits, kMaintenance), a.highest_bp[kMaintenance])};
     if (auto dues = a.dues.find(currency); dues != a.dues.end()) {
@@ -78,8 +84,7 @@ inline bool is_clear_of_margin_call(State& s, AccountEntry& a) {
 }
 
 // Whether the account can afford a change. A cash account's short sale is the caller's to exclude.
-[[gnu::always_inline]]
-inline bool fits_headroom(State& s, AccountEntry& a, Listing& l, Line& line, const Change& c) {
+[[gnu::always_inline]] inline bool fits_headroom(State& s, AccountEntry& a, Listing& l, Line& line, const Change& c) {
   if (!s.stakes.has_headroom(a)) return false;
   bool is_buy = c.side == Side::BUY_;
   const Bounds* b = s.stakes.bounds_for(a, l, line, is_buy);

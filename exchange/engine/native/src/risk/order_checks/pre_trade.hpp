@@ -26,8 +26,8 @@ struct Ask {
   Listing& listing;
   int64_t order_qty;
   Change change;
-  int64_t price;       // what the order is reserved at
-  int64_t limit = 0;   // the order's own limit
+  int64_t price;  // what the order is reserved at
+  int64_t limit = 0;  // the order's own limit
   int64_t stop_price = 0;
   bool is_request = true;  // false where the engine extends an order that it has accepted
 };
@@ -64,8 +64,8 @@ inline int64_t adv_of(const State& s, Listing& l) {
   return l.adv_qty;
 }
 
-[[gnu::always_inline]]
-inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask, const Line& line) {
+[[gnu::always_inline]] inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask,
+                                                     const Line& line) {
   const Change& c = ask.change;
   if (limits.max_position && c.qty > 0) {
     i128 held = ask.listing.is_pair ? held_qty(s, ask.account_id, ask.listing) : line.qty;
@@ -73,9 +73,9 @@ inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& 
     if (worst > position_limit(*s.account(ask.account_id), ask.listing)) return R::POSITION_LIMIT_EXCEEDED_;
   }
   int64_t adv = limits.adv_bp && c.qty > 0 ? adv_of(s, ask.listing) : 0;
-  if (adv && i128{ask.order_qty} * kBasisPoints > i128{adv} * limits.adv_bp)
-    return R::MARKET_IMPACT_TOO_LARGE_;
-  if (limits.account_type == AccountType::CASH_ && ask.listing.is_future() && !ask.listing.perpetual && opens(s, ask, line))
+  if (adv && i128{ask.order_qty} * kBasisPoints > i128{adv} * limits.adv_bp) return R::MARKET_IMPACT_TOO_LARGE_;
+  if (limits.account_type == AccountType::CASH_ && ask.listing.is_future() && !ask.listing.perpetual &&
+      opens(s, ask, line))
     return R::ACCOUNT_TYPE_NOT_ALLOWED_;
   return 0;
 }
@@ -115,8 +115,7 @@ inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask
     return R::ACCOUNT_IN_MARGIN_CALL_;
   // Losses are on credit too: else a friend could win the limit again and again.
   Int256 on_credit = then.worst + max(-then.equity, Int256());
-  if (raises && limits.credit_limit && Int256(limits.credit_limit) < on_credit)
-    return R::CREDIT_LIMIT_EXCEEDED_;
+  if (raises && limits.credit_limit && Int256(limits.credit_limit) < on_credit) return R::CREDIT_LIMIT_EXCEEDED_;
   if (cash && is_cash_short(s, ask, line, then)) return R::INSUFFICIENT_CASH_;
   if (cash && c.side != Side::BUY_ && is_position_short(s, ask, line, then)) return R::INSUFFICIENT_POSITION_;
   if (is_margin && raises && then.equity - then.fees < initial) return R::INSUFFICIENT_MARGIN_;
@@ -149,7 +148,8 @@ inline Reason refuse_on_margin(State& s, const AccountLimits& limits, const Ask&
   return refuse_money(s, limits, ask, then, whole.initial(limits), raises);
 }
 
-[[gnu::noinline]] inline Reason refuse_with_offsets(State& s, const AccountLimits& limits, const Ask& ask, bool raises) {
+[[gnu::noinline]] inline Reason refuse_with_offsets(State& s, const AccountLimits& limits, const Ask& ask,
+                                                    bool raises) {
   constexpr Offsets offsets = Offsets::initial_only;
   Prospect then = appraise(s, ask.account_id, ask.change, offsets);
   Int256 initial = initial_of(then, limits);
@@ -205,17 +205,19 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   Int256 commission = commission_reserve(s, ask.account_id, l.currency_id, c);
   if (!commission) return 0;
   Worth then = appraise_with(s, ask.account_id, l.currency_id, c, Offsets::applied);
-  then.buys += flow_with(s, ask.account_id, l.currency_id, c).outgoing - flow_with(s, ask.account_id, l.currency_id).outgoing;
+  then.buys +=
+      flow_with(s, ask.account_id, l.currency_id, c).outgoing - flow_with(s, ask.account_id, l.currency_id).outgoing;
   Int256 left = then.cash - then.reserved() - then.owed;
   const Line& line = s.line(ask.account_id, c.instrument_id);
   bool buys_back = line.buy_qty + c.qty <= -line.qty;
   if (left.negative() || left >= commission || buys_back) return 0;
-  s.perpetuals.refusal = needs_text("buying with commission", then.reserved() + commission, then.cash - then.owed, l.currency);
+  s.perpetuals.refusal =
+      needs_text("buying with commission", then.reserved() + commission, then.cash - then.owed, l.currency);
   return R::INSUFFICIENT_CASH_;
 }
 
-// The checks of accounts that are fenced or pay commissions (R20), are frozen (R16.10), reduce-only (R9.6), in a family (R8.14)
-// or in hedge mode (R18.13).
+// The checks of accounts that are fenced or pay commissions (R20), are frozen (R16.10), reduce-only (R9.6), in a family
+// (R8.14) or in hedge mode (R18.13).
 [[gnu::noinline]] inline Reason refuse_owner(State& s, const AccountEntry& a, const Ask& ask) {
   const Change& c = ask.change;
   uint32_t id = ask.account_id;
@@ -229,12 +231,14 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   };
   i128 more = std::max<i128>(c.qty, 0) * (c.side == Side::BUY_ ? 1 : -1);
   if (ask.flags & OrderFlag::REDUCE_ONLY_) {
-    if (s.reducing.contains(id)) s.moved.push_back({id, c.instrument_id});  // its other orders make room after this command
+    if (s.reducing.contains(id))
+      s.moved.push_back({id, c.instrument_id});  // its other orders make room after this command
   } else if (is_refused(would_open(s, id, ask.listing, more))) {
     return R::ACCOUNT_REDUCE_ONLY_;
   }
   if (more && is_above_main_qty(s, id, ask.listing, ask.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
-  if (is_refused(above_family_position(s, id, ask.listing, more)) || is_refused(above_side_limit(s, a, ask.listing, more)))
+  if (is_refused(above_family_position(s, id, ask.listing, more)) ||
+      is_refused(above_side_limit(s, a, ask.listing, more)))
     return R::POSITION_LIMIT_EXCEEDED_;
   return is_over_family_credit(s, id, ask.listing, c) ? R::CREDIT_LIMIT_EXCEEDED_ : 0;
 }
@@ -252,9 +256,10 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   if (s.stale_count || !s.lagging.empty()) [[unlikely]]
     if (Reason r = refuse_doubtful(s, *limits, ask.change, ask.order_qty)) return note_refusal(s, ask, r);
   if (ask.listing.is_pair) return note_refusal(s, ask, refuse_pair_funds(s, *limits, ask.change));
-  bool is_uncovered = limits->account_type == AccountType::CASH_ && ask.change.side != Side::BUY_ &&
-                      opens(s, ask, line);
-  if (!is_uncovered && fits_headroom(s, a, ask.listing, line, ask.change)) [[likely]] return 0;
+  bool is_uncovered =
+      limits->account_type == AccountType::CASH_ && ask.change.side != Side::BUY_ && opens(s, ask, line);
+  if (!is_uncovered && fits_headroom(s, a, ask.listing, line, ask.change)) [[likely]]
+    return 0;
   return refuse_by_valuation(s, limits, ask);
 }
 
@@ -280,7 +285,8 @@ Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
     stop_price = o.terms().stop_price;
   }
   std::string detail = s.perpetuals.refusal;
-  Reason reason = refuse_exposure(s, {0, o.account_id, l, static_cast<int64_t>(more.qty), change, price, o.price, stop_price, false});
+  Reason reason = refuse_exposure(
+      s, {0, o.account_id, l, static_cast<int64_t>(more.qty), change, price, o.price, stop_price, false});
   s.perpetuals.refusal = detail;  // no rejection reports this one
   return reason;
 }
@@ -289,7 +295,8 @@ Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
 // adds nothing, as `open_qty` does not count it.
 template <class AnyOrder>
 i128 within_position(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
-  if (!(o.flags & OrderFlag::REDUCE_ONLY_) || s.rules_version < kRules9) [[likely]] return qty;
+  if (!(o.flags & OrderFlag::REDUCE_ONLY_) || s.rules_version < kRules9) [[likely]]
+    return qty;
   if (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_)) return qty;
   if (s.is_hedged(o.account_id, o.instrument_id)) return 0;
   i128 left = unexited_qty(s, o.account_id, s.line(o.account_id, o.instrument_id));
@@ -299,7 +306,8 @@ i128 within_position(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
 inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
   if (!t.parent_cl_ord_id.empty()) return 0;  // an exit is checked when it starts to work
   int64_t worst = reach_of(s, l, o, t).worst;
-  if (l.has_own_margin && o.price && counts_slippage(s.account(o.account_id)->limits, l)) [[unlikely]] worst = o.price;
+  if (l.has_own_margin && o.price && counts_slippage(s.account(o.account_id)->limits, l)) [[unlikely]]
+    worst = o.price;
   Order* twin = nullptr;
   if (worst && !t.oco_cl_ord_id.empty()) {
     twin = linked_order(s, o, t.oco_cl_ord_id);
@@ -312,33 +320,31 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
 }
 
 // The rungs for what a replace makes of a live order; what only reduces passes.
-inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t price,
-                             const OrderTerms& terms, uint32_t session_id, const NewOrder* converted) {
+inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t price, const OrderTerms& terms,
+                             uint32_t session_id, const NewOrder* converted) {
   Listing& l = *s.listing(o->instrument_id);
-  if (is_held(s, o)) [[unlikely]] return R::RESTRICTED_;
+  if (is_held(s, o)) [[unlikely]]
+    return R::RESTRICTED_;
   if (order_qty <= o->order_qty && price == o->price && !converted && terms == o->terms()) return 0;
   if (is_restricted(s, o->member_id, o->account_id, o->instrument_id)) return R::RESTRICTED_;
   if (is_rate_exceeded(s, o->member_id, o->account_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
   const AccountLimits* limits = limits_of(s, o->account_id);
   if (!limits) return 0;
-  if (order_qty > o->order_qty && is_order_too_large(*limits, l, order_qty))
-    return R::ABOVE_MAX_ORDER_QTY_;
+  if (order_qty > o->order_qty && is_order_too_large(*limits, l, order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
   bool has_limit = price && o->ord_type != OrdType::PEGGED_;
-  int64_t worst = has_limit ? judged_at(l, o->side, price) : (converted ? reach_of(s, l, *converted, terms) : reach_of(s, l, *o, terms)).worst;
+  int64_t worst = has_limit ? judged_at(l, o->side, price)
+                            : (converted ? reach_of(s, l, *converted, terms) : reach_of(s, l, *o, terms)).worst;
   i128 whole = static_cast<i128>(worst) * order_qty;
-  if (limits->max_order_notional &&
-      Int256(limits->max_order_notional) < product(whole, l.scale64) &&
+  if (limits->max_order_notional && Int256(limits->max_order_notional) < product(whole, l.scale64) &&
       whole > static_cast<i128>(o->reserved_price()) * o->order_qty)
     return R::ABOVE_MAX_ORDER_NOTIONAL_;
   bool moves = price != o->price || terms.stop_price != o->terms().stop_price;
   int64_t stop_price = o->is_waiting || o->is_suspended() ? terms.stop_price : 0;
-  if (moves && breaks_collar(s, *limits, l, o->side, price, stop_price))
-    return R::PRICE_OUTSIDE_COLLAR_;
+  if (moves && breaks_collar(s, *limits, l, o->side, price, stop_price)) return R::PRICE_OUTSIDE_COLLAR_;
   if (o->is_suspended()) return 0;
   if (has_limit && counts_slippage(*limits, l)) worst = price;
   int64_t qty = std::max<int64_t>(order_qty - o->cum_qty, 0);
-  Open more = added({qty, static_cast<i128>(qty) * worst}, {o->leaves_qty, o->open_value()},
-                    s.twin_of(o));
+  Open more = added({qty, static_cast<i128>(qty) * worst}, {o->leaves_qty, o->open_value()}, s.twin_of(o));
   Int256 value = more.qty > 0 && !worst ? kUnknownValue : product(more.value, l.scale64);
   Change change{o->instrument_id, o->side, within_position(s, *o, s.twin_of(o), more.qty), value};
   return refuse_exposure(s, {o->flags, o->account_id, l, order_qty, change, worst, price, terms.stop_price});

@@ -47,7 +47,9 @@ inline int64_t reach_of_forced(const Listing& l, int side) {
   int64_t mark = l.is_modelled ? l.quoted_mark() : l.anchor();
   if (!l.underlying) return tighter(side, mark ? beyond(side, mark, kMarketCollarBp) : 0, bound);
   i128 reach = closing_range(l, mark);
-  return tighter(side, static_cast<int64_t>(std::clamp<i128>(side == Side::BUY_ ? mark + reach : mark - reach, 1, kPriceMax)), bound);
+  return tighter(side,
+                 static_cast<int64_t>(std::clamp<i128>(side == Side::BUY_ ? mark + reach : mark - reach, 1, kPriceMax)),
+                 bound);
 }
 template <class AnyOrder>
 Reach reach_of(const State& s, Listing& l, const AnyOrder& o, const OrderTerms& t = kNoTerms) {

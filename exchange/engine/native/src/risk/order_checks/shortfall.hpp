@@ -18,7 +18,8 @@ inline std::string cash_text(const Int256& amount) { return number_text(floor_di
 // As in "the order needs 1200.00 USD, 1190.00 available".
 [[gnu::cold]] inline std::string needs_text(const std::string& what, const Int256& needed, const Int256& available,
                                             const std::string& currency) {
-  return (what + " needs " + cash_text(needed) + " " + currency + ", " + cash_text(available) + " available").substr(0, kTextMax);
+  return (what + " needs " + cash_text(needed) + " " + currency + ", " + cash_text(available) + " available")
+      .substr(0, kTextMax);
 }
 
 // How much of the account's funds in a currency an instrument takes, for ranking.
@@ -33,8 +34,9 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
 }
 
 // As in "the order needs 1200.00 USD, 1190.00 available; used by ABC, XYZ".
-[[gnu::noinline]] inline std::string cash_shortfall(const State& s, const AccountLimits& limits, const std::string& what,
-                                                    const Int256& needed, const Int256& available, uint32_t currency) {
+[[gnu::noinline]] inline std::string cash_shortfall(const State& s, const AccountLimits& limits,
+                                                    const std::string& what, const Int256& needed,
+                                                    const Int256& available, uint32_t currency) {
   std::string text = needs_text(what, needed, available, s.currencies[currency]);
   std::vector<std::pair<Int256, uint32_t>> ranked;
   for (const Line* line : s.account(limits.account_id)->lines()) {
@@ -48,7 +50,8 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
 }
 
 // The same for credit, with the family's figures if its limit is the one exceeded.
-[[gnu::cold]] inline std::string credit_shortfall(State& s, const AccountLimits& limits, const Listing& l, const char* when, Int256 used) {
+[[gnu::cold]] inline std::string credit_shortfall(State& s, const AccountLimits& limits, const Listing& l,
+                                                  const char* when, Int256 used) {
   std::string what = "credit";
   auto [others, limit] = family_credit(s, limits.account_id, l);
   if (others && used + others > limit) {
@@ -121,7 +124,8 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   uint32_t root = root_of(s, s.at(c.instrument_id).currency_id);
   Collateral then = collateral(s, account_id, root, c);
   if (reason == R::INSUFFICIENT_MARGIN_)
-    return cash_shortfall(s, limits, "initial margin with this order", then.initial(limits) + then.fees, then.equity, root);
+    return cash_shortfall(s, limits, "initial margin with this order", then.initial(limits) + then.fees, then.equity,
+                          root);
   if (reason == R::STALE_PRICE_)
     return cash_shortfall(s, limits, "initial margin with holdings at stale prices",
                           then.initial(limits) + then.fees + stale_margin(s, limits, root), then.equity, root);

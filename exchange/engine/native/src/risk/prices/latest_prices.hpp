@@ -5,7 +5,7 @@
 
 namespace lockstep {
 
-inline constexpr int64_t kRunSpread = 10;                // a run of trades ends a tenth away from its mean price
+inline constexpr int64_t kRunSpread = 10;  // a run of trades ends a tenth away from its mean price
 inline constexpr uint64_t kFeedDelayNs = 60'000'000'000;  // a mark that is supplied so long after a trade overrules it
 
 // Lets no earlier trade count against the valuation price.

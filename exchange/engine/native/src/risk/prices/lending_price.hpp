@@ -72,7 +72,8 @@ class RateRange {
  private:
   [[gnu::noinline]] Int256 scaled(Int256 value, bool upwards) const {
     for (auto [then, now] : ratios_)
-      if ((then > now) == upwards) value = min(floor_div(min(value, kAmountMax) * then, static_cast<u128>(now)), kAmountMax);
+      if ((then > now) == upwards)
+        value = min(floor_div(min(value, kAmountMax) * then, static_cast<u128>(now)), kAmountMax);
     return value;
   }
   std::vector<std::pair<int64_t, int64_t>> ratios_;

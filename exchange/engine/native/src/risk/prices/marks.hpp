@@ -29,11 +29,13 @@ using PriceOf = std::function<int64_t(const Listing&)>;
 
 // R14.5: what a further share adds to the price of what an option delivers, in the option's price units.
 [[gnu::cold]] inline int64_t extra_price(const Listing& option, const Extra& one, int64_t price) {
-  return static_cast<int64_t>(min(floor_div(Int256(i128{one.qty} * price) * one.share->scale, option.scale64), kPriceMax).w[0]);
+  return static_cast<int64_t>(
+      min(floor_div(Int256(i128{one.qty} * price) * one.share->scale, option.scale64), kPriceMax).w[0]);
 }
 
 // `spot` with what all of them add.
-[[gnu::cold, gnu::noinline]] inline int64_t with_extras(const Listing& option, int64_t spot, const PriceOf& price_of = &Listing::quoted_mark) {
+[[gnu::cold, gnu::noinline]] inline int64_t with_extras(const Listing& option, int64_t spot,
+                                                        const PriceOf& price_of = &Listing::quoted_mark) {
   i128 sum = spot;
   for (const Extra& one : option.extras) sum += extra_price(option, one, price_of(*one.share));
   return static_cast<int64_t>(std::min<i128>(sum, kPriceMax));
@@ -110,7 +112,8 @@ inline int64_t modelled_mark(const Listing& l) {
   if (l.supplied.mark.mark_price) return {SUPPLIED_, l.guard.supplied_ns};
   if (l.guard.supplied_ns && v.low && v.low == v.high) return {LAPSED_, l.guard.supplied_ns};
   uint64_t traded_ns = l.session.late.empty() ? 0 : l.session.late.back().minute * 60'000'000'000;
-  if (price != l.mark() && (price == v.low || price == v.high)) return {index ? INDEX_ : GUARD_, index ? l.guard.supplied_ns : traded_ns};
+  if (price != l.mark() && (price == v.low || price == v.high))
+    return {index ? INDEX_ : GUARD_, index ? l.guard.supplied_ns : traded_ns};
   return {!l.session.has_traded && price == l.instrument.reference_price ? REFERENCE_ : MARKET_, traded_ns};
 }
 

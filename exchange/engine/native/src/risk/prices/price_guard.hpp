@@ -91,7 +91,8 @@ inline void convert_guard(State& s, Emitter& out, Listing& l, auto convert) {
   PriceDiscovery &seen = l.discovery, before = seen;
   l.guard.valuation.is_stale ? publish(s, out, l, pinned(l, price, true)) : restart_guard(s, out, l, price);
   if (!former) return;
-  for (auto far : {&PriceDiscovery::low, &PriceDiscovery::high, &PriceDiscovery::former_price, &PriceDiscovery::lending_price})
+  for (auto far :
+       {&PriceDiscovery::low, &PriceDiscovery::high, &PriceDiscovery::former_price, &PriceDiscovery::lending_price})
     seen.*far = before.*far ? std::max<int64_t>(convert(before.*far), 1) : 0;
   seen.doubt_qty = before.doubt_qty;
   seen.traded_ns = before.traded_ns;
@@ -105,7 +106,9 @@ inline bool is_quoted(Listing& l) {
 }
 
 // The valuation once a supplied mark has ended.
-inline ValuationChanged lapsed(Listing& l, int64_t mark) { return pinned(l, mark, l.phase == Phase::CONTINUOUS_ && !is_quoted(l)); }
+inline ValuationChanged lapsed(Listing& l, int64_t mark) {
+  return pinned(l, mark, l.phase == Phase::CONTINUOUS_ && !is_quoted(l));
+}
 
 // A current index price decides, but a future has a basis.
 inline int64_t near_index(const Listing& l, int64_t price) {
@@ -122,7 +125,8 @@ inline int64_t near_index(const Listing& l, int64_t price) {
   seen.called_id = 0;
   if (s.rules_version < kRules12 || !l.is_guarded) return;
   bool is_supplied = l.supplied.mark.mark_price || near_index(l, price) != price;
-  if (std::abs(price - seen.run_price) <= l.width_at(price) / kGuardSteps) volume = std::max<i128>(volume, seen.run_qty);
+  if (std::abs(price - seen.run_price) <= l.width_at(price) / kGuardSteps)
+    volume = std::max<i128>(volume, seen.run_qty);
   if (is_supplied || l.hours.extended_from || !is_broad(s, l, price, volume)) {
     seen.collar_price = price;
     return;
@@ -239,7 +243,9 @@ inline constexpr uint64_t kThinStepNs = 60'000'000'000;
 }
 
 using Protection = std::pair<uint32_t, uint8_t>;  // basis points, and whether an operator set them
-inline Protection protection_of(const Listing& l) { return {l.guard.valuation.protection_bp, l.guard.valuation.is_explicit}; }
+inline Protection protection_of(const Listing& l) {
+  return {l.guard.valuation.protection_bp, l.guard.valuation.is_explicit};
+}
 
 [[gnu::cold]] inline Protection default_protection(const State& s) {
   return {has_edition(s, kProtectingEditions) ? kProtectionBp : 0, 0};
@@ -255,7 +261,8 @@ inline Protection protection_of(const Listing& l) { return {l.guard.valuation.pr
 
 // Gives an instrument the edition's price protection, unless it has its own.
 inline void take_edition(State& s, Emitter& out, Listing& l) {
-  if (!l.is_retired() && !l.perpetual && !l.guard.valuation.is_explicit) set_protection(s, out, l, default_protection(s));
+  if (!l.is_retired() && !l.perpetual && !l.guard.valuation.is_explicit)
+    set_protection(s, out, l, default_protection(s));
 }
 
 // The edition or the rules version has changed.

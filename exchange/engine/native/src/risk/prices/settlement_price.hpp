@@ -53,7 +53,8 @@ struct Settlement {
   int64_t anchor = anchor_for(price);
   auto is_far = [&] { return std::abs(price - anchor) > l.width_at(anchor); };
   bool may_lag = !v.price && !l.session.auction_close && !l.session.late.empty();
-  if (price == held_by(v, price) && !may_lag && !v.is_stale && !is_far()) return {price};  // spares the walk over all accounts
+  if (price == held_by(v, price) && !may_lag && !v.is_stale && !is_far())
+    return {price};  // spares the walk over all accounts
   Int256 interest = open_interest_of(s, l), volume;
   for (auto& row : l.session.late) volume += Int256(row.qty);
   bool is_thin = times(volume, kThinVolume) < interest;
