@@ -16,7 +16,7 @@ AGENTS_MAX = 1_000
 
 
 class Agent(Strategy, ABC):
-    """Acts in each instrument on each timer.
+    """Base class of a backtest's background traders, which act in each instrument on a timer.
 
     Attributes:
         lots: the size of an order.
@@ -58,7 +58,10 @@ class Agent(Strategy, ABC):
 
 
 class Noise(Agent):
-    """Takes a random side, at a price that is normally distributed around the midpoint."""
+    """A background trader that takes a random side at a random price around the midpoint.
+
+    The price is normally distributed.
+    """
 
     spread_ticks = 3.0
 
@@ -68,7 +71,10 @@ class Noise(Agent):
 
 
 class Value(Agent):
-    """Trades towards its own value, a random walk of `volatility_bp` a second from the start."""
+    """A background trader that trades towards its own estimate of the fair value.
+
+    That value is a random walk of `volatility_bp` a second from the start.
+    """
 
     volatility_bp = 1.0
     edge_ticks = 1.0
@@ -87,7 +93,10 @@ class Value(Agent):
 
 
 class Momentum(Agent):
-    """Follows the midpoint when it is a tick from its mean over `window` steps."""
+    """A background trader that follows the trend of the midpoint.
+
+    It acts when the midpoint is a tick from its mean over `window` steps.
+    """
 
     window = 20
     slippage_ticks = 3
@@ -107,7 +116,7 @@ class Momentum(Agent):
 
 
 class Maker(Agent):
-    """Quotes `levels` prices on each side, and leans against its position."""
+    """A background market maker that quotes `levels` prices a side, skewed by its position."""
 
     levels = 5
     half_spread_ticks = 1.0

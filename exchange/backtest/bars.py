@@ -8,7 +8,7 @@ import msgspec
 
 
 class Bar(msgspec.Struct, frozen=True, gc=False):
-    """The trades from `start_ns` up to `end_ns`."""
+    """An OHLCV bar: the trades of one symbol from `start_ns` up to `end_ns`."""
 
     start_ns: int
     end_ns: int
@@ -21,7 +21,7 @@ class Bar(msgspec.Struct, frozen=True, gc=False):
 
 
 class BarBuilder:
-    """The unfinished bar of each symbol."""
+    """Aggregates trades into OHLCV bars, with one unfinished bar for each symbol."""
 
     def __init__(self) -> None:
         self._bars: dict[str, Bar] = {}

@@ -19,7 +19,7 @@ _NO_FEES = FeeSchedule(0, 0, 0, 0, 0)
 
 
 class _Claim(NamedTuple):
-    """What an order has open, and the price that it counts at."""
+    """The buying power that an open order uses: its open quantity and the price it counts at."""
 
     order: OwnOrder
     qty: Decimal
@@ -52,7 +52,9 @@ def _without_smaller_twins(claims: dict[int, _Claim]) -> list[_Claim]:
 
 
 class BuyingPower:
-    """With a limit, the equity must cover the positions that the open orders could lead to.
+    """Sizes a backtested strategy's orders, and refuses those that exceed its capital.
+
+    With a limit, the equity must cover the positions that the open orders could lead to.
 
     Unlike the engine's account types, this allows short sales, never liquidates, and leaves the
     recorded orders deferred.

@@ -17,7 +17,10 @@ _TIME_LABELS = 6
 
 
 class Line(NamedTuple):
-    """`shape` is "line", "area" down to zero, or "steps" that hold until the next point."""
+    """One series of a report's chart.
+
+    `shape` is "line", "area" down to zero, or "steps" that hold until the next point.
+    """
 
     name: str
     color: str
@@ -26,7 +29,7 @@ class Line(NamedTuple):
 
 
 class Marks(NamedTuple):
-    """Triangles that point up or down."""
+    """Trade markers on a report's chart: triangles that point up or down."""
 
     name: str
     color: str
@@ -35,7 +38,7 @@ class Marks(NamedTuple):
 
 
 class _Frame:
-    """Turns times and values into places."""
+    """The plot area of an SVG chart. It maps times and values to coordinates, and draws."""
 
     def __init__(self, span_ns: tuple[int, int], values: Sequence[float], height: int) -> None:
         self._first_ns, self._length_ns = span_ns[0], span_ns[1] - span_ns[0] or 1

@@ -13,7 +13,10 @@ from exchange.sim import arguments as a
 
 
 class Clock:
-    """Makes calls in time order, and calls of one time in the order they were scheduled."""
+    """A backtest's simulated clock: a queue of callbacks that run in time order.
+
+    Callbacks of one time run in the order in which they were scheduled.
+    """
 
     def __init__(self, now_ns: int) -> None:
         self.now_ns = now_ns
@@ -33,7 +36,7 @@ class Clock:
 
 
 class Link:
-    """One direction of a connection. Messages keep their order, as on TCP."""
+    """One direction of a simulated connection, with latency. Messages keep their order."""
 
     def __init__(self, clock: Clock, latency: a.Duration, seed: str) -> None:
         """`latency` is a duration, or a range such as "1ms..3ms" to draw from uniformly."""
@@ -52,7 +55,7 @@ class Link:
 
 
 class FlushableLink(Link):
-    """A link whose messages can also be delivered before their time."""
+    """A simulated connection whose delayed messages can also be delivered at once."""
 
     def __init__(self, clock: Clock, latency: a.Duration, seed: str) -> None:
         super().__init__(clock, latency, seed)

@@ -12,7 +12,9 @@ LATENCY_NS = 1_000_000
 
 
 class Feed:
-    """With recorded times, each instrument's books and its trades keep their own order.
+    """The simulated market data feed of a strategy, which delays books and trades.
+
+    With recorded times, each instrument's books and its trades keep their own order.
 
     Attributes:
         recorded: `Player.arrivals` of the instruments whose recorded times count.

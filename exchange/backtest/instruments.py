@@ -38,7 +38,7 @@ _NO_SYMBOL = re.compile(
 
 
 class Key(NamedTuple):
-    """An instrument as its source names it.
+    """The identity of an instrument in a market data source: venue, symbol and contract.
 
     Attributes:
         contract: tells apart the contracts for which a symbol such as ES.c.0 stands in turn.
@@ -54,7 +54,7 @@ class Key(NamedTuple):
 
 
 class Description(msgspec.Struct, frozen=True):
-    """What a saved event table keeps of an instrument. `day` and `layout` are as in `Track`."""
+    """An instrument's metadata in a saved event table. `day` and `layout` are as in `Track`."""
 
     key: Key
     stated: Terms
@@ -145,7 +145,7 @@ def _term(name: str, value: Any) -> object:
 
 
 class Definitions(msgspec.Struct, forbid_unknown_fields=True):
-    """A definition file: terms by instrument, and the source's name for each of our columns."""
+    """An instrument definition file: terms by instrument, and names of the source's columns."""
 
     instruments: dict[str, Terms] = {}
     columns: dict[str, str] = {}

@@ -14,7 +14,9 @@ _NONE = Decimal(0)
 
 
 class Marks:
-    """The midpoint; without one, whichever is newer of the last midpoint and the last trade.
+    """The mark prices at which a backtest values positions.
+
+    A mark is the midpoint; without one, the newer of the last midpoint and the last trade.
 
     Attributes:
         of_bars: the present price of each instrument that has only bars.

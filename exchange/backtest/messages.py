@@ -68,11 +68,11 @@ BARS: Final = (OPEN, HIGH, LOW, CLOSE)
 
 
 class DataError(ValueError):
-    """A data file cannot be used. The text names the file, the place and the cause."""
+    """A market data file cannot be used. The text names the file, the place and the cause."""
 
 
 class Contract(msgspec.Struct, frozen=True):
-    """An instrument's terms, in displayed units.
+    """The terms of a recorded instrument, such as tick, lot and currency, in displayed units.
 
     Attributes:
         multiplier: what one contract stands for.

@@ -26,7 +26,10 @@ _NO_ASK = 1 << 200
 
 
 class Venue(Protocol):
-    """One instrument of a venue, in the units of messages. A finished order may be named again."""
+    """Where a book mirror sends the orders of one instrument: a simulated or running venue.
+
+    Numbers are in the units of messages. A finished order may be named again.
+    """
 
     def place(self, side: int, price: int, qty: int, flags: str | None = None) -> Any:
         """Enter a resting order, and return a handle for it."""
@@ -48,7 +51,7 @@ class Venue(Protocol):
 
 
 class Guests(Protocol):
-    """The orders at a simulated venue that are not recorded ones."""
+    """A book mirror's view of the users' own orders, which rest among the recorded ones."""
 
     def rest_at(self, side: int, price: int) -> bool:
         """Whether there are any at a price."""
@@ -58,7 +61,10 @@ class Guests(Protocol):
 
 
 class _Order(msgspec.Struct, gc=False):
-    """`total` is the order quantity at the venue, which includes what has traded."""
+    """A recorded order that the mirror has placed at the venue.
+
+    `total` is the order quantity at the venue, which includes what has traded.
+    """
 
     side: int
     price: int
@@ -68,7 +74,9 @@ class _Order(msgspec.Struct, gc=False):
 
 
 class Mirror:
-    """While the recording is halted or crossed, so is the venue, and new orders wait here.
+    """Reproduces one instrument's recorded order book and trades as orders at a venue.
+
+    While the recording is halted or crossed, so is the venue, and new orders wait here.
 
     Attributes:
         unknown: how many messages named an order that the recording never showed.

@@ -15,7 +15,7 @@ _OPEN, _HIGH, _LOW, _CLOSE, _VOLUME = range(5)
 
 
 class PastBars:
-    """Read-only arrays with one element for each bar, oldest first. Prices are floats."""
+    """A strategy's recent OHLCV bars as read-only arrays, oldest first. Prices are floats."""
 
     __slots__ = ("_rows", "_start", "_stop", "_times")
 
@@ -57,7 +57,9 @@ class PastBars:
 
 
 class BarHistory:
-    """One instrument's bars. A recording adds them in advance, and each is shown when it arrives.
+    """Stores one instrument's bars for a strategy, and reveals each only when it has arrived.
+
+    A recording adds its bars in advance.
 
     Attributes:
         shown: how many of the stored bars have arrived.

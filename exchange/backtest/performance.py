@@ -25,7 +25,10 @@ _WIND_DOWN_NS = 60 * NS_PER_S
 
 
 class Valuations:
-    """The P&L over a run, beginning with 0. No interest is deducted in the Sharpe ratio."""
+    """A backtest's P&L over time, from which returns, drawdowns and the Sharpe ratio follow.
+
+    It begins with 0. No interest is deducted in the Sharpe ratio.
+    """
 
     def __init__(self) -> None:
         self.times, self.pnls = array("q"), array("d")

@@ -34,7 +34,7 @@ def follow_bar(
 
 
 class Sharpe:
-    """Of the changes over periods of one length, from the start. No interest is deducted."""
+    """A running Sharpe ratio of P&L changes over equal periods. No interest is deducted."""
 
     def __init__(self, period: str) -> None:
         self.period, self._period_ns = period, nanoseconds(period)

@@ -31,7 +31,7 @@ HORIZONS = {text: nanoseconds(text) for text in ("100ms", "1s", "10s", "60s")}
 
 
 class Point(NamedTuple):
-    """The account at one time. `drawdown` is the worst since the point before."""
+    """One point of a backtest's P&L curve. `drawdown` is the worst since the point before."""
 
     ts_ns: int
     pnl: Decimal
@@ -42,7 +42,7 @@ class Point(NamedTuple):
 
 @dataclass
 class Results:
-    """The outcome of a run. Money is in `currency`, and P&L is after fees.
+    """The results of a backtest. Money is in `currency`, and P&L is after fees.
 
     Attributes:
         curve: at most 2,000 points over the run.
@@ -209,7 +209,7 @@ def frame_of(columns: Mapping[str, Any], library: str) -> Any:
 
 
 class Recorder:
-    """Follows a member's account and values it.
+    """Records a strategy's fills, cash and P&L during a backtest, to build its results.
 
     Attributes:
         on_bars: the symbols that are valued at each close, and have no prices for mark-outs.

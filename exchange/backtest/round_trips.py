@@ -21,7 +21,10 @@ class Dividend(NamedTuple):
 
 
 class RoundTrip(NamedTuple):
-    """`qty` is all that was opened. `pnl` is after fees and with dividends, but without funding."""
+    """A completed trade of a strategy: from opening a position until it is flat again.
+
+    `qty` is all that was opened. `pnl` is after fees and with dividends, but without funding.
+    """
 
     symbol: str
     side: str
@@ -35,7 +38,7 @@ class RoundTrip(NamedTuple):
 
 
 class _Position:
-    """A round trip that has not ended."""
+    """A strategy's open position: a round trip that has not ended yet."""
 
     def __init__(self, first: Fill, contract: Contract) -> None:
         self._first, self._contract = first, contract

@@ -46,7 +46,7 @@ _QUANTITIES = {"qty", *(term.sim for term in NAMED_TERMS if term.unit is Unit.QU
 
 
 class Resting(msgspec.Struct):
-    """A session's order as the engine has it now."""
+    """A strategy's open order as the backtest's engine has it now."""
 
     order: OwnOrder
     order_id: int
@@ -56,7 +56,7 @@ class Resting(msgspec.Struct):
 
 
 class Gate(NamedTuple):
-    """What takes a session's requests for one instrument when they arrive."""
+    """The callbacks that take a strategy's orders, cancels and replaces for one instrument."""
 
     enter: Callable[[OwnOrder], None]
     cancel: Callable[[OwnOrder], None]
@@ -64,7 +64,10 @@ class Gate(NamedTuple):
 
 
 class Funds(Protocol):
-    """The money behind a session's orders. `price` is None where the order has no limit."""
+    """Sizes and limits a strategy's orders by its capital.
+
+    `price` is None where the order has no limit.
+    """
 
     is_limited: bool
 
@@ -76,7 +79,7 @@ class Funds(Protocol):
 
 
 class SimulatedVenue:
-    """Routes the engine's results to the sessions.
+    """A backtest's exchange: it holds the engine and routes its results to the sessions.
 
     Attributes:
         closed: the symbols that are halted.
@@ -273,7 +276,7 @@ def _deepest(depth: Depth | None, levels: int) -> tuple[int, int]:
 
 
 class SimulatedSession(Session):
-    """A member's three links to the simulated venue.
+    """A strategy's session at a backtest's venue: delayed orders, reports and market data.
 
     Attributes:
         direct: gives requests to the engine.

@@ -67,7 +67,7 @@ class OwnOrder(msgspec.Struct):
 
 
 class Fill(msgspec.Struct, frozen=True, gc=False):
-    """An execution of the order with the number `order`. A negative fee is a rebate."""
+    """An execution of a strategy's order with the number `order`. A negative fee is a rebate."""
 
     ts_ns: int
     order: int
@@ -95,7 +95,10 @@ class PublicTrade(msgspec.Struct, frozen=True, gc=False):
 
 
 class _Reading:
-    """A read-only attribute. A strategy that assigns one of this name has only its own."""
+    """A descriptor for a strategy's read-only attributes, such as its position.
+
+    A strategy that assigns an attribute of this name has only its own.
+    """
 
     def __init__(self, read: Callable[[Any], Decimal] | None) -> None:
         self._read, self.__doc__ = read, read.__doc__
@@ -125,7 +128,9 @@ def _assigned_names(kind: type) -> set[str]:
 
 
 class Strategy:
-    """Override the `on_` methods. Class attributes are parameters, which keywords replace.
+    """Base class of a trading strategy for backtests and paper trading.
+
+    Override the `on_` methods. Class attributes are parameters, which keywords replace.
 
     Attributes:
         depth: how many levels of each side the strategy sees; 0 is all.

@@ -89,6 +89,8 @@ def _literal(value: str | dict[str, Any]) -> str:
 
 
 class _Method:
+    """Generates the source of one Python client method from an RPC's `python` option."""
+
     def __init__(self, rpc: Declaration, imports: set[str]) -> None:
         self._method, self._imports = rpc.method, imports
         self._fields = rpc.method.input_type.fields_by_name

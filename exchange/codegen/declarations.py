@@ -19,7 +19,10 @@ SERVICE_PATH, METHOD_PATH, OPTIONS_PATH = 6, 2, 4
 
 
 class Declaration(NamedTuple):
-    """An RPC with its options. `python` holds a signature and a docstring for each method."""
+    """An RPC with its options, as the code generator reads it from the proto files.
+
+    `python` holds a signature and a docstring for each method.
+    """
 
     method: MethodDescriptor
     rules: Any

@@ -14,7 +14,7 @@ Stamp = tuple[int, ...]
 
 
 class WatchedFiles:
-    """Some files, from now on; an empty path is none."""
+    """Detects when files such as certificates change on disk. An empty path is ignored."""
 
     hangups = 0
 

@@ -14,7 +14,7 @@ WARNING_DAYS = 14
 
 
 class DiskForecast:
-    """Feed it with `note`, at least every few minutes."""
+    """Estimates the days until a disk is full. Call `note` at least every few minutes."""
 
     def __init__(self) -> None:
         self._samples: deque[tuple[float, int]] = deque(maxlen=DAY_S // SAMPLE_S + EDGE_SAMPLES)

@@ -30,7 +30,10 @@ _UN_NAME = ("FIRST_NAME", "SECOND_NAME", "THIRD_NAME", "FOURTH_NAME")
 
 @dataclass(slots=True)
 class Entry:
-    """A listed party, or the part of one that a row holds. `births` are dates in any notation."""
+    """A party on a sanctions list, or the part of one that a row holds.
+
+    `births` are dates in any notation.
+    """
 
     reference: str
     names: list[str]

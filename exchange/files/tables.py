@@ -51,7 +51,10 @@ _TYPOGRAPHY = str.maketrans("\u00a0\u202f\u2009\u2019\u2212", "   '-")
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """The non-empty cells of a row by column name; `number` is the row that a spreadsheet shows."""
+    """One row of a CSV or xlsx table: its non-empty cells by column name.
+
+    `number` is the row that a spreadsheet shows.
+    """
 
     number: int
     cells: dict[str, str]
@@ -59,7 +62,7 @@ class Row:
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """The rows below the header, and one error for each cell that was left out as unreadable."""
+    """A parsed CSV or xlsx table: its rows, and an error for each unreadable cell."""
 
     rows: list[Row]
     errors: list[str]

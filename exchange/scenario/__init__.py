@@ -1,4 +1,4 @@
-"""Scenarios: the rulebook as market stories that run against any engine.
+"""The scenario language: text files of orders and expected events, run on any engine.
 
     file ─▶ parser ─▶ Scenario ─▶ run ─┬▶ order_desk, operator_desk ─▶ commands
             grammar    statement       │        parties, names          │

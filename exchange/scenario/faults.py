@@ -11,18 +11,18 @@ from exchange.errors import OperatorFault
 
 
 class StatementFault(Exception):
-    """A statement says something that cannot be; the text says what, and what was expected."""
+    """A statement of a scenario file is invalid. The text says what was expected."""
 
 
 class NotSupportedFault(StatementFault):
-    """A statement uses a word of the grammar that this engine version has no meaning for."""
+    """A scenario statement uses a keyword that this engine version does not support."""
 
     def __init__(self, what: str) -> None:
         super().__init__(f"{what} is not supported by this engine version")
 
 
 class MalformedScenario(OperatorFault):
-    """A file that cannot be run as it is written.
+    """A scenario file cannot be run as it is written.
 
     Args:
         path: of the file, as the caller named it.
@@ -38,7 +38,7 @@ class MalformedScenario(OperatorFault):
 
 
 class UnsupportedScenario(MalformedScenario):
-    """A well-formed file that needs what this engine version does not have."""
+    """A well-formed scenario file needs a feature that this engine version lacks."""
 
 
 def located(fault: StatementFault, path: str, line_no: int) -> MalformedScenario:

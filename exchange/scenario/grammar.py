@@ -14,7 +14,7 @@ from exchange.scenario.terms import FLAG_WORDS, KEYS
 
 
 class Form(NamedTuple):
-    """The shape of one line.
+    """The syntax of one kind of line in a scenario file.
 
     Args:
         usage: how it is written, for error messages.

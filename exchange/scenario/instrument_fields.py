@@ -1,4 +1,4 @@
-"""`field=value` of an instrument, to the `Instrument` of the model and back.
+"""Convert a scenario's `field=value` words to the model's `Instrument` and back.
 
 Whether the values make a valid instrument is the engine's to judge. What is not given is as wide as
 the model allows: no band, no notional limit, any quantity; USD, MIC XLCK, an equity; STP as the

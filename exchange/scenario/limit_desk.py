@@ -23,7 +23,7 @@ _REASON = "scenario"
 
 
 class LimitDesk:
-    """The side of one run that says who may trade what, and how much."""
+    """Executes a scenario's statements for account limits, restrictions and daily volume."""
 
     def __init__(self, venue: Venue, names: OrderNames, parties: Parties) -> None:
         self._venue = venue

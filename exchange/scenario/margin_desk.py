@@ -35,7 +35,10 @@ _REASON = "scenario"
 
 
 class MarginDesk:
-    """The statements of R16, and of R4.10, R6.7, R7.6 and R9.5."""
+    """Executes a scenario's statements for margin, marks, exercise and matching rules.
+
+    They are those of R16, and of R4.10, R6.7, R7.6 and R9.5.
+    """
 
     def __init__(self, venue: Venue, names: OrderNames, parties: Parties) -> None:
         self._venue = venue

@@ -39,7 +39,7 @@ _LEVELS = ("breaker_1_bp", "breaker_2_bp", "breaker_3_bp")
 
 
 class MarketDesk:
-    """Where the rules of the market come from in one run."""
+    """Executes a scenario's statements for auctions, schedules, bands and dark books."""
 
     def __init__(self, venue: Venue, names: OrderNames) -> None:
         self._venue = venue

@@ -28,7 +28,7 @@ def checked(name: str, what: str) -> str:
 
 
 class OrderNames:
-    """cl_ord_ids by the names that the file uses, and back."""
+    """Maps the order names of a scenario file to client order ids, and back."""
 
     def __init__(self) -> None:
         self._current: dict[tuple[int, str], str] = {}

@@ -45,7 +45,7 @@ _REASON = "scenario"
 
 
 class OperatorDesk:
-    """The operators' side of one run."""
+    """Executes a scenario's operator statements, such as listings, phases and halts."""
 
     def __init__(
         self, venue: Venue, names: OrderNames, parties: Parties, market: MarketDesk

@@ -44,14 +44,14 @@ _MemberCommand = _PlainCommand | NewOrderList | NewOrderWithTerms | ReplaceOrder
 
 
 class _Sent(NamedTuple):
-    """A command as it was sent, to send it again."""
+    """A member's command as a scenario sent it, kept so that it can be retried."""
 
     member: str
     command: _MemberCommand
 
 
 class OrderDesk:
-    """Where the members of one run send their commands."""
+    """Executes a scenario's order statements: new, replace, cancel and mass cancel."""
 
     def __init__(self, venue: Venue, names: OrderNames, parties: Parties) -> None:
         self._venue = venue

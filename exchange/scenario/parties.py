@@ -34,7 +34,7 @@ _STANDINGS = {standing.name.lower(): standing for standing in Standing}
 
 
 class Parties:
-    """The members of one run."""
+    """The members, accounts and sessions of a scenario run, created when first named."""
 
     def __init__(self, venue: Venue, names: OrderNames) -> None:
         self._venue = venue

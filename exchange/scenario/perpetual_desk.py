@@ -67,7 +67,7 @@ def position_side(words: Words) -> int:
 
 
 class PerpetualDesk:
-    """Terms, leverage and margin transfers."""
+    """Executes a scenario's statements for perpetuals: terms, leverage and margin transfers."""
 
     def __init__(self, venue: Venue, names: OrderNames, parties: Parties) -> None:
         self._venue = venue

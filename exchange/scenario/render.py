@@ -131,7 +131,7 @@ def expectation_of(words: Words) -> str:
 
 
 class Renderer:
-    """Words for the events of one run."""
+    """Formats engine events as the expectation lines of a scenario file."""
 
     def __init__(self, venue: Venue, names: OrderNames, parties: Parties) -> None:
         self._venue = venue

@@ -17,7 +17,7 @@ from exchange.scenario.statement import Words
 
 
 class Formats(Protocol):
-    """How numbers of an instrument are written."""
+    """Formats an instrument's symbol, prices and quantities for a scenario's event lines."""
 
     def symbol(self, instrument_id: int) -> str:
         """Its symbol."""

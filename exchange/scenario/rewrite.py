@@ -1,4 +1,4 @@
-"""A file with its expectations replaced by what happened.
+"""Rewrite a scenario file with its expectations replaced by what happened.
 
 Comments, blank lines, indentation and every line that holds stay as they are; a line that takes the
 place of another keeps its indentation and its comment.
@@ -17,7 +17,10 @@ INDENT = "  "
 
 
 class Change(NamedTuple):
-    """New text for a statement (None = as it is) and for the lines that belong to it."""
+    """An edit of a scenario file: new text for a statement and for its attached lines.
+
+    None leaves the statement as it is.
+    """
 
     statement: Statement
     own: str | None = None

@@ -1,4 +1,4 @@
-"""Limits, money and securities in a scenario: R8 and R9.3 statements to commands of the model.
+"""Scenario statements for limits, money and securities (R8, R9.3).
 
 The fields of `member` that set limits, and deposits, deliveries and the emergency close. Amounts
 are decimal numbers of the currency; percentages as `5%`.
@@ -67,7 +67,7 @@ _FIXED_FEES = ("maker_per_unit", "taker_per_unit", "auction_per_unit", "per_orde
 
 
 class RiskDesk:
-    """The side of one run that sets limits and moves money."""
+    """Executes a scenario's statements for member limits, deposits, transfers and fees."""
 
     def __init__(self, venue: Venue, names: OrderNames, parties: Parties) -> None:
         self._venue = venue

@@ -35,7 +35,7 @@ _NOT_SUPPORTED = "_NOT_SUPPORTED"
 
 
 class Difference(NamedTuple):
-    """Where the engine did not do what the file says.
+    """A mismatch between a scenario file's expected events and the engine's actual ones.
 
     `expected` and `actual` are lines as a file has them; `text` is the statement they belong to.
     `rewritable` is whether other lines in the file would make it hold.
@@ -49,7 +49,7 @@ class Difference(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """What came of a run; `text` is the file as it would hold."""
+    """The result of running a scenario. `text` is the file as it would pass."""
 
     differences: list[Difference]
     command_count: int
@@ -71,6 +71,8 @@ def run(scenario: Scenario, engine_names: Sequence[str] = (REFERENCE,)) -> Outco
 
 
 class _Run:
+    """One execution of a scenario: it runs each statement and collects the mismatches."""
+
     def __init__(self, scenario: Scenario, engine_names: Sequence[str]) -> None:
         self._scenario = scenario
         self._venue = Venue(engine_names)

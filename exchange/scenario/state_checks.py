@@ -35,7 +35,7 @@ _BALANCE = {
 
 
 class Finding(NamedTuple):
-    """What a look found.
+    """The result of a scenario's check of engine state, such as a book or a position.
 
     `own` is the statement as it would hold, `attached` the lines below it (price levels), and
     `problems` what no line can express.
@@ -48,7 +48,7 @@ class Finding(NamedTuple):
 
 
 class StateChecks:
-    """The looks of one run."""
+    """Executes a scenario's assertions on engine state: book, order, position and digest."""
 
     def __init__(
         self, venue: Venue, names: OrderNames, parties: Parties, renderer: Renderer

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 
 class Kind(Enum):
-    """What a statement is for."""
+    """The category of a scenario statement: set-up, command, or check of state."""
 
     SETUP = "setup"
     COMMAND = "command"
@@ -18,7 +18,9 @@ class Kind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Words:
-    """One line taken apart: `trade A1 B7 50 @ 10.00 id=T1` has the args A1, B7, 50 and 10.00.
+    """A tokenised scenario line.
+
+    `trade A1 B7 50 @ 10.00 id=T1` has the args A1, B7, 50 and 10.00.
 
     `args` are the words in their fixed places, `keys` the `key=value` parts in the order written,
     `flags` the bare words that may follow.
@@ -31,14 +33,14 @@ class Words:
 
 
 class Expectation(NamedTuple):
-    """One `<` line."""
+    """An expected event in a scenario file: one line that starts with `<`."""
 
     line_no: int
     words: Words
 
 
 class LevelLine(NamedTuple):
-    """One price level as a `book` block expects it; price and quantity as written."""
+    """An expected price level in a scenario's `book` block, with numbers as written."""
 
     line_no: int
     side: str
@@ -49,7 +51,7 @@ class LevelLine(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Statement:
-    """One statement with the lines that belong to it.
+    """One statement of a scenario file, with its expectation and level lines.
 
     `text` is the line without comment and outer blanks. `wildcard_line` is the line of `< ...`,
     0 where there is none. `levels` belong to `book`.
@@ -73,7 +75,7 @@ class Statement:
 
 @dataclass(frozen=True, slots=True)
 class Scenario:
-    """A whole file. `lines` are its raw lines, split at line feeds; joined they are the file."""
+    """A parsed scenario file. `lines` are its raw lines; joined by line feeds they are the file."""
 
     path: str
     lines: tuple[str, ...]

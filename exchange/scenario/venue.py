@@ -29,7 +29,7 @@ RESTARTS_MAX = 64
 
 
 class Venue:
-    """One or more engines at genesis.
+    """An in-process venue for scenarios: one or more engines that get the same commands.
 
     Args:
         engine_names: as `build_engine` knows them; the first one answers the queries.

@@ -38,7 +38,7 @@ _TEMPLATE_NOTE = """
 
 
 class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One step: when, into which phase, and the length of an auction call.
+    """A phase change in a schedule file: its time, the phase, and the length of a call.
 
     `session` and `band_factor` hold until the next step. `no_cancel_period` ends the call.
     """
@@ -67,7 +67,7 @@ class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_default
 
 
 class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """A schedule file.
+    """A trading schedule file: phase steps, sessions and day ends.
 
     Attributes:
         format: 1.

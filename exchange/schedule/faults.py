@@ -6,7 +6,7 @@ from exchange.errors import OperatorFault
 
 
 class ScheduleFault(OperatorFault):
-    """A calendar, range, template or file that makes no schedule.
+    """No trading schedule can be made from this calendar, range, template or file.
 
     Args:
         reason: UPPER_SNAKE word; that of the engine (`SCHEDULE_OVERLAPS`) where it would refuse.
@@ -19,7 +19,7 @@ class ScheduleFault(OperatorFault):
 
 
 class TimeFault(ScheduleFault):
-    """A text that is no moment or no length of time."""
+    """A text cannot be read as a time or a duration."""
 
     def __init__(self, message: str) -> None:
         super().__init__("TIME_INVALID", message)

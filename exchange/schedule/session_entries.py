@@ -19,7 +19,7 @@ KINDS = ("regular", "extended")
 
 
 class SessionEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """The session from `at` until the next entry."""
+    """A schedule file's entry for the trading session from `at` until the next entry."""
 
     at: str
     session: str

@@ -1,4 +1,4 @@
-"""How a trading day runs: from sessions to the steps of a schedule.
+"""Day templates, which turn a calendar's sessions into the steps of a schedule.
 
 The templates as data, and the one fold over sessions. A timed call ends by itself, after its random
 extension, in the phase that follows it (R2), so CONTINUOUS after the opening and POST_CLOSE after
@@ -31,7 +31,7 @@ from exchange.schedule.timeline import Period, Sessions, no_cancel_period, overl
 
 @dataclass(frozen=True, slots=True)
 class DayTemplate:
-    """The lengths of a trading day with auctions, nanoseconds.
+    """The durations of the phases of a trading day with auctions, in nanoseconds.
 
     Attributes:
         pre_open_ns: from the begin of PRE_OPEN to the open; at least the opening call.
@@ -66,7 +66,7 @@ TEMPLATES = (*DAY_TEMPLATES, CRYPTO)
 
 
 class Plan(NamedTuple):
-    """What is sent to the exchange: steps and day ends, both rising."""
+    """A trading schedule as it is sent to the exchange: phase steps and day ends, in order."""
 
     steps: tuple[ScheduleStep, ...]
     day_ends_ns: tuple[int, ...]

@@ -17,7 +17,10 @@ REGULAR = SessionStep()
 
 
 class Period(NamedTuple):
-    """A time in which a field of `SessionStep` has another value. `end_ns` None = no end."""
+    """An interval in which one field of the trading session has another value.
+
+    The field is one of `SessionStep`. An `end_ns` of None means no end.
+    """
 
     begin_ns: int
     end_ns: int | None

@@ -35,7 +35,7 @@ _TRADE_FIELDS = (  # in the order of native/auxiliary/sim/rows.hpp
 
 @dataclass(frozen=True, eq=False)
 class BulkResult:
-    """The outcome of each input row, and the trades.
+    """The result of a table of simulated commands: each row's outcome, and the trades.
 
     Attributes:
         order_ids: 0 for a rejected order.

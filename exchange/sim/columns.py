@@ -25,7 +25,7 @@ NO_ID = -1
 
 
 class Action(IntEnum):
-    """What a row does; the numbers are those of `CommandKind`."""
+    """The command in a row of bulk input: new, cancel or replace, numbered as `CommandKind`."""
 
     NEW = 1
     CANCEL = 2
@@ -33,7 +33,10 @@ class Action(IntEnum):
 
 
 class Column(NamedTuple):
-    """Row n is `values[codes[n]]`, or `values[n]` without codes."""
+    """A dictionary-encoded column of bulk input.
+
+    Row n is `values[codes[n]]`, or `values[n]` without codes.
+    """
 
     values: Integers
     codes: NDArray[np.int32] | None = None
@@ -44,7 +47,9 @@ class Column(NamedTuple):
 
 
 class Table:
-    """The caller's columns. A scalar stands for a whole column; None, NaN and "" are missing.
+    """A caller's table of commands for a simulated market, converted to integer columns.
+
+    A scalar stands for a whole column; None, NaN and "" are missing.
 
     Attributes:
         texts: client order ids that are no numbers; an id column holds -2 for the first.

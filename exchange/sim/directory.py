@@ -14,7 +14,10 @@ from exchange.sim.arguments import Memo, positive
 
 
 class Units(NamedTuple):
-    """Conversions shared by the instruments of one scale. Native code reads them by position."""
+    """Converters between displayed and engine units, for the instruments of one scale.
+
+    Native code reads them by position.
+    """
 
     price: Memo
     qty: Memo
@@ -26,7 +29,7 @@ class Units(NamedTuple):
 
 
 class Listing(NamedTuple):
-    """An instrument's identity. Native code reads it by position."""
+    """A simulated instrument's id, symbol and units. Native code reads them by position."""
 
     instrument_id: int
     symbol: str
@@ -56,7 +59,7 @@ def checked_name(argument: str, name: object) -> str:
 
 
 class Directory:
-    """Reference data by name and id.
+    """A simulated market's members, accounts and instruments, by name and by id.
 
     Attributes:
         members: member id and default account id, by name.

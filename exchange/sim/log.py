@@ -37,7 +37,7 @@ _REFERENCE_DATA = event_scan.kinds_of(MemberChanged, AccountChanged, InstrumentC
 
 
 class Log:
-    """The one writer of an engine.
+    """Writes a simulated market's commands as log entries to its engine, and keeps its clock.
 
     `submit`, `cancel` and `replace` are native shortcuts. They return None, having done nothing,
     for arguments that need the general path.

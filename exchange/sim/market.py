@@ -1,4 +1,4 @@
-"""The library's entry point."""
+"""`Market`, the entry point of the simulation library."""
 
 from __future__ import annotations
 

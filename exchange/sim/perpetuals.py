@@ -23,7 +23,10 @@ _TERMS = {
 
 
 class Perpetual(NamedTuple):
-    """A perpetual now. `funding_rate` is what the premiums so far would give."""
+    """The present prices and funding of a simulated perpetual future.
+
+    `funding_rate` is what the premiums so far would give.
+    """
 
     mark: Decimal
     index_price: Decimal
@@ -48,7 +51,7 @@ class Wallet(NamedTuple):
 
 
 class PerpetualPosition(NamedTuple):
-    """An open position. Rank 1 is the first of its side to be deleveraged."""
+    """An open position in a perpetual. Rank 1 is the first of its side to be deleveraged."""
 
     qty: Quantity
     leverage: int
@@ -61,7 +64,7 @@ class PerpetualPosition(NamedTuple):
 
 
 class Perpetuals:
-    """Part of `Market`. A command that the rules refuse raises ValueError."""
+    """The methods of `Market` for perpetual futures. A refused command raises ValueError."""
 
     _log: Log
 

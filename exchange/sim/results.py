@@ -47,7 +47,7 @@ class Trade(msgspec.Struct, frozen=True, gc=False):
 
 
 class Order(msgspec.Struct, frozen=True, gc=False):
-    """An order at one moment."""
+    """The state of an order in a simulated market at one moment."""
 
     order_id: int
     cl_ord_id: str
@@ -62,7 +62,7 @@ class Order(msgspec.Struct, frozen=True, gc=False):
 
 
 class Level(NamedTuple):
-    """What is displayed at one price."""
+    """One price level of a simulated order book: displayed quantity and number of orders."""
 
     price: Decimal
     qty: Quantity
@@ -70,7 +70,7 @@ class Level(NamedTuple):
 
 
 class QueuedOrder(NamedTuple):
-    """What one order displays."""
+    """One order of a level 3 book: its price, displayed quantity and id."""
 
     price: Decimal
     qty: Quantity
@@ -78,14 +78,14 @@ class QueuedOrder(NamedTuple):
 
 
 class Book(NamedTuple, Generic[Row]):
-    """Both sides, best first."""
+    """An order book: bids and asks, best first."""
 
     bids: list[Row]
     asks: list[Row]
 
 
 class Result(msgspec.Struct, frozen=True, gc=False, eq=False):
-    """The outcome of a call.
+    """The outcome of a command to a simulated market: order id, rejection and trades.
 
     Attributes:
         order_id: of the order that the first command is about; 0 if there is none.

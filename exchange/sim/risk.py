@@ -27,7 +27,10 @@ from exchange.sim.results import CASH, Result
 
 
 class RiskControls:
-    """Part of `Market`. A command that the rules refuse raises ValueError."""
+    """The methods of `Market` for margin, marks, exercise and matching rules.
+
+    A command that the rules refuse raises ValueError.
+    """
 
     _log: Log
 

@@ -24,7 +24,10 @@ REASON = "venue file"
 
 
 class Stage(IntEnum):
-    """Changes of one stage are independent, and need only those of earlier stages."""
+    """The order in which a venue file's changes are applied.
+
+    Changes of one stage are independent, and need only those of earlier stages.
+    """
 
     POLICIES = auto()
     EDITION = auto()
@@ -39,7 +42,10 @@ class Stage(IntEnum):
 
 @dataclass(slots=True)
 class Change:
-    """One command. `before` is None for something new, else the old values of `after`'s keys."""
+    """One planned command that brings an exchange closer to its venue file.
+
+    `before` is None for something new, else the old values of `after`'s keys.
+    """
 
     stage: Stage
     kind: str
@@ -52,7 +58,10 @@ class Change:
 
 @dataclass
 class Changes:
-    """Collects changes. `state` is updated along the way, so later entries see earlier ones."""
+    """Collects the commands that bring an exchange to its venue file.
+
+    `state` is updated along the way, so later entries see earlier ones.
+    """
 
     client: AsyncClient
     state: State

@@ -62,7 +62,10 @@ MEMBER_ALIASES = {
 
 
 class Schedule(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Steps, inline or from a schedule `file`, for some symbols, an asset class or else all."""
+    """A venue file's trading schedule for some symbols, an asset class or else all.
+
+    Its steps are inline or come from a schedule `file`.
+    """
 
     file: str = ""
     symbols: list[str] | None = None
@@ -99,7 +102,7 @@ class Venue(msgspec.Struct, omit_defaults=True):
 
 @dataclass
 class Source:
-    """A venue as read, with the errors so far and, for a spreadsheet, each entry's row."""
+    """A loaded venue file with its errors so far and, for a spreadsheet, each entry's row."""
 
     path: Path
     venue: Venue

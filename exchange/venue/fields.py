@@ -48,7 +48,7 @@ _TRUTH = {
 
 
 class FieldError(ValueError):
-    """Values that cannot be used, as a reason for each key."""
+    """A venue file has values that cannot be used. It carries a reason for each key."""
 
     def __init__(self, problems: Mapping[str, str]) -> None:
         super().__init__("; ".join(f"{key}: {why}" for key, why in problems.items()))

@@ -31,7 +31,7 @@ SCALE_KEYS = ("qty_decimals", "price_decimals", "price_offset")
 
 
 class _AnyName(Directory):
-    """Lets an entry be range-checked before what it names has an id."""
+    """A directory that knows every name, to range-check a venue file's entry before it has ids."""
 
     def member_by_name(self, name: str) -> Member:
         return Member(1, name, Standing.ACTIVE)

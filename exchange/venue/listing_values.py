@@ -30,7 +30,7 @@ HISTORY_MAX = 24
 
 
 class Given(NamedTuple):
-    """A key's value in a file.
+    """The value that a venue file gave to one key of an instrument.
 
     Attributes:
         file: a checksum of the file's name.
@@ -43,7 +43,7 @@ class Given(NamedTuple):
 
 
 class History(msgspec.Struct, frozen=True):
-    """What files have done with one key. Both lists have the newest last.
+    """The past values of one instrument key, from venue files and in force, newest last.
 
     Attributes:
         given: the values that were new to their files.
@@ -88,7 +88,9 @@ Record = dict[str, History]
 
 
 class ListingValues:
-    """`await read()`, pass each entry through `edited`, and run `stores` once all is applied.
+    """Keeps a venue file from undoing instrument values that the market itself has changed.
+
+    `await read()`, pass each entry through `edited`, and run `stores` once all is applied.
 
     Attributes:
         in_doubt: the symbols that keep a value although the file may have been meant to change it.

@@ -23,7 +23,7 @@ _NO_IMAGE = "must be a PNG, JPEG, WebP or SVG image"
 
 
 class Logo(NamedTuple):
-    """An image without script."""
+    """A venue's logo: an image that was checked to have no script."""
 
     content: bytes
     media_type: str

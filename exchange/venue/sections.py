@@ -24,7 +24,9 @@ Section = Literal[
 
 
 class Key(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`kind` is text, number, truth, time, duration, list, or word with its `options`.
+    """The description of one key of a venue file, from which a form's field is built.
+
+    `kind` is text, number, truth, time, duration, list, or word with its `options`.
 
     The name of a nested key has a dot, as in `option.strike_price`.
     """

@@ -55,7 +55,10 @@ DEFAULT_RULES, DEFAULT_DARK = _defaults()
 
 @dataclass
 class State:
-    """What the exchange has now. `read_details` fills `rules` to `day_ends`, and `sessions`."""
+    """The current settings of a running exchange, to compare with a venue file or to export.
+
+    `read_details` fills `rules` to `day_ends`, and `sessions`.
+    """
 
     instruments: dict[str, pb.Instrument]
     members: dict[str, pb.Member]

@@ -29,7 +29,7 @@ Place = tuple[int, int, int]
 
 
 class Spool:
-    """A temporary file without a name. Forked processes can read it at the same time."""
+    """An anonymous temporary file for blocks of events. Forked processes can all read it."""
 
     def __init__(self) -> None:
         self._file = tempfile.TemporaryFile()  # noqa: SIM115 - lives as long as this object
@@ -56,7 +56,7 @@ class Spool:
 
 
 class Track:
-    """The events, and what all of them say about the instrument.
+    """One instrument's market data from one source: spooled events and their statistics.
 
     Attributes:
         layout: the kind of source. Two of one layout describe an event in the same way.

@@ -106,7 +106,10 @@ def _default_rules(contract: m.Contract) -> MarketRules:
 
 
 class Plan:
-    """The profile of a venue that is being set up. Bad input raises ValueError."""
+    """Builds the Binance profile (filters and fees) of a paper or test venue at its set-up.
+
+    Bad input raises ValueError.
+    """
 
     def __init__(self, paths: Iterable[str | Path] = (), without: Iterable[str] = ()) -> None:
         try:

@@ -35,7 +35,10 @@ Row = dict[str, Any]
 
 
 class Market(NamedTuple):
-    """A symbol of a file. It is checked only if it is used, since a file has thousands."""
+    """One symbol of a saved Binance `exchangeInfo` or ccxt markets file.
+
+    It is checked only if it is used, since a file has thousands.
+    """
 
     path: str
     row: Row
@@ -71,7 +74,10 @@ class Market(NamedTuple):
 
 
 class ExchangeInfo:
-    """Several files together; a later one wins. Keys begin with whether they are of futures."""
+    """The symbols and filters of several saved `exchangeInfo` files; a later file wins.
+
+    Keys begin with whether they are of futures.
+    """
 
     def __init__(self, paths: Iterable[str | Path]) -> None:
         self.markets: dict[tuple[bool, str], Market] = {}

@@ -50,7 +50,9 @@ log = logging.getLogger("lockstep.paper")
 
 
 class QueuedOrders:
-    """The `mirror.Venue` of one instrument of a running venue. Handles are client order ids.
+    """Queues the mirrored orders of one instrument for sending to a running paper venue.
+
+    It implements `MirrorTarget`. Handles are client order ids.
 
     A halt or resumption is queued as a pair of the symbol and whether it is open.
     `unit` is that of the recording's `Contract`. `new_account` names one for a perpetual's orders.
@@ -212,7 +214,10 @@ def in_time_order(recordings: Sequence[Recording]) -> Iterator[tuple[m.Message, 
 
 
 class PaperMarket:
-    """Sends a mirrored market as the member `MAKER`, whose accounts have no limits."""
+    """Supplies a paper venue's liquidity by sending a recorded or live market as orders.
+
+    It trades as the member `MAKER`, whose accounts have no limits.
+    """
 
     def __init__(self, operator: AsyncClient, member: AsyncClient) -> None:
         self._operator, self._member = operator, member

@@ -23,7 +23,7 @@ _IF_TOUCHED = {OrdType.MARKET_IF_TOUCHED, OrdType.LIMIT_IF_TOUCHED}
 
 
 class Guest(NamedTuple):
-    """A trader's open order, in the units of messages.
+    """A user's open order on a paper venue, with price and quantity in the recording's units.
 
     Attributes:
         price: its limit, or what triggers it.
@@ -62,7 +62,9 @@ def guests_of(orders: Sequence[Order], scale: PriceScale, qty_unit: Decimal) -> 
 
 
 class Quotes:
-    """One instrument. Orders are queued at `venue`, and the caller sends the rest after `finish`.
+    """Quotes one instrument of a paper venue around the prices of bars or trades.
+
+    Orders are queued at `venue`, and the caller sends the rest after `finish`.
 
     Args:
         venue: takes the orders.

@@ -47,7 +47,10 @@ _STATUSES: dict[int, str] = {
 
 
 class LiveSession(Session):
-    """Client order ids are a prefix of the run and the order's number, and then an amendment's."""
+    """A strategy's trading session on a running venue, through the Python client.
+
+    Client order ids are a prefix of the run and the order's number, and then an amendment's.
+    """
 
     def __init__(self, strategy: Strategy, instruments: Sequence[Instrument], account: str) -> None:
         super().__init__(strategy, {one.symbol: Contract.of(one) for one in instruments})

@@ -24,7 +24,10 @@ _DATE = "a time such as 2024-03-05T14:30:00Z"
 
 
 class Cells:
-    """Some rows under our column names. A bad cell raises DataError with its line."""
+    """A chunk of a market data table, read as typed columns under our column names.
+
+    A bad cell raises DataError with its line.
+    """
 
     def __init__(
         self,

@@ -24,7 +24,10 @@ OF_BAR_TABLES = ("stamp", "zone", "date_order", "decimal", "bar_length", "bad_ba
 
 @dataclass(frozen=True)
 class Conventions:
-    """As the arguments of `open_recordings`. An empty one is inferred from the data."""
+    """The user's options for reading a bar file, such as time zone and dividend handling.
+
+    They are arguments of `open_recordings`. An empty one is inferred from the data.
+    """
 
     dividends: str = ""
     adjusted: str = ""
@@ -73,7 +76,7 @@ def counted(count: int, noun: str) -> str:
 
 
 class Action(NamedTuple):
-    """A split or a dividend that a source lists.
+    """A corporate action in a market data source: a split or a dividend.
 
     Attributes:
         ts_ns: a time in the ex-date's bar, or the local date at midnight if `is_date`.
@@ -87,7 +90,7 @@ class Action(NamedTuple):
 
 @dataclass
 class Findings:
-    """What one source says of one instrument besides its events.
+    """A reader's notes on one instrument: its assumptions, warnings, splits and dividends.
 
     Attributes:
         origin: "bars", "actions", "events" or other "rows", for the kind of table.

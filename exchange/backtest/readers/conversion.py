@@ -26,7 +26,10 @@ _NO_SYMBOL = re.compile(r"DATA|(STOCK|CORPORATE)?(DIV(IDEND)?|SPLIT|ACTION|EVENT
 
 @dataclass
 class Found:
-    """What the sources have of one instrument. `since_ns` is set where its symbol rolls."""
+    """All data and terms that the sources have of one instrument, before they are merged.
+
+    `since_ns` is set where its symbol rolls.
+    """
 
     key: Key
     reader: Reader
@@ -38,7 +41,10 @@ class Found:
 
 
 class Conversion:
-    """Converts the chosen symbols, or all, up to a time."""
+    """Reads market data sources and converts them to event tracks by instrument.
+
+    It takes the chosen symbols, or all, up to a time.
+    """
 
     def __init__(self, symbols: Iterable[str], end_ns: int) -> None:
         self._wanted, self._end_ns = {plain(symbol): symbol for symbol in symbols}, end_ns

@@ -29,7 +29,10 @@ _UNDEFINED = {0, (1 << 31) - 1, INT_MAX}
 
 
 class Dbn(ColumnReader):
-    """An instrument id stands for a symbol between the dates of its mapping."""
+    """Reader of Databento's DBN market data files.
+
+    An instrument id stands for a symbol between the dates of its mapping.
+    """
 
     unit = "record"
 

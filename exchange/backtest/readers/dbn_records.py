@@ -41,7 +41,10 @@ def index_times(records: Column) -> Column:
 
 
 class DbnRecords:
-    """The exchange's time is `ts_event`, kept from falling and from passing `ts_recv`."""
+    """Converts one instrument's Databento DBN records of one type to backtest events.
+
+    The exchange's time is `ts_event`, kept from falling and from passing `ts_recv`.
+    """
 
     def __init__(self, rtype: int, error: Callable[[int, object], m.DataError]) -> None:
         self._rtype, self._error, self._snapshots = rtype, error, shapes.Snapshots()

@@ -34,7 +34,10 @@ _KINDS: dict[int, int] = {
 
 
 class History(Reader):
-    """Reading begins at the selected start. A symbol is the instrument's last one."""
+    """Reader of the history service's Parquet files, as level 3 market data for a backtest.
+
+    Reading begins at the selected start. A symbol is the instrument's last one.
+    """
 
     unit = "event"
 

@@ -35,7 +35,10 @@ STARTS = (b"\x00\x0cS", b"\x00\x27R")
 
 
 class Itch(Reader):
-    """Lockstep's own feed has no market category, counts base units and keeps UTC."""
+    """Reader of ITCH 5.0 market data files.
+
+    Lockstep's own feed has no market category, counts base units and keeps UTC.
+    """
 
     unit = "message"
     coarsest_tick = m.ONE // 100

@@ -38,7 +38,9 @@ def has_messages(path: Path) -> bool:
 
 
 class Lobster(Reader):
-    """The book file supplies what rested before the first message, and levels that come into view.
+    """Reader of LOBSTER's pairs of message and order book files.
+
+    The book file supplies what rested before the first message, and levels that come into view.
 
     Each message is checked against it.
     """

@@ -53,7 +53,9 @@ _SHOWN_TERMS = ("kind", "tick", "lot", "multiplier", "currency")
 
 
 class Recording:
-    """One instrument's events from one or more sources, in time order. It can be read again.
+    """One instrument's recorded market data from one or more sources, in time order.
+
+    It can be read again.
 
     Attributes:
         contract: the instrument's terms.

@@ -38,7 +38,7 @@ _UNKNOWN_DAY = date(2026, 1, 5)
 
 
 class RowError(DataError):
-    """A fault in the line or record `number`."""
+    """A market data file has a fault in the line or record `number`."""
 
     number = 0
 
@@ -51,7 +51,7 @@ def row_error(path: Path, unit: str, number: int, cause: object) -> RowError:
 
 
 class DataFile:
-    """A file that may be compressed. `delimiter` is known once `rows` has begun."""
+    """A market data file that may be compressed. `delimiter` is known once `rows` has begun."""
 
     def __init__(self, path: Path) -> None:
         self.path, self.delimiter, self.encoding = path, ",", ""
@@ -129,7 +129,10 @@ def _delimiter(lines: list[str]) -> str:
 
 @dataclass(frozen=True)
 class Selection:
-    """What to read. `day` is for formats that have only times of day."""
+    """Which symbol, period and columns to read from a market data file.
+
+    `day` is for formats that have only times of day.
+    """
 
     symbol: str = ""
     day: date | None = None
@@ -140,7 +143,7 @@ class Selection:
 
 
 class Part(NamedTuple):
-    """The next events of an instrument. `layout` is as in `Track`."""
+    """One block of an instrument's events, as a reader yields it. `layout` is as in `Track`."""
 
     key: Key
     layout: str
@@ -151,7 +154,9 @@ Wanted = Callable[[Key], bool]
 
 
 class Reader(ABC):
-    """One file. A format whose messages depend on each other is read symbol by symbol.
+    """Base class of the readers of market data files, one instance for each file.
+
+    A format whose messages depend on each other is read symbol by symbol.
 
     Attributes:
         terms: fields of `Contract` that the file states; complete after the first message.
@@ -225,7 +230,7 @@ class Reader(ABC):
 
 
 class ColumnReader(Reader):
-    """A format that is converted in columns, for all instruments in one pass."""
+    """Base class of market data readers that convert all instruments in one columnar pass."""
 
     @abstractmethod
     def parts(self, wanted: Wanted) -> Iterator[Part]:

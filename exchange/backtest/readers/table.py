@@ -54,7 +54,10 @@ def _has_trade_sizes(names: Sequence[str], places: Mapping[str, int]) -> bool:
 
 
 class Table(ColumnReader):
-    """Without a column for the symbol, it is the selected one or starts the file's name."""
+    """Reader of tabular market data, such as CSV or Parquet files of quotes, trades or bars.
+
+    Without a column for the symbol, it is the selected one or starts the file's name.
+    """
 
     def __init__(
         self, path: Path, selection: Selection, source: CsvSource | ArrowSource | None = None

@@ -22,7 +22,10 @@ _KINDS = {name: kind for kind, name in enumerate(m.KIND_NAMES)}
 
 
 class TableRows:
-    """Rows with an arrival time are in its order. Their exchange time is kept from falling."""
+    """Converts one instrument's rows of a market data table to backtest events.
+
+    Rows with an arrival time are in its order. Their exchange time is kept from falling.
+    """
 
     def __init__(self, shape: str, unit_ns: int) -> None:
         self._shape, self._unit_ns = shape, unit_ns

@@ -34,7 +34,10 @@ _NUMBERS = ("price", "qty", "bid_", "ask_", "open", "high", "low", "volume")
 
 
 class CsvSource:
-    """Arrow parses plain CSV. Python takes over at anything else, and words the errors."""
+    """A CSV file of market data, read in pieces as Arrow columns.
+
+    Arrow parses plain CSV. Python takes over at anything else, and words the errors.
+    """
 
     unit = "line"
 

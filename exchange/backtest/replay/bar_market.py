@@ -27,7 +27,7 @@ _NO_BOUND = Decimal("Infinity")
 
 
 class Level(NamedTuple):
-    """The price at which an active order acts: its stop price, or else its limit."""
+    """The price at which a strategy's order acts inside a bar: its stop, or else its limit."""
 
     number: int
     side: str
@@ -51,7 +51,7 @@ class Level(NamedTuple):
 
 
 class BarMarket:
-    """The strategy's orders in one instrument, and the price that they meet.
+    """Fills a strategy's orders in one instrument along the assumed price path of each bar.
 
     Attributes:
         prices: the present price of each such instrument, which this object keeps for its own.

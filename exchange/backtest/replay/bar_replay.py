@@ -33,7 +33,10 @@ def trades_on_bars(recording: Recording) -> bool:
 
 
 class _Stream:
-    """One instrument's bars. `market` is None if its orders fill against finer data."""
+    """The replay position in one instrument's bars.
+
+    `market` is None if its orders fill against finer data.
+    """
 
     def __init__(self, rows: Iterator[tuple[Bar, bool]], market: BarMarket | None) -> None:
         self.rows, self.market = rows, market
@@ -43,7 +46,7 @@ class _Stream:
 
 
 class BarReplay:
-    """The bars of all instruments of a run.
+    """Plays the recorded bars of all instruments of a backtest on its clock.
 
     Attributes:
         markets: by symbol, where orders fill against bars.

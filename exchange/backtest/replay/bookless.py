@@ -25,7 +25,10 @@ def fills_without_book(recording: Recording, edition: str) -> bool:
 
 
 class Bookless:
-    """An order that cannot rest fills whole at the next trade, and a stop at its trigger."""
+    """Fills a strategy's market orders and stops where the data has trades but no book.
+
+    An order that cannot rest fills whole at the next trade, and a stop at its trigger.
+    """
 
     def __init__(
         self,

@@ -25,7 +25,10 @@ def awaits_fall(order: OwnOrder) -> bool:
 
 
 class Counterparty:
-    """Trades with the strategy in one instrument. `side` is always that of the strategy."""
+    """A synthetic trader that takes the other side of a strategy where the data has no book.
+
+    It serves one instrument. `side` is always that of the strategy.
+    """
 
     def __init__(self, venue: SimulatedVenue, contract: Contract) -> None:
         self._venue, self._contract = venue, contract

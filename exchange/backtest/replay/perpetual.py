@@ -25,7 +25,9 @@ _WIDEST = decimal_of(RATE_MAX, RATE_DECIMALS)
 
 
 class MarginedPerpetual:
-    """Supplies the engine with prices and recorded rates. The recorded traders never lack margin.
+    """Runs a recorded perpetual in a backtest with the engine's margin and funding.
+
+    Supplies the engine with prices and recorded rates. The recorded traders never lack margin.
 
     Attributes:
         bookless: the counterparty of a liquidation where the data has no book.

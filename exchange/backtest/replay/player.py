@@ -17,7 +17,11 @@ from exchange.native.topics import REPLAY
 
 
 class Player:
-    """The specification of native/auxiliary/replay. Instruments are given by their number."""
+    """Replays blocks of recorded market data events into a backtest's engine.
+
+    It is the Python specification of native/auxiliary/replay. Instruments are given by their
+    number.
+    """
 
     def __init__(self, venue: SimulatedVenue, instruments: Sequence[RecordedOrders]) -> None:
         self._venue, self._instruments = venue, instruments

@@ -20,7 +20,9 @@ _AGGRESSORS = ("", "sell", "buy")
 
 
 class RecordedOrders:
-    """The `mirror.Venue` and `mirror.Guests` of one instrument of the simulated venue.
+    """Enters one instrument's recorded orders into the engine of a backtest.
+
+    It implements `MirrorTarget` and `UserOrders`.
 
     Attributes:
         followers: get the kind, price and quantity of bars, funding, and index and mark prices.

@@ -11,7 +11,9 @@ from exchange.sim.log import Log
 
 
 class SharedMarket(Market):
-    """Native replay defers recorded orders that nothing can meet yet.
+    """A backtest's `sim.Market`, as its user gets it: any use first enters deferred orders.
+
+    Native replay defers recorded orders that nothing can meet yet.
 
     Limits, other members' orders and queries could meet any of them. So each use of this market,
     except for fees and deposits, first calls `on_use`, which ends the deferral.

@@ -15,7 +15,9 @@ _FLOAT_NOISE = 6e-6
 
 
 class AdjustedClose:
-    """Where a source has none, `is_known` is false.
+    """The splits and dividends that the adjusted close column of a bar file implies.
+
+    Where a source has no such column, `is_known` is false.
 
     Attributes:
         steps: for each bar, the logarithm of the ratio's change; 0 unless it exceeds the rounding.

@@ -28,7 +28,9 @@ _CLOSING = (m.HIGH, m.LOW, m.CLOSE)
 
 
 class Adjustment:
-    """The actions of one instrument. A `way` is a value of the option `dividends`.
+    """Adjusts one instrument's recorded data for its splits and dividends.
+
+    A `way` is a value of the option `dividends`.
 
     Attributes:
         notes: what was assumed about them, and the warnings.

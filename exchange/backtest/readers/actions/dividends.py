@@ -21,7 +21,9 @@ _LARGE, _DISAGREEMENT = 0.1, 0.01
 
 
 class Dividends:
-    """The dividends of one instrument, each once. `adjusted` is the option of that name.
+    """One instrument's dividends that its recorded prices do not reflect yet, each once.
+
+    `adjusted` is the option of that name.
 
     Attributes:
         due: in time order, per share after all splits.

@@ -25,7 +25,11 @@ _ROWS_MIN = 10
 
 
 class Listed(NamedTuple):
-    """For each row, the split's ratio and the dividend, or 0, and whether it has only those."""
+    """The split and dividend columns of a market data table.
+
+    For each row it has the split's ratio and the dividend, or 0, and whether the row has only
+    those.
+    """
 
     splits: Column
     dividends: Column

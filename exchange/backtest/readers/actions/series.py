@@ -22,7 +22,7 @@ _DATES_SHOWN = 3
 
 
 class Placed(NamedTuple):
-    """An action at the position of its ex-date's bar."""
+    """A split or dividend, located at the index of its ex-date's bar."""
 
     at: int
     value: float
@@ -30,7 +30,7 @@ class Placed(NamedTuple):
 
 
 class Series:
-    """Prices are floats here, as the sources have them.
+    """A recording's bars as float columns, against which splits and dividends are checked.
 
     Attributes:
         jumps: the logarithm of the close before each bar over its open; 0 for the first.

@@ -25,7 +25,9 @@ _SIMPLE = (5 / 4, 4 / 3, 3 / 2, 5 / 3, 5 / 2)
 
 
 class Splits:
-    """The splits of one instrument, each once. `adjusted` is the option of that name.
+    """One instrument's stock splits, sorted by whether its recorded prices reflect them.
+
+    Each counts once. `adjusted` is the option of that name.
 
     Attributes:
         applied, contained: those that the prices lack, and those that they have already.

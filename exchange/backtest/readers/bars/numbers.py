@@ -24,14 +24,17 @@ _WITH_COMMA = _NUMBER.replace("G", r"\.").replace("D", ",")
 
 
 class Numbers(NamedTuple):
-    """A column's values, NaN where a cell is empty or, as `is_bad` says, holds other text."""
+    """A parsed numeric column of a bar file.
+
+    A value is NaN where its cell is empty or, as `is_bad` says, holds other text.
+    """
 
     values: Column
     is_bad: Column
 
 
 class _Spelled(NamedTuple):
-    """A column's digits and marks, and the rows that each decimal mark can explain."""
+    """A numeric column as text, and the rows that fit a decimal point or a decimal comma."""
 
     text: pa.Array
     exponents: pa.Array

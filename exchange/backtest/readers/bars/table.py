@@ -34,7 +34,7 @@ _RIVALS_SHARE, _RIVALS_DISTANCE = 0.05, 0.25
 
 
 class Habits(NamedTuple):
-    """What the form or the name of a file says about its source.
+    """The conventions of a bar file's vendor, as inferred from the file's form or name.
 
     Attributes:
         headings: the source's name for each of our columns.
@@ -51,7 +51,10 @@ class Habits(NamedTuple):
 
 
 class Bars(NamedTuple):
-    """One instrument's bars in time order. `had_noise` is set if they were 32-bit floats."""
+    """One instrument's converted bars in time order.
+
+    `had_noise` is set if the prices were 32-bit floats.
+    """
 
     blocks: Iterator[Block]
     length_ns: int
@@ -59,7 +62,10 @@ class Bars(NamedTuple):
 
 
 class BarTable:
-    """The parsed columns. `findings` gets what applies to all instruments."""
+    """Converts the parsed columns of a bar file to each instrument's bars.
+
+    `findings` gets what applies to all instruments.
+    """
 
     def __init__(
         self, cells: Cells, given: Conventions, habits: Habits, findings: Findings

@@ -51,7 +51,7 @@ _NOON, _MINUTES = 12, 60
 
 
 class Times(NamedTuple):
-    """A column of times, as its clock shows them.
+    """A parsed time column of a bar file: local times with their offsets from UTC.
 
     Attributes:
         offsets: how far that clock is ahead of UTC, or NONE.
