@@ -54,7 +54,7 @@ async def leaving_no_tasks(main: Awaitable[Result]) -> Result:
 
 
 class TaskGroup:
-    """As `asyncio.TaskGroup`, but a cancellation wins over errors, which are then logged.
+    """An asyncio task group in which a cancellation wins over errors, which are then logged.
 
     Python 3.11's group raises the errors instead. After a child's failure it can also leave
     `Task.cancelling()` raised, so that the client takes a closed call for a cancelled task.

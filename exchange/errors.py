@@ -22,7 +22,7 @@ MESSAGE_CHARS_MAX = 1000
 
 
 class ExchangeError(Exception):
-    """Root of the tree; never raised itself."""
+    """Base class of the exchange's exceptions; never raised itself."""
 
 
 class ClientFault(ExchangeError):
@@ -105,14 +105,14 @@ class OutcomeUnknown(ExchangeError):
 
 
 class OperatorFault(ExchangeError):
-    """A configuration, flag, port or directory is wrong; the message says how to mend it."""
+    """A configuration, flag, port or directory is wrong; the message says how to fix it."""
 
     def __str__(self) -> str:
         return redact(super().__str__())
 
 
 class InvariantViolation(ExchangeError):
-    """State that must not exist was seen; the process stops (`fail_stop.py`)."""
+    """An internal invariant is broken, so the process stops (`fail_stop.py`)."""
 
     def __init__(self, code: str, **context: object) -> None:
         detail = ", ".join(f"{key}={value!r}" for key, value in context.items())

@@ -16,7 +16,10 @@ def _machine_s() -> float:
 
 
 class SuspendWatch:
-    """A resumed process finds that the wall clock has jumped, once its machine has set it."""
+    """Detects that this process was suspended and resumed, as in a VM snapshot.
+
+    A resumed process finds that the wall clock has jumped, once its machine has set it.
+    """
 
     def __init__(self) -> None:
         self._seen_s, self._resumed_ns = _machine_s(), 0

@@ -29,7 +29,10 @@ _STATED = re.compile(
 
 
 class AwayFill(NamedTuple):
-    """A fill in displayed decimals. `gross` excludes the fee; `time_ms` is the send time."""
+    """The fill of a routed order at an external venue, in displayed decimals.
+
+    `gross` excludes the fee; `time_ms` is the send time.
+    """
 
     venue: str
     side: str
@@ -61,7 +64,7 @@ class AwayFill(NamedTuple):
 
 
 class Booking(NamedTuple):
-    """A fill with its account and its child order."""
+    """A fill at an external venue, with the account and the child order that it is booked to."""
 
     fill: AwayFill
     account_id: int

@@ -41,7 +41,7 @@ def _direct(
 
 
 class BlockingSession:
-    """An order session: `with client.order_session() as session: session.send([...])`."""
+    """A blocking order session: `with client.order_session() as session: session.send(...)`."""
 
     def __init__(self, thread: LoopThread, session: OrderSession) -> None:
         self._thread = thread

@@ -10,7 +10,10 @@ from exchange.rpc.catalogue import request_for
 
 
 class Clearing:
-    """`await Clearing(client).rows("ListObligations", symbol="ABC")`. Raises ClientError."""
+    """A client of the clearing service that calls its RPCs by name.
+
+    `await Clearing(client).rows("ListObligations", symbol="ABC")`. Raises ClientError.
+    """
 
     def __init__(self, client: GenericCalls) -> None:
         self._client = client

@@ -28,7 +28,10 @@ TWO_MARKETS = (
 
 
 class ClusterView(NamedTuple):
-    """Status responses in the order of `endpoints`, and errors by endpoint."""
+    """A cluster's status, merged from its nodes' answers.
+
+    It has the responses in the order of `endpoints`, and errors by endpoint.
+    """
 
     answers: Sequence[GetStatusResponse]
     errors: dict[str, ClientError]

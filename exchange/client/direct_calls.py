@@ -50,7 +50,10 @@ def result_of(call: Coroutine[Any, Any, R]) -> R:
 
 
 class DirectCalls(AsyncClient):
-    """Client view that sends single orders synchronously and other calls via `thread`'s loop."""
+    """A client view that sends single orders from the calling thread, for low latency.
+
+    Other calls go through `thread`'s loop.
+    """
 
     def __init__(self, client: AsyncClient, thread: LoopThread) -> None:
         vars(self).update(vars(client))

@@ -51,7 +51,7 @@ _PASSED_ON = frozenset({"DESCRIPTOR", "ClearField", "HasField", "WhichOneof"})
 
 
 class Units(NamedTuple):
-    """How an instrument's integers are displayed."""
+    """The quantity decimals and price scale with which an instrument's integers are displayed."""
 
     qty_decimals: int = 0
     scale: PriceScale = DEFAULT_SCALE
@@ -126,7 +126,7 @@ def symbols_in(message: Any, symbol: str) -> Iterator[str]:
 
 
 class Displayed:
-    """A message whose prices and quantities are exact Decimals in displayed units.
+    """A view of an API message whose prices and quantities are Decimals in displayed units.
 
     It has the message's fields, which can be assigned too. A price that is not set is None.
 

@@ -86,7 +86,7 @@ class ClientError(Exception):
 
 
 class InvalidRequestError(ClientError):
-    """INVALID_ARGUMENT: the request is malformed or out of range."""
+    """The client's error for a malformed or out-of-range request (INVALID_ARGUMENT)."""
 
 
 class RefusedError(ClientError):

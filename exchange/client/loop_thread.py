@@ -89,7 +89,7 @@ async def _awaited(awaitable: Awaitable[R]) -> R:
 
 
 class LoopDriven:
-    """An asynchronous client and the thread that runs it."""
+    """Base class of blocking wrappers: an asynchronous client and the thread that runs it."""
 
     _thread: LoopThread
     _client: AsyncClient

@@ -19,7 +19,10 @@ class UnitsWarning(UserWarning):
 
 
 class UnitsCheck:
-    """Remembers which symbols were checked. A client shares it with its views."""
+    """Warns once per symbol that an int quantity counts smallest units.
+
+    A client shares it with its views.
+    """
 
     def __init__(self, *, is_on: bool) -> None:
         self.is_on = is_on

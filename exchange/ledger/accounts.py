@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 
 class Kind(IntEnum):
-    """What a ledger account is for; all but the first are the house's."""
+    """The type of a ledger account: a member's, or one of the house's, such as fees."""
 
     MEMBER = 1
     FEES = 2
@@ -27,14 +27,14 @@ class Kind(IntEnum):
 
 
 class Unit(NamedTuple):
-    """What is counted: a currency, or an instrument where `instrument_id` is not 0."""
+    """The asset of a ledger account: a currency, or an instrument if `instrument_id` is not 0."""
 
     instrument_id: int
     currency: str
 
 
 class LedgerAccount(NamedTuple):
-    """One account in one unit; `account_id` is 0 for those of the house."""
+    """An account of the double-entry ledger, in one asset. The house has `account_id` 0."""
 
     kind: Kind
     account_id: int
@@ -49,7 +49,7 @@ FIRST: Place = (0, 0, (0, ""))
 
 
 class Posting(NamedTuple):
-    """What a transaction adds to an account."""
+    """One leg of a double-entry transaction: a ledger account and a signed amount."""
 
     account: LedgerAccount
     amount: int

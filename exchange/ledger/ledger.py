@@ -51,7 +51,7 @@ _FIRST_ITEM, _SECOND_ITEM = itemgetter(0), itemgetter(1)
 
 
 class FreshTrade(NamedTuple):
-    """A trade of the batch that is being booked, as `trade_fingerprint` takes it."""
+    """A trade of the batch that the ledger is booking, in the form that is fingerprinted."""
 
     price: int
     qty: int
@@ -60,7 +60,10 @@ class FreshTrade(NamedTuple):
 
 
 class Ledger:
-    """Balances by owner and unit; those that are zero are left out."""
+    """The node's double-entry ledger: balances by owner and asset, kept from events alone.
+
+    Balances of zero are left out.
+    """
 
     def __init__(self) -> None:
         self._books: SortedDict[tuple[int, int], dict[Unit, int]] = SortedDict()

@@ -1,4 +1,4 @@
-"""Events into transactions: which accounts an event moves, and by how much.
+"""Turn events into double-entry transactions: which accounts an event moves, and by how much.
 
 Pure functions of one event and the terms of its instruments. Each side of a trade is booked from
 its own order, so an event whose two sides do not fit each other does not sum to zero.
@@ -37,7 +37,7 @@ from exchange.model.money.risk_event import (
 
 
 class EntryKind(IntEnum):
-    """What a transaction is about."""
+    """The cause of a ledger transaction, such as a trade, fees or a bust."""
 
     TRADE = 1
     FEES = 2
@@ -49,7 +49,10 @@ class EntryKind(IntEnum):
 
 
 class Terms(NamedTuple):
-    """What turns a price into money: cash units per price unit and base unit, and the currency."""
+    """An instrument's terms that turn a price and a quantity into money in the ledger.
+
+    `scale` is cash units per price unit and base unit.
+    """
 
     currency: str
     scale: int
@@ -64,7 +67,10 @@ TermsOf = Callable[[int], Terms]
 
 
 class Transaction(NamedTuple):
-    """What one event books; `trade_id` 0 where no trade is meant, `reason` an operator's."""
+    """The double-entry postings of one event.
+
+    `trade_id` is 0 where no trade is meant, and `reason` is an operator's.
+    """
 
     kind: EntryKind
     trade_id: int

@@ -11,7 +11,10 @@ KEPT = 1 << 16
 
 
 class ToldTrades:
-    """Fingerprints (`trade_fingerprint`) by trade id; ids count up by one."""
+    """Fingerprints of published trades by trade id, to verify later busts and corrections.
+
+    They are those of `trade_fingerprint`. Ids count up by one.
+    """
 
     def __init__(self, first_id: int = 0) -> None:
         self._prints = array("Q")

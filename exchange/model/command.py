@@ -37,7 +37,7 @@ from exchange.model.versions.rules_version import ActivateRules
 
 
 class CommandKind(IntEnum):
-    """Record kinds of the log."""
+    """The type numbers of the commands in the replicated log."""
 
     NEW_ORDER = 1
     CANCEL_ORDER = 2
@@ -137,7 +137,9 @@ LOWERS_RISK = frozenset(
 
 
 class NewOrder(msgspec.Struct, frozen=True, gc=False):
-    """FIX NewOrderSingle (D). `price` 0 = none; `expire_ts_ns` 0 = none; `stp` 0 = default.
+    """Command: enter a new order, as FIX's NewOrderSingle (D).
+
+    `price` 0 = none; `expire_ts_ns` 0 = none; `stp` 0 = default.
 
     Attributes:
         id_scope: of `cl_ord_id` (`identity.py`); 0 = the account's if that is independent.
@@ -163,7 +165,9 @@ class NewOrder(msgspec.Struct, frozen=True, gc=False):
 
 
 class CancelOrder(msgspec.Struct, frozen=True, gc=False):
-    """FIX OrderCancelRequest (F): names the order by `order_id`, or by `orig_cl_ord_id`.
+    """Command: cancel an order, as FIX's OrderCancelRequest (F).
+
+    Names the order by `order_id`, or by `orig_cl_ord_id`.
 
     The order must have the account, instrument and side that are given. `id_scope` is as in
     `NewOrder`.
@@ -180,7 +184,7 @@ class CancelOrder(msgspec.Struct, frozen=True, gc=False):
 
 
 class ReplaceOrder(msgspec.Struct, frozen=True, gc=False):
-    """FIX OrderCancelReplaceRequest (G).
+    """Command: change an order's quantity or price, as FIX's OrderCancelReplaceRequest (G).
 
     `order_qty` is the new total (R4.4); 0 keeps the old one. `price` 0 keeps the old one.
     It names the order as `CancelOrder` does.
@@ -199,14 +203,17 @@ class ReplaceOrder(msgspec.Struct, frozen=True, gc=False):
 
 
 class NewOrderWithTerms(msgspec.Struct, frozen=True, gc=False):
-    """A new order that says more than price and quantity (R3.1, R3.3)."""
+    """Command: a new order with further terms, such as a stop price or a peg (R3.1, R3.3)."""
 
     order: NewOrder
     terms: OrderTerms
 
 
 class ListedOrder(msgspec.Struct, frozen=True, gc=False):
-    """An order of a list. `end` is empty; in the log, only a string may follow the terms."""
+    """One order of an order list, such as an OCO pair.
+
+    `end` is empty; in the log, only a string may follow the terms.
+    """
 
     order: NewOrder
     terms: OrderTerms
@@ -214,20 +221,22 @@ class ListedOrder(msgspec.Struct, frozen=True, gc=False):
 
 
 class NewOrderList(msgspec.Struct, frozen=True, gc=False):
-    """An OCO pair, or an entry with its exits: all are accepted, or none (R3.10)."""
+    """Command: an OCO pair, or an entry with its exits: all are accepted, or none (R3.10)."""
 
     orders: tuple[ListedOrder, ...]
 
 
 class ReplaceOrderWithTerms(msgspec.Struct, frozen=True, gc=False):
-    """A replace that changes terms too; with nothing changed it is a plain replace."""
+    """Command: a replace that changes terms too; with nothing changed it is a plain replace."""
 
     replace: ReplaceOrder
     terms: ChangedTerms
 
 
 class MassCancel(msgspec.Struct, frozen=True, gc=False):
-    """FIX OrderMassCancelRequest (q): all open orders of the member that pass the filters.
+    """Command: FIX OrderMassCancelRequest (q).
+
+    All open orders of the member that pass the filters.
 
     0 = any, for `account_id`, `instrument_id` and `side`. A filter that was named but is unknown
     comes as `UNKNOWN_ID` and is refused.
@@ -247,7 +256,7 @@ UNKNOWN_ID = 0xFFFF_FFFF
 
 
 class SessionOpened(msgspec.Struct, frozen=True, gc=False):
-    """A client session begins; the engine gives it the next session id."""
+    """Command: a client session begins; the engine gives it the next session id."""
 
     member_id: int
     cancel_on_disconnect: int
@@ -255,14 +264,14 @@ class SessionOpened(msgspec.Struct, frozen=True, gc=False):
 
 
 class SessionClosed(msgspec.Struct, frozen=True, gc=False):
-    """A client session ended or was lost (R9.2); `reason` says which."""
+    """Command: a client session ended or was lost (R9.2); `reason` says which."""
 
     session_id: int
     reason: str
 
 
 class CreateInstrument(msgspec.Struct, frozen=True, gc=False):
-    """Adds an instrument, CLOSED at first; `instrument.instrument_id` is ignored."""
+    """Command: adds an instrument, CLOSED at first; `instrument.instrument_id` is ignored."""
 
     instrument: Instrument
     request_id: str
@@ -270,7 +279,7 @@ class CreateInstrument(msgspec.Struct, frozen=True, gc=False):
 
 
 class UpdateInstrument(msgspec.Struct, frozen=True, gc=False):
-    """Changes the fields of the instrument that `mask` names (`instrument.mask_of`).
+    """Command: changes the fields of the instrument that `mask` names (`instrument.mask_of`).
 
     `instrument.instrument_id` says which; the other fields are as they are when the command is
     applied, so that two operators who change different fields do not undo each other.
@@ -284,7 +293,7 @@ class UpdateInstrument(msgspec.Struct, frozen=True, gc=False):
 
 
 class CreateMember(msgspec.Struct, frozen=True, gc=False):
-    """Adds a member with one account of the same name, a cash account if `cash_only`."""
+    """Command: adds a member with one account of the same name, a cash account if `cash_only`."""
 
     name: str
     request_id: str
@@ -294,7 +303,10 @@ class CreateMember(msgspec.Struct, frozen=True, gc=False):
 
 
 class UpdateMember(msgspec.Struct, frozen=True, gc=False):
-    """Enables or disables a member; disabling cancels nothing (use the kill switch for that)."""
+    """Command: enables or disables a member.
+
+    Disabling cancels nothing (use the kill switch for that).
+    """
 
     member_id: int
     standing: int
@@ -304,7 +316,7 @@ class UpdateMember(msgspec.Struct, frozen=True, gc=False):
 
 
 class CreateAccount(msgspec.Struct, frozen=True, gc=False):
-    """Adds an account to a member; account names are unique within the member."""
+    """Command: adds an account to a member; account names are unique within the member."""
 
     member_id: int
     name: str
@@ -315,7 +327,10 @@ class CreateAccount(msgspec.Struct, frozen=True, gc=False):
 
 
 class UpdateAccount(msgspec.Struct, frozen=True, gc=False):
-    """Enables or disables an account; `standing` may be 0 with another change (`identity.py`)."""
+    """Command: enables or disables an account.
+
+    `standing` may be 0 with another change (`identity.py`).
+    """
 
     account_id: int
     standing: int
@@ -326,7 +341,10 @@ class UpdateAccount(msgspec.Struct, frozen=True, gc=False):
 
 
 class OpenSession(msgspec.Struct, frozen=True, gc=False):
-    """Trading session: CLOSED -> CONTINUOUS, of one instrument or (0) of all that are closed."""
+    """Command: open trading in one instrument, or (0) in all that are closed.
+
+    The phase goes from CLOSED to CONTINUOUS.
+    """
 
     instrument_id: int
     request_id: str
@@ -334,7 +352,7 @@ class OpenSession(msgspec.Struct, frozen=True, gc=False):
 
 
 class CloseSession(msgspec.Struct, frozen=True, gc=False):
-    """Trading session: any open phase -> CLOSED; DAY orders expire.
+    """Command: close trading, from any open phase to CLOSED; DAY orders expire.
 
     For the whole market (instrument_id 0) the trading day ends too: terminal orders and used
     `cl_ord_id`s are forgotten, but for those of the last minute (R10.1), and the next trading day
@@ -347,7 +365,10 @@ class CloseSession(msgspec.Struct, frozen=True, gc=False):
 
 
 class Halt(msgspec.Struct, frozen=True, gc=False):
-    """R7.4: one instrument, one asset class, or (both 0) the market; `cancel` as in R7.5."""
+    """Command to halt trading in an instrument, an asset class, or (both 0) the market (R7.4).
+
+    `cancel` is as in R7.5.
+    """
 
     instrument_id: int
     asset_class: int
@@ -358,7 +379,10 @@ class Halt(msgspec.Struct, frozen=True, gc=False):
 
 
 class Resume(msgspec.Struct, frozen=True, gc=False):
-    """R7.4. `direct` 1 = the operator confirmed that no auction is to precede trading."""
+    """Command to resume trading after a halt (R7.4).
+
+    With `direct` 1, the operator confirmed that no auction is to precede trading.
+    """
 
     instrument_id: int
     asset_class: int
@@ -369,7 +393,10 @@ class Resume(msgspec.Struct, frozen=True, gc=False):
 
 
 class EngageKillSwitch(msgspec.Struct, frozen=True, gc=False):
-    """R9.1: cancels all open orders in scope and refuses new ones; `target_id` 0 for MARKET."""
+    """Command to engage a kill switch: cancel all orders in scope and refuse new ones (R9.1).
+
+    `target_id` is 0 for MARKET.
+    """
 
     scope: int
     target_id: int
@@ -379,7 +406,7 @@ class EngageKillSwitch(msgspec.Struct, frozen=True, gc=False):
 
 
 class ReleaseKillSwitch(msgspec.Struct, frozen=True, gc=False):
-    """R9.1: new orders in scope are taken again."""
+    """Command to release a kill switch, so that new orders in its scope are accepted (R9.1)."""
 
     scope: int
     target_id: int
@@ -389,7 +416,10 @@ class ReleaseKillSwitch(msgspec.Struct, frozen=True, gc=False):
 
 
 class OperatorCancel(msgspec.Struct, frozen=True, gc=False):
-    """R9.2 by an operator: cancels all open orders that pass the filters; 0 = any."""
+    """Command: an operator's mass cancel of all open orders that pass the filters.
+
+    0 = any (R9.2).
+    """
 
     member_id: int
     account_id: int
@@ -401,7 +431,7 @@ class OperatorCancel(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetPhase(msgspec.Struct, frozen=True, gc=False):
-    """R2(b): an operator moves one instrument to a phase."""
+    """Command: an operator moves one instrument to a trading phase (R2(b))."""
 
     instrument_id: int
     phase: int
@@ -410,14 +440,14 @@ class SetPhase(msgspec.Struct, frozen=True, gc=False):
 
 
 class EpochStarted(msgspec.Struct, frozen=True, gc=False):
-    """First command of every leadership: all client sessions of the epoch before are lost."""
+    """Command: a new primary starts its epoch; all client sessions of the epoch before are lost."""
 
     epoch: int
     node: str
 
 
 class RecordMembership(msgspec.Struct, frozen=True, gc=False):
-    """The register of the cluster changed: who keeps the log, and on whose decision.
+    """Command: log a change of the cluster's primary or in-sync set, and who decided it.
 
     A record for the audit; it has no effect on the market. `in_sync` names the members, separated
     by blanks; `what` says what changed, in words.

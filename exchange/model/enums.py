@@ -16,7 +16,7 @@ def is_number_of(kind: type[IntEnum], value: int) -> bool:
 
 
 class Side(IntEnum):
-    """FIX 54."""
+    """The side of an order, buy or sell (FIX 54)."""
 
     BUY = 1
     SELL = 2
@@ -28,7 +28,7 @@ class Side(IntEnum):
 
 
 class OrdType(IntEnum):
-    """FIX 40; RULEBOOK R3.1."""
+    """The type of an order, such as market, limit or stop (FIX 40, R3.1)."""
 
     MARKET = 1
     LIMIT = 2
@@ -43,7 +43,7 @@ class OrdType(IntEnum):
 
 
 class TimeInForce(IntEnum):
-    """FIX 59; RULEBOOK R3.2."""
+    """How long an order stays open (FIX 59, R3.2)."""
 
     DAY = 1
     GTC = 2
@@ -63,7 +63,7 @@ _OF_THE_DAY = frozenset({TimeInForce.DAY, TimeInForce.AT_THE_OPENING, TimeInForc
 
 
 class OrdStatus(IntEnum):
-    """FIX 39."""
+    """The status of an order (FIX 39)."""
 
     NEW = 1
     PARTIALLY_FILLED = 2
@@ -83,7 +83,7 @@ _LIVE = frozenset({OrdStatus.NEW, OrdStatus.PARTIALLY_FILLED, OrdStatus.SUSPENDE
 
 
 class ExecType(IntEnum):
-    """FIX 150: what an execution report tells."""
+    """What an execution report announces (FIX 150)."""
 
     NEW = 1
     TRADE = 2
@@ -145,7 +145,7 @@ class BookKind(IntEnum):
 
 
 class TrailUnit(IntEnum):
-    """What `OrderTerms.trail` counts (RULEBOOK R3.1)."""
+    """The unit of a trailing stop's distance, `OrderTerms.trail` (R3.1)."""
 
     PRICE = 1
     BASIS_POINTS = 2
@@ -180,7 +180,7 @@ class Phase(IntEnum):
 
 
 class AssetClass(IntEnum):
-    """RULEBOOK R1.2."""
+    """The asset class of an instrument (R1.2)."""
 
     EQUITY = 1
     BOND = 2
@@ -205,7 +205,7 @@ class Standing(IntEnum):
 
 
 class KillScope(IntEnum):
-    """RULEBOOK R9.1."""
+    """What a kill switch covers, from one session to the whole market (R9.1)."""
 
     SESSION = 1
     ACCOUNT = 2
@@ -215,7 +215,7 @@ class KillScope(IntEnum):
 
 
 class BreakerScope(IntEnum):
-    """RULEBOOK R7.3: what a decline of an instrument halts."""
+    """What a circuit breaker halts when an instrument declines (R7.3)."""
 
     NONE = 1
     INSTRUMENT = 2
@@ -223,7 +223,7 @@ class BreakerScope(IntEnum):
 
 
 class HaltScope(IntEnum):
-    """RULEBOOK R7.3, R7.4: what holds an instrument halted, operators and the breaker.
+    """The causes that hold an instrument halted: operators and the breaker (R7.3, R7.4).
 
     Each is a bit, that of the narrowest scope first. UNDERLYING holds an option, and ends when its
     underlying trades again. EX_DATE ends when clearing has applied a corporate action.
@@ -239,7 +239,7 @@ class HaltScope(IntEnum):
 
 
 class ClosingPriceSource(IntEnum):
-    """RULEBOOK R6.6; LAST_TRADE is the average of the late trades."""
+    """Where a closing price comes from (R6.6). LAST_TRADE is the average of the late trades."""
 
     CLOSING_AUCTION = 1
     LAST_TRADE = 2
@@ -304,14 +304,14 @@ class ShortSaleRule(IntEnum):
 
 
 class OptionType(IntEnum):
-    """FIX 201."""
+    """Whether an option is a call or a put (FIX 201)."""
 
     CALL = 1
     PUT = 2
 
 
 class ExerciseStyle(IntEnum):
-    """FIX 1194."""
+    """When an option can be exercised: European or American (FIX 1194)."""
 
     EUROPEAN = 1
     AMERICAN = 2

@@ -51,7 +51,7 @@ from exchange.model.versions.rules_version import RulesActivated
 
 
 class EventKind(IntEnum):
-    """Record kinds of an event batch."""
+    """The type numbers of the engine's events."""
 
     ACCEPTED = 1
     REJECTED = 2
@@ -144,13 +144,13 @@ class EventKind(IntEnum):
 
 
 class Accepted(msgspec.Struct, frozen=True, gc=False):
-    """The order is in the market; `order` is as entered, before any trade."""
+    """Event: an order was accepted. `order` is as entered, before any trade."""
 
     order: OrderState
 
 
 class Rejected(msgspec.Struct, frozen=True, gc=False):
-    """The order was rejected; nothing changed but the memory of its cl_ord_id.
+    """Event: the order was rejected; nothing changed but the memory of its cl_ord_id.
 
     From rules version 10, `detail` gives the figures behind a rejection for funds or margin.
     """
@@ -161,7 +161,7 @@ class Rejected(msgspec.Struct, frozen=True, gc=False):
 
 
 class Trade(msgspec.Struct, frozen=True, gc=False):
-    """One execution: at the resting order's price (R4.2), or at the uncross price (R6.3).
+    """Event: one execution: at the resting order's price (R4.2), or at the uncross price (R6.3).
 
     `aggressor` is the incoming side; 0 in an auction, and where two dark orders already rested.
     From rules version 9 on it repeats the fees of its `TradeFees`, for execution reports.
@@ -180,7 +180,7 @@ class Trade(msgspec.Struct, frozen=True, gc=False):
 
 
 class Canceled(msgspec.Struct, frozen=True, gc=False):
-    """The order left the market; `canceled_qty` is what was open.
+    """Event: an order was canceled; `canceled_qty` is what was open.
 
     `request_cl_ord_id` is the cancel request's id, "" where nobody of the member asked.
     """
@@ -192,7 +192,10 @@ class Canceled(msgspec.Struct, frozen=True, gc=False):
 
 
 class Replaced(msgspec.Struct, frozen=True, gc=False):
-    """The order has new terms and a new cl_ord_id; `kept_priority` 1 if its queue place stayed."""
+    """Event: an order was replaced: it has new terms and a new cl_ord_id.
+
+    `kept_priority` is 1 if its place in the queue stayed.
+    """
 
     kept_priority: int
     order: OrderState
@@ -200,7 +203,7 @@ class Replaced(msgspec.Struct, frozen=True, gc=False):
 
 
 class Expired(msgspec.Struct, frozen=True, gc=False):
-    """End of day, or the expire time of a GTD order; `expired_qty` is what was open."""
+    """Event: an order expired at the end of the day or its GTD time; `expired_qty` was open."""
 
     reason: int
     expired_qty: int
@@ -208,7 +211,7 @@ class Expired(msgspec.Struct, frozen=True, gc=False):
 
 
 class Restated(msgspec.Struct, frozen=True, gc=False):
-    """The venue changed the order itself; the state shows how it is now.
+    """Event: the venue itself changed an order; `order` shows how it is now.
 
     `reason` (CancelReason) says why: STP decrement, peg repriced, post-only repriced, reduce-only
     quantity lowered. The next tranche of an iceberg is no restatement: book events show it (R4.5).
@@ -219,7 +222,7 @@ class Restated(msgspec.Struct, frozen=True, gc=False):
 
 
 class Requeued(msgspec.Struct, frozen=True, gc=False):
-    """An order lost its queue position with unchanged terms; for order-by-order feeds.
+    """Event: an order lost its queue position with unchanged terms; for order-by-order feeds.
 
     `is_parked` 1 = it now waits beside the book (R2, R3.2). `shown_qty` is what an
     iceberg from another shard has left of its tranche; 0 = a full tranche.
@@ -232,21 +235,27 @@ class Requeued(msgspec.Struct, frozen=True, gc=False):
 
 
 class Triggered(msgspec.Struct, frozen=True, gc=False):
-    """A stop was triggered (R4.7) by a trade at `trigger_price`; it acts as incoming order now."""
+    """Event: a stop was triggered (R4.7) by a trade at `trigger_price`.
+
+    It acts as incoming order now.
+    """
 
     trigger_price: int
     order: OrderState
 
 
 class TermsChanged(msgspec.Struct, frozen=True, gc=False):
-    """The terms of an order that has any: right after Accepted and Replaced, and when it trails."""
+    """Event: an order's special terms, such as its stop price, were set or have changed.
+
+    It comes right after Accepted and Replaced of an order that has any, and when it trails.
+    """
 
     order: OrderState
     terms: OrderTerms
 
 
 class CancelRejected(msgspec.Struct, frozen=True, gc=False):
-    """FIX OrderCancelReject (9), for cancel (`is_replace` 0) and replace (1).
+    """Event: FIX OrderCancelReject (9), for cancel (`is_replace` 0) and replace (1).
 
     `ord_status` and `order_id` are those of the order where it is known, else 0. `detail` is as in
     `Rejected`. `id_scope` and `account_id` are those of the request.
@@ -266,7 +275,9 @@ class CancelRejected(msgspec.Struct, frozen=True, gc=False):
 
 
 class Repeated(msgspec.Struct, frozen=True, gc=False):
-    """R10.1: a known command came again; this is its original outcome, and nothing changed.
+    """Event: a duplicate command arrived.
+
+    This is its original outcome, and nothing changed (R10.1).
 
     `outcome` is the EventKind of the original acknowledgement (ACCEPTED, REJECTED, CANCELED,
     REPLACED, CANCEL_REJECTED, MASS_CANCELED), `reason` its reject or cancel reason. `order` is the
@@ -281,7 +292,7 @@ class Repeated(msgspec.Struct, frozen=True, gc=False):
 
 
 class MassCanceled(msgspec.Struct, frozen=True, gc=False):
-    """FIX OrderMassCancelReport (r); the `canceled_count` Canceled events follow."""
+    """Event: FIX OrderMassCancelReport (r); the `canceled_count` Canceled events follow."""
 
     member_id: int
     account_id: int
@@ -293,7 +304,7 @@ class MassCanceled(msgspec.Struct, frozen=True, gc=False):
 
 
 class LevelChanged(msgspec.Struct, frozen=True, gc=False):
-    """Displayed quantity and number of orders at a price after the command; 0, 0 = level gone."""
+    """Event: a price level's displayed quantity and order count changed; 0, 0 = it is gone."""
 
     instrument_id: int
     side: int
@@ -303,7 +314,7 @@ class LevelChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class BboChanged(msgspec.Struct, frozen=True, gc=False):
-    """Best bid and offer after the command; a quantity of 0 = that side is empty."""
+    """Event: best bid and offer after the command; a quantity of 0 = that side is empty."""
 
     instrument_id: int
     bid_price: int
@@ -313,7 +324,7 @@ class BboChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class PhaseChanged(msgspec.Struct, frozen=True, gc=False):
-    """The instrument is now in `phase`."""
+    """Event: an instrument entered the trading phase `phase`."""
 
     instrument_id: int
     phase: int
@@ -323,28 +334,28 @@ class PhaseChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class InstrumentChanged(msgspec.Struct, frozen=True, gc=False):
-    """The instrument as it is now; `created` 1 = it is new."""
+    """Event: an instrument's reference data changed; `created` 1 = it is new."""
 
     created: int
     instrument: Instrument
 
 
 class MemberChanged(msgspec.Struct, frozen=True, gc=False):
-    """The member as it is now."""
+    """Event: a member was created or updated."""
 
     created: int
     member: Member
 
 
 class AccountChanged(msgspec.Struct, frozen=True, gc=False):
-    """The account as it is now."""
+    """Event: an account was created or updated."""
 
     created: int
     account: Account
 
 
 class KillSwitchChanged(msgspec.Struct, frozen=True, gc=False):
-    """A kill switch was engaged (1) or released (0)."""
+    """Event: a kill switch was engaged (1) or released (0)."""
 
     scope: int
     target_id: int
@@ -354,7 +365,7 @@ class KillSwitchChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class SessionChanged(msgspec.Struct, frozen=True, gc=False):
-    """A client session was opened (1) or closed (0)."""
+    """Event: a client session was opened (1) or closed (0)."""
 
     session_id: int
     member_id: int
@@ -364,13 +375,16 @@ class SessionChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class TradingDayChanged(msgspec.Struct, frozen=True, gc=False):
-    """A new trading day began: used cl_ord_ids are free again, but for the latest (R10.1)."""
+    """Event: a new trading day began.
+
+    Used cl_ord_ids are free again, but for the latest (R10.1).
+    """
 
     trading_day: int
 
 
 class AdminAccepted(msgspec.Struct, frozen=True, gc=False):
-    """Acknowledges an admin command; its effects follow.
+    """Event: acknowledges an admin command; its effects follow.
 
     `repeated` 1 = the request_id was known and nothing happened now (R10.1). `target_id` is the id
     of the thing created or changed, 0 where there is none.
@@ -384,7 +398,7 @@ class AdminAccepted(msgspec.Struct, frozen=True, gc=False):
 
 
 class AdminRejected(msgspec.Struct, frozen=True, gc=False):
-    """The admin command was refused; `detail` names the field or object at fault."""
+    """Event: the admin command was refused; `detail` names the field or object at fault."""
 
     command_kind: int
     repeated: int
@@ -395,14 +409,14 @@ class AdminRejected(msgspec.Struct, frozen=True, gc=False):
 
 
 class EpochChanged(msgspec.Struct, frozen=True, gc=False):
-    """A new leadership began at this entry."""
+    """Event: a new primary began its epoch at this log entry."""
 
     epoch: int
     node: str
 
 
 class MembershipRecorded(msgspec.Struct, frozen=True, gc=False):
-    """The register of the cluster changed (`RecordMembership`)."""
+    """Event: the cluster's primary or in-sync set changed (`RecordMembership`)."""
 
     version: int
     generation: int
@@ -414,7 +428,7 @@ class MembershipRecorded(msgspec.Struct, frozen=True, gc=False):
 
 
 class CommandIgnored(msgspec.Struct, frozen=True, gc=False):
-    """A record that cannot be decoded; it has no other effect (the engine is total)."""
+    """Event: a command record could not be decoded. It has no other effect."""
 
     kind: int
     detail: str

@@ -63,7 +63,7 @@ class CodecError(ValueError):
 
 
 class Layout(Generic[R]):
-    """The layout of one record class.
+    """The binary layout of one command, event or record class, which encodes and decodes it.
 
     Args:
         record: the msgspec class; its fields are named by `fields` in the same order.

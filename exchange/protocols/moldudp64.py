@@ -34,7 +34,7 @@ def join_messages(messages: list[bytes]) -> bytes:
 
 
 class Packet(NamedTuple):
-    """A downstream packet. Without messages, `sequence` is the next one to be sent."""
+    """A MoldUDP64 downstream packet. Without messages, `sequence` is the next one to be sent."""
 
     session: bytes
     sequence: int
@@ -53,7 +53,7 @@ class Packet(NamedTuple):
 
 
 class Arbiter:
-    """Puts the messages of any number of lines in order, each once."""
+    """A/B line arbitration for MoldUDP64: it delivers the messages of all lines in order, once."""
 
     def __init__(self, next_sequence: int) -> None:
         self.next_sequence = self._known_end = next_sequence

@@ -107,7 +107,9 @@ def side_code(order: OrderState) -> bytes:
 
 
 class Port(NamedTuple):
-    """The orders of one login: those of its member whose client order id has its prefix.
+    """An OUCH login's order namespace, which maps its tokens to client order ids and back.
+
+    Its orders are those of its member whose client order id has its prefix.
 
     An id is the prefix and the token. The engine renames an order that it reduces, while OUCH
     keeps the token, so such an id continues with the reply's type and the former quantity. The

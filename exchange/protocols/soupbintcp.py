@@ -22,7 +22,7 @@ _ACCEPTED_BYTES = 30
 
 
 class SoupError(ExchangeError):
-    """The peer broke the protocol; close the connection."""
+    """The peer broke the SoupBinTCP protocol; close the connection."""
 
 
 def quoted(field: bytes) -> str:
@@ -37,7 +37,10 @@ def packet(kind: bytes, payload: bytes = b"") -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """A login request. Session "" is the current one; sequence 0 asks for new messages only."""
+    """A SoupBinTCP login request.
+
+    Session "" is the current one; sequence 0 asks for new messages only.
+    """
 
     username: str = ""
     password: str = field(default="", repr=False)
@@ -78,7 +81,7 @@ def _number(text: str) -> int:
 
 
 class Framer:
-    """Splits a byte stream into packets."""
+    """Splits a byte stream into SoupBinTCP packets."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -99,7 +102,10 @@ class Framer:
 
 
 class ServerSession:
-    """One connection. Methods take monotonic seconds and return the bytes to send."""
+    """The server's SoupBinTCP state machine for one connection, without I/O.
+
+    Methods take monotonic seconds and return the bytes to send.
+    """
 
     def __init__(self, now: float) -> None:
         self.is_accepted = False

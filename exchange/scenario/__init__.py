@@ -1,14 +1,14 @@
 """The scenario language: text files of orders and expected events, run on any engine.
 
-    file ─▶ parser ─▶ Scenario ─▶ run ─┬▶ order_desk, operator_desk ─▶ commands
+    file ─▶ parser ─▶ Scenario ─▶ run ─┬▶ *_statements ─────────────▶ commands
             grammar    statement       │        parties, names          │
                                        │                              venue ─▶ engine(s)
                                        ├▶ render, compare  ◀── events ───┘
                                        ├▶ state_checks, audit
                                        └▶ rewrite
 
-    order_desk     terms                                     what members send
-    operator_desk  market_desk  risk_desk  limit_desk        what operators send
+    order_statements  terms                                  what members send
+    the other *_statements                                   what operators send
     render         render_market  render_money               events as `<` lines
     decimals       instrument_fields                         numbers and fields as people write them
 

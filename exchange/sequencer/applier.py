@@ -33,7 +33,7 @@ A follower that is catching up would otherwise outrun its subscribers.
 
 
 class Applied(msgspec.Struct, frozen=True):
-    """An entry that is committed and applied, with its events."""
+    """A log entry that is committed and applied to the engine, with its events."""
 
     draft: Draft
     batch: EventBatch

@@ -72,7 +72,7 @@ class SystemClock:
 
 
 class BackdatedClock:
-    """Lags by the nanoseconds in a file, so that a new demo can trade its past.
+    """A clock that lags by the nanoseconds in a file, so that a new demo can trade its past.
 
     That ends for good when the file is gone, and at the latest after FOLLOW_NS.
     """

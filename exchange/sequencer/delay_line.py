@@ -22,7 +22,7 @@ SEARCH_BYTES_MAX = 1 << 20
 
 
 class Fairness(msgspec.Struct, frozen=True):
-    """The market's settings; 0 = off."""
+    """A market's speed bump and randomised batch window for orders; 0 = off."""
 
     speed_bump_us: int = 0
     exempt_cancels: bool = False
@@ -30,7 +30,10 @@ class Fairness(msgspec.Struct, frozen=True):
 
 
 class DelayLine:
-    """Held submissions. Those of one member stay in order, except for exempt cancels."""
+    """The speed bump: a queue that delays members' orders before they are sequenced.
+
+    Those of one member stay in order, except for exempt cancels.
+    """
 
     def __init__(self) -> None:
         self.settings = Fairness()

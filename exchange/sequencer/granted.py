@@ -26,7 +26,10 @@ UNTIMED = StageTimes()
 
 
 class Granted:
-    """One loop and the submissions that it has."""
+    """Tracks the submissions that Python has handed to the native loop during one grant.
+
+    A grant is a period in which the native loop writes and applies the log.
+    """
 
     def __init__(self, loop: Loop, clock: Clock) -> None:
         self.loop, self._clock = loop, clock

@@ -18,7 +18,7 @@ BOUNDS_NS = (*(step * 10**power for power in range(7) for step in _DECADE), 10**
 
 
 class Histogram:
-    """Durations in nanoseconds."""
+    """A latency histogram of durations in nanoseconds."""
 
     __slots__ = ("counts", "max_ns", "min_ns", "sum_ns")
 
@@ -48,7 +48,7 @@ class Histogram:
 
 
 class Latencies:
-    """What this node has measured as primary since `since_ns`, a Unix time."""
+    """A primary's order latency histograms by stage and member, since Unix time `since_ns`."""
 
     def __init__(self) -> None:
         self.since_ns = time.time_ns()

@@ -62,7 +62,7 @@ class LogView(Protocol):
 
 
 class ReplicatedLog(Journal, Protocol):
-    """The one log of the cluster, as one node has it.
+    """The interface of the cluster's replicated log, as the sequencer of one node uses it.
 
     Only committed entries may be applied: they are in every later log. On a single node durable is
     committed. `view` and `committed_index` are read without a lock; an entry of a new epoch is

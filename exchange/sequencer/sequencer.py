@@ -30,7 +30,9 @@ CANCEL_SHARE = 4
 
 
 class Bounds(NamedTuple):
-    """Limits on entry size and on the queue; `Sequencer.admit` enforces them.
+    """The sequencer's limits on the size of a log entry and on its queue of commands.
+
+    `Sequencer.admit` enforces them.
 
     An owner may hold at most as much capacity as remains free: half of the queue for one busy
     owner, a third each for two. That leaves room for other members and for operators.
@@ -59,7 +61,7 @@ class StageTimes(msgspec.Struct, gc=False):
 
 
 class Draft(msgspec.Struct, frozen=True):
-    """A log entry and its submissions, each with the position of its first command.
+    """A sequenced log entry with its submissions and the position of each one's first command.
 
     `submissions` is empty for an entry that was read from the log.
     """
@@ -73,7 +75,7 @@ class Draft(msgspec.Struct, frozen=True):
 
 
 class _Share:
-    """What one owner has pending."""
+    """The commands and bytes that one member has pending in the sequencer's queue."""
 
     __slots__ = ("bytes", "commands")
 
@@ -86,7 +88,9 @@ _NO_SHARE = _Share()
 
 
 class Sequencer:
-    """Orders submissions. Not thread-safe: its shell holds a lock around every call.
+    """Admits commands to a bounded queue, and batches them into timestamped log entries.
+
+    It is not thread-safe: its shell holds a lock around every call.
 
     Args:
         next_index: log index of the next entry.

@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 
 class Workers:
-    """Threads that all run `work` until it returns."""
+    """The committer's pool of worker threads, which all run `work` until it returns."""
 
     def __init__(
         self, name: str, count: int, work: Callable[[], None], lock: threading.Lock

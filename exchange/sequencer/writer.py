@@ -26,7 +26,7 @@ WINDOW_BYTES = 16 << 20
 
 
 class Writer:
-    """Drafts and appends entries, and tracks those in flight.
+    """Drafts and appends the primary's log entries, and tracks them until they commit.
 
     Args:
         abandon: called with submissions that this node will not answer, and the reason.

@@ -112,7 +112,7 @@ def instrument(
 
 
 class AdminCalls(PlainCalls):
-    """AdminService: instruments."""
+    """The client's methods to create and update instruments (AdminService)."""
 
     async def create_instrument(
         self, new: Instrument, *, request_id: str | None = None, shard: str = ""

@@ -13,7 +13,7 @@ from exchange.model.market.trading_rules import ScheduleStep, SessionStep
 
 
 class AuctionCalls(PlainCalls):
-    """AdminService: schedules."""
+    """The client's method to set trading schedules (AdminService)."""
 
     async def set_schedule(
         self,

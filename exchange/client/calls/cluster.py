@@ -30,7 +30,7 @@ ON_SINGLE_COPY = {
 
 
 class ClusterCalls(PlainCalls):
-    """ClusterService."""
+    """The client's methods for snapshots, leadership and fencing (ClusterService)."""
 
     async def rules_version(self) -> int:
         """The market's active rules version."""

@@ -13,7 +13,7 @@ from exchange.rpc.catalogue import rpc_of
 
 
 class ConsolidatedCalls(PlainCalls):
-    """ConsolidatedService."""
+    """The client's method to stream quotes consolidated across venues (ConsolidatedService)."""
 
     def watch_consolidated(
         self, *symbols: str, depth: int = 20

@@ -12,7 +12,7 @@ from exchange.client.transport.streams import Call, ResumingStream, news
 
 
 class DarkCalls(PlainCalls):
-    """DarkService."""
+    """The client's methods for dark midpoint books (DarkService)."""
 
     def indications(self, symbol: str = "") -> ResumingStream[pb.SubscribeIndicationsResponse]:
         """Stream the indications and crossing sessions of an instrument ("" = all).

@@ -16,7 +16,10 @@ PAGE_SIZE = 1000
 
 
 class GenericCalls(ServiceCalls):
-    """Calls and pagination for any request message. Every method raises ClientError."""
+    """The client's methods to call and page through any RPC by its request message.
+
+    Every method raises ClientError.
+    """
 
     async def call(self, request: Any) -> Any:
         """Send a request to the node or service that answers it, and return the response.

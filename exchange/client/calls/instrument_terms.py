@@ -30,7 +30,9 @@ _NESTED = {
 
 
 class InstrumentTerms(TypedDict, total=False):
-    """Further keywords of `instrument`; docs/venue/instruments.md explains them.
+    """The optional keyword arguments that describe a new instrument.
+
+    docs/venue/instruments.md explains them.
 
     `tick_table` is (from price, tick) pairs or "1.00:0.01,100:0.05". `coupon` is percent a year.
     A time is an aware datetime or nanoseconds since the Unix epoch.

@@ -1,4 +1,4 @@
-"""Kill switches."""
+"""The client's call to list kill switches."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def kill_target(
 
 
 class MarketCalls(PlainCalls):
-    """AdminService: the state of the market."""
+    """The client's method to list kill switches (AdminService)."""
 
     async def list_kill_switches(self) -> list[pb.KillSwitch]:
         """Kill switches that are engaged, by scope and target."""

@@ -13,7 +13,7 @@ from exchange.client.transport.streams import Call, ResumingStream, news
 
 
 class MarketDataCalls(PlainCalls):
-    """MarketDataService."""
+    """The client's methods for order books, trades and trading status (MarketDataService)."""
 
     def trades(
         self, symbol: str, start_seq: int = 0, *, follow_moves: bool = False

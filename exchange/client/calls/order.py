@@ -25,7 +25,7 @@ from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
 
 
 class OrderCalls(PlainCalls):
-    """OrderService, one command a call."""
+    """The client's methods to submit, cancel and replace orders, one a call (OrderService)."""
 
     async def submit_order(
         self,

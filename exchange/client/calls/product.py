@@ -22,7 +22,7 @@ from exchange.rpc.catalogue import Rpc, rpc_of
 
 
 class ProductCalls(PlainCalls):
-    """MarketProductService."""
+    """The client's methods for candles, statistics and indices (MarketProductService)."""
 
     _product_endpoints: tuple[str, ...] = ()
     _product_cluster: Sequence[str] = ()

@@ -13,7 +13,10 @@ from exchange.model.enums import OrderFlag
 
 
 class Quote(NamedTuple):
-    """Each side is (quantity, price), or None to withdraw it. An int is the instrument's units."""
+    """A two-sided quote for one symbol in a mass quote.
+
+    Each side is (quantity, price), or None to withdraw it. An int is the instrument's units.
+    """
 
     symbol: str
     bid: tuple[Number, Number] | None = None
@@ -22,7 +25,7 @@ class Quote(NamedTuple):
 
 
 class QuoteCalls(OrderCalls):
-    """The quoting calls of OrderService."""
+    """The client's method to send mass quotes (OrderService)."""
 
     async def mass_quote(
         self, quotes: Iterable[Quote], *, account: str = "", quote_id: str | None = None

@@ -27,7 +27,7 @@ Only an operator can change a scale, and only while no order is open. Pass quant
 
 
 class ReferenceDataCalls(GenericCalls):
-    """ReferenceDataService."""
+    """The client's cached look-ups of instruments and their scales (ReferenceDataService)."""
 
     async def get_instrument(self, symbol: str) -> Instrument:
         """One instrument. Raises NotFoundError if there is none of that symbol."""

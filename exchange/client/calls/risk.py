@@ -16,7 +16,7 @@ from exchange.model.notation.price_scale import PriceScale
 
 
 class RiskCalls(PlainCalls):
-    """RiskService."""
+    """The client's methods for trade corrections and portfolios (RiskService)."""
 
     async def correct_trade(
         self,

@@ -37,7 +37,9 @@ SERVICE_NOT_RUNNING = "SERVICE_NOT_RUNNING"
 
 
 class Api:
-    """The RPCs of one gRPC service: await a unary one, iterate a stream. Raises ClientError.
+    """A proxy for the RPCs of one gRPC service: await a unary one, iterate a stream.
+
+    It raises ClientError.
 
     Unary calls are retried while the server is unavailable, so they must be idempotent. Streams
     are not resumed.
@@ -51,7 +53,7 @@ class Api:
 
 
 class ServiceCalls(ShardRouting):
-    """Calls for services and their clients."""
+    """The client's methods to read the raw event stream and to find and call services."""
 
     def api(self, stub: type) -> Api:
         """The RPCs of a generated stub class, on this client's connection."""

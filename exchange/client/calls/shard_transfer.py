@@ -27,7 +27,7 @@ POLL_S = 0.05
 
 
 class ShardTransferCalls(PlainCalls):
-    """Transfers and moves between shards. See docs/venue/shards.md."""
+    """The client's methods to transfer funds and move symbols between shards."""
 
     async def transfer_to_shard(
         self,

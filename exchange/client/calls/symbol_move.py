@@ -74,6 +74,8 @@ async def finish_move(client: Client, symbol: str) -> None:
 
 
 class _Mover:
+    """Carries out the next step of one symbol's move between shards."""
+
     def __init__(
         self, symbol: str, move: Move, home: Client, source: Client, target: Client
     ) -> None:

@@ -31,7 +31,7 @@ _CANCELLED = cygrpc.StatusCode.cancelled
 
 
 class NotOpenError(Exception):
-    """The channel is not open, and the command was not sent."""
+    """The order channel is not open, and the command was not sent."""
 
 
 class BlockingChannel:

@@ -62,7 +62,7 @@ def response_to(request: Any, message: pb.OrderSessionResponse, result: pb.Comma
 
 
 class CallLane(Lane):
-    """A lane that batches one caller's order commands and closes itself when idle."""
+    """An order channel's lane for one caller's unary order calls. It closes itself when idle."""
 
     def __init__(self, channel: OrderChannel, key: LaneKey) -> None:
         super().__init__(channel, pb.LaneOpen(delegation=key.delegation, routing=key.routing))

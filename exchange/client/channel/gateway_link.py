@@ -31,7 +31,10 @@ OnFrame = Callable[[int, int, int, bytes], None]
 
 
 class Link(asyncio.Protocol):
-    """One connection. `closed` is done once nothing more arrives."""
+    """The client's end of a gateway link, the binary order connection to a node.
+
+    `closed` is done once nothing more arrives.
+    """
 
     transport: asyncio.Transport
 
@@ -83,7 +86,9 @@ class Link(asyncio.Protocol):
 
 
 class Dialer:
-    """Connects the links of one client. `roots` are as in `Tls`, and count only with `has_tls`.
+    """Connects the gateway links of one client.
+
+    `roots` are as in `Tls`, and count only with `has_tls`.
 
     Attributes:
         roots: gives the current ones.

@@ -33,7 +33,10 @@ Tag = TypeVar("Tag")
 
 
 class Message(msgspec.Struct, gc=False):
-    """Commands that the node admits together: fixed records, or an OrderSessionRequest."""
+    """An encoded batch of order commands that the node admits together.
+
+    It is fixed records, or an OrderSessionRequest.
+    """
 
     raw: bytes
     is_fixed: bool
@@ -46,7 +49,7 @@ class Message(msgspec.Struct, gc=False):
 
 
 class Post(msgspec.Struct, Generic[Tag], eq=False):
-    """Commands that fit one message, with their results so far and the owner's `tag`."""
+    """A caller's batch of order commands in flight, with its results so far and its `tag`."""
 
     message: Message
     tag: Tag
@@ -55,7 +58,9 @@ class Post(msgspec.Struct, Generic[Tag], eq=False):
 
 
 class SessionMachine(Generic[Tag]):
-    """One caller's commands, across its connections.
+    """Tracks which of a caller's order commands are unsent, in flight or in doubt.
+
+    It has no I/O, and outlasts connections.
 
     Attributes:
         sent: by their first request number, oldest first.

@@ -59,7 +59,7 @@ _UNSUPPORTED = frozenset({"UNIMPLEMENTED", "PERMISSION_DENIED"})
 
 
 class LaneKey(NamedTuple):
-    """A call's metadata, split into what a channel shares and what each lane has of its own."""
+    """A call's gRPC metadata, split into what an order channel shares and what a lane owns."""
 
     shared: Metadata
     delegation: str
@@ -87,7 +87,7 @@ def error_in(status: pb.LaneStatus) -> RpcError:
 
 
 class Ending(NamedTuple):
-    """Why a lane ends. `error` is None if the client was closed.
+    """Why a lane of an order channel ended. `error` is None if the client was closed.
 
     `is_settled`: the node confirmed that no unanswered command was admitted.
     """
@@ -135,7 +135,9 @@ class Lane:
 
 
 class OrderChannel:
-    """Multiplexes lanes over one gRPC stream. Use it from a single event loop.
+    """Multiplexes many callers' order streams ("lanes") over one gRPC stream to a node.
+
+    Use it from a single event loop.
 
     Args:
         call: the stream, which sends bytes.

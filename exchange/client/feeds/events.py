@@ -11,21 +11,24 @@ from exchange.model.batches.event_scan import Kinds
 
 
 class Position(NamedTuple):
-    """The last event read. Its log time, if not 0, reveals a log that was since replaced."""
+    """A position in the event stream: the sequence number and time of the last event read.
+
+    The log time, if not 0, reveals a log that was since replaced.
+    """
 
     seq: int = 0
     ts_ns: int = 0
 
 
 class Page(NamedTuple):
-    """Whole batches in log order, possibly none, and the position after them."""
+    """A page of the event stream: whole batches in log order, and the position after them."""
 
     batches: list[EventBatch]
     position: Position
 
 
 class EventCursor:
-    """Reassembles pages and remembers where to resume, across connections.
+    """A reader's cursor in the event stream. It reassembles pages and survives reconnects.
 
     Attributes:
         awaited_seq: somebody waits for the events up to this one.

@@ -49,7 +49,7 @@ _ENDED = Fault("UNAVAILABLE", "STREAM_ENDED", "the exchange ended the stream")
 
 @dataclass(eq=False)
 class Session(Generic[Tag]):
-    """What outlasts a logon.
+    """The state of a client's order session that survives reconnects: queue and callbacks.
 
     Attributes:
         on_answer: gets each post that has all its results, in order.
@@ -109,7 +109,10 @@ class Session(Generic[Tag]):
 
 
 class Carrier(ABC):
-    """A logon. `logon` is the exchange's answer, and `epoch` that of the primary that gave it."""
+    """The transport of one logon of an order session.
+
+    `logon` is the exchange's answer, and `epoch` that of the primary that gave it.
+    """
 
     def __init__(self, session: Session[Any], line: Line) -> None:
         self.logon, self.epoch = pb.LogonAck(), 0
@@ -175,6 +178,8 @@ class Carrier(ABC):
 
 
 class _LaneCarrier(Carrier, Lane):
+    """Carries an order session on a lane of a shared order channel."""
+
     def __init__(
         self, session: Session[Any], line: Line, channel: OrderChannel, key: LaneKey
     ) -> None:
@@ -222,7 +227,10 @@ class _LaneCarrier(Carrier, Lane):
 
 
 class _StreamCarrier(Carrier):
-    """A separate task writes, because the exchange may stop reading until its results are read."""
+    """Carries an order session on a gRPC stream of its own.
+
+    A separate task writes, because the exchange may stop reading until its results are read.
+    """
 
     _running: set[asyncio.Task[None]] = set()  # noqa: RUF012 - the loop keeps only weak references
 

@@ -14,7 +14,7 @@ _REFUSALS = frozenset({ExecType.REJECTED.value, ExecType.CANCEL_REJECTED.value})
 
 @dataclass(frozen=True, slots=True)
 class OrderOutcome:
-    """The outcome of a new order, cancel or replace.
+    """The outcome of a new order, cancel or replace: its execution reports and log position.
 
     cl_ord_id: id of the command.
     reports: of the member's own orders, in order; acknowledgement or reject first, never empty.

@@ -27,7 +27,7 @@ UNREAD_BYTES_MAX = 4 << 20
 
 
 class PlainPage(msgspec.Struct, gc=False):
-    """As a SubscribeExecutionsResponse."""
+    """Execution reports from a gateway link, readable like a SubscribeExecutionsResponse."""
 
     header: ResponseHeader
     seq: int
@@ -52,7 +52,10 @@ def report_pages(
 
 
 class _Spliced:
-    """The stream up to where the tail begins, and then the tail. Without a link, the stream."""
+    """A member's execution reports: first from the gRPC stream, then live from a gateway link.
+
+    Without a link, all come from the stream.
+    """
 
     def __init__(self, caller: Caller, request: pb.SubscribeExecutionsRequest) -> None:
         self._caller, self._request, self._line = caller, request, caller.line
@@ -99,6 +102,8 @@ class _Spliced:
 
 
 class _TailLane(StreamLane):
+    """The lane that receives a member's live execution reports over a gateway link."""
+
     def __init__(self, channel: OrderChannel, key: LaneKey, request: Any) -> None:
         super().__init__(channel, key, request, is_tail=True)
         self._header = ResponseHeader()

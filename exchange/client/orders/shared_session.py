@@ -28,7 +28,9 @@ Done = Callable[[Sequence[pb.CommandResult]], None]
 
 
 class SharedSession:
-    """A callback-based order session; create it with `open_shared_session`.
+    """A gateway's order session on a shared order channel, with results by callback.
+
+    Create it with `open_shared_session`.
 
     Attributes:
         logon: the exchange's answer: session_id, seq and limits.

@@ -43,7 +43,7 @@ class SharedStream:
 
 
 class StreamLane(Lane):
-    """The lane of a stream, or of a report tail."""
+    """An order channel's lane that receives a server stream or live execution reports."""
 
     def __init__(
         self, channel: OrderChannel, key: LaneKey, request: Any, *, is_tail: bool = False

@@ -27,7 +27,10 @@ NO_MIRROR = "the mirror has not copied the change; is the `mirror` service runni
 
 
 class ShardCalls(Caller):
-    """The shards of a venue. See docs/venue/shards.md."""
+    """The client's methods for the shard directory and for each shard's own client.
+
+    See docs/venue/shards.md.
+    """
 
     async def shards(self) -> list[pb.Shard]:
         """The shards by number, with their symbols, as last loaded; [] if the venue has none."""

@@ -32,7 +32,7 @@ Sent = tuple[Any, int]
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """A unary call that is not yet bound to a shard."""
+    """A unary RPC request that is not yet bound to a shard."""
 
     request: Any
     key: str = ""
@@ -58,7 +58,7 @@ class Call:
 
 
 class ShardDelivery(ShardCalls):
-    """Reaches a shard by its name, by a symbol or by an id."""
+    """Sends a client's call to the shard given by a name, a symbol or an id."""
 
     async def following(self, attempt: Callable[[], Awaitable[Sent]]) -> Sent:
         """Run a call, retrying shard redirects with an updated directory until the timeout."""

@@ -31,7 +31,10 @@ NO_PREVIEW = Fault("UNAVAILABLE", "NOT_REACHED", "it did not answer")
 
 
 class FanOut(ShardDelivery):
-    """Routes lists, venue-wide commands, mass quotes and new listings."""
+    """Sends lists, venue-wide commands and mass quotes to several shards, and merges answers.
+
+    It also places new listings.
+    """
 
     async def _decide(self, call: Call) -> Sent:
         sent = await first_answer(self.on(name, call) for name in self.shard_directory.shards)

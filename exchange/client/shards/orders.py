@@ -40,7 +40,7 @@ ELSEWHERE = frozenset({SYMBOL_MOVED, RejectReason.UNKNOWN_ORDER.value})
 
 
 class OrderRouting(ShardDelivery):
-    """Routes the calls about one order."""
+    """Routes a client's calls about one order to the shard that has the order."""
 
     async def find_order(self, cl_ord_id: str, member: str = "") -> tuple[str, Sent]:
         """The shard that knows a client order id, and its answer. An open order comes first."""

@@ -41,7 +41,7 @@ Read = Callable[[Any, Sequence[str], int], AsyncGenerator[Any, None]]
 
 
 class Positioned:
-    """A message of one shard whose `seq` is the position of the merged stream."""
+    """One shard's stream message, with `seq` replaced by the position of the merged stream."""
 
     def __init__(self, message: Any, seq: int) -> None:
         self._message, self.seq = message, seq

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class Backoff:
-    """Waits that double from `first_s` up to `most_s`."""
+    """Exponential back-off: retry delays that double from `first_s` up to `most_s`."""
 
     def __init__(self, first_s: float, most_s: float) -> None:
         self._first_s = self._next_s = first_s

@@ -31,7 +31,10 @@ RETRY_S_FIRST, RETRY_S_MAX = 0.1, 5.0
 
 
 class Takeover(NamedTuple):
-    """The node at `successor` leads in `epoch`, and the one at `silent` has not stepped down."""
+    """A failover that the old primary has not noticed, as a client observes it.
+
+    The node at `successor` leads in `epoch`, and the one at `silent` has not stepped down.
+    """
 
     silent: str
     successor: str
@@ -65,6 +68,8 @@ def watch_leader(
 
 
 class _Watch:
+    """Follows the health of a cluster's nodes, to detect that its primary was replaced."""
+
     def __init__(self, endpoints: tuple[str, ...], tls: Tls | None) -> None:
         self.listeners: list[Listener] = []
         self._endpoints, self._tls = endpoints, tls

@@ -74,7 +74,7 @@ def is_ambiguous(fault: Fault) -> bool:
 
 
 class Attempts:
-    """Retry state of one call.
+    """The retry state of one client call: its deadline, back-off and last error.
 
     Args:
         key: idempotency key of a command; "" for a read.

@@ -82,7 +82,7 @@ class NeverConnects(Exception):
 
 
 class Line:
-    """A gRPC channel, its stubs, and the calls that run on it.
+    """A client's gRPC connection: the channel, its stubs, and the calls that run on it.
 
     Attributes:
         was_replaced: its calls were cancelled, because the primary is another node now.
@@ -175,7 +175,9 @@ class Line:
 
 
 class Route:
-    """Manages one client's connections and selects the current one. Use from one event loop.
+    """Keeps a client's connections to a cluster, and selects the one to the current primary.
+
+    Use it from one event loop.
 
     Args:
         endpoints: as `parse_endpoints` gives them.
@@ -433,7 +435,7 @@ async def _ask(channel: grpc.aio.Channel, *, waits: bool) -> str:
 
 
 class _Following:
-    """Stub proxy that forwards each method to the route's current connection."""
+    """A gRPC stub proxy that forwards each method to the client's current connection."""
 
     def __init__(self, route: Route, name: str | type) -> None:
         self._route = route
@@ -444,7 +446,7 @@ class _Following:
 
 
 class _Method(NamedTuple):
-    """An RPC on a route. Its names let a routing client send it to another shard."""
+    """An RPC bound to a cluster's route. Its names let a client send it to another shard."""
 
     route: Route
     stub: str | type

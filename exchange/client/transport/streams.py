@@ -30,7 +30,7 @@ class CallEndedError(Exception):
 
 
 class Told(Protocol):
-    """A stream message that carries the stream's position."""
+    """A stream message that carries a sequence number, from which the stream can resume."""
 
     @property
     def seq(self) -> int:
@@ -135,7 +135,7 @@ async def read_message(
 
 
 class ResumingStream(Generic[Item]):
-    """The items of a stream, one by one: `async for item in stream`.
+    """An async iterator over a server stream that resumes after a lost connection.
 
     The subscription starts on entering `async with`, or else at the first read, and is cancelled on
     exit. `aclose` also ends it, and stops another task's iteration. Reads are cancellation-safe:

@@ -14,7 +14,9 @@ File = str | os.PathLike[str]
 
 
 class TlsFiles(Tls):
-    """A `Tls` whose new connections use the files as they are then, or else the last usable ones.
+    """A client's TLS credentials, reloaded from their files for each new connection.
+
+    If the files are unusable then, the last usable ones serve.
 
     Raises OperatorFault if they cannot be used now. `prefix` goes before their names in errors.
     """

@@ -156,7 +156,10 @@ def runs_of(
 
 
 class Outcome(NamedTuple):
-    """What became of one submission: `command_count` commands from `first_command_no` on."""
+    """The events that one caller's commands caused, as a slice of an entry's event batch.
+
+    They are `command_count` commands from `first_command_no` on.
+    """
 
     batch: EventBatch
     first_command_no: int

@@ -69,6 +69,8 @@ class WideIntegers:
 
 
 class _Plan(NamedTuple):
+    """The instructions by which the native scanner extracts event fields as columns."""
+
     types: list[str]
     widths: bytes
     steps: bytes | None

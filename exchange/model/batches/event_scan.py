@@ -62,7 +62,7 @@ _FEE_BYTES: Final = 32
 
 
 class Events(Protocol):
-    """An event batch (`exchange.model.batches.batch`)."""
+    """The interface of an event batch that scans need: its bytes and its decoded events."""
 
     raw: bytes
 
@@ -72,14 +72,14 @@ class Events(Protocol):
 
 
 class Kinds(NamedTuple):
-    """Some kinds of events: `flags` has one byte a kind, `mask` one bit."""
+    """A set of event kinds, for filtering. `flags` has one byte a kind, `mask` one bit."""
 
     flags: bytes
     mask: int
 
 
 class Tally(msgspec.Struct, frozen=True):
-    """Counts of order events; `filled`: orders that a trade left nothing of."""
+    """Counts of the order events in a batch. `filled` counts orders that a trade completed."""
 
     accepted: int
     trades: int
@@ -90,7 +90,7 @@ class Tally(msgspec.Struct, frozen=True):
 
 
 class Concerned(msgspec.Struct, frozen=True):
-    """Whom a batch concerns, and where the trades of each instrument begin; as they come.
+    """The members, accounts and instruments that an event batch affects, in event order.
 
     trades: seq, instrument and trade id of the first one.
     accounts: that events move which concern no member: money, deliveries, variation.
@@ -102,7 +102,10 @@ class Concerned(msgspec.Struct, frozen=True):
 
 
 class Moved(NamedTuple):
-    """What trades moved on one account: securities to it, and price times quantity, less paid."""
+    """The net quantity and notional that a batch's trades moved on one account and instrument.
+
+    `qty` is securities received; `notional` is price times quantity, received less paid.
+    """
 
     account_id: int
     instrument_id: int
@@ -111,7 +114,7 @@ class Moved(NamedTuple):
 
 
 class Booked(msgspec.Struct, frozen=True):
-    """What the trades, fees and variation of a batch move, summed up.
+    """The sums of an event batch's trades, fees and variation margin, for the ledger.
 
     Attributes:
         first_trade_id: of its trades, whose ids count up by one; 0 = there is none.
@@ -132,7 +135,7 @@ class Booked(msgspec.Struct, frozen=True):
 
 
 class Overview(msgspec.Struct, frozen=True):
-    """What a batch holds.
+    """A one-pass summary of an event batch: kinds, counts, affected parties and sums.
 
     Attributes:
         kinds: of events, one bit a kind: most questions end with it.

@@ -39,7 +39,7 @@ _HEAD = struct.Struct("<QHBxI")
 
 
 class By(IntEnum):
-    """Whose an event is."""
+    """The key by which an event batch is split into excerpts: member, instrument or account."""
 
     MEMBER = 0
     """Of those whom `members_of` names."""
@@ -50,7 +50,7 @@ class By(IntEnum):
 
 
 class Excerpt(msgspec.Struct, frozen=True, gc=False):
-    """Events of one entry, in order, with the entry's place and time.
+    """One member's, instrument's or account's events of one log entry, still as bytes.
 
     Attributes:
         owner_id: of the member, the instrument or the account.

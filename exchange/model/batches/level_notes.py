@@ -1,4 +1,4 @@
-"""The newest value of each price level that changed, noted batch by batch.
+"""Conflate book updates: keep the newest value of each price level that changed.
 
 Noting costs little and makes no Python object of a level; whoever looks takes every level once,
 however often it changed. The native extension notes where it is built; `PlainLevelNotes` is the
@@ -34,7 +34,7 @@ class ChangedLevel(NamedTuple):
 
 
 class LevelNotes(Protocol):
-    """The table; one thread."""
+    """A conflation table with the newest value of each changed price level. One thread only."""
 
     def __len__(self) -> int:
         """How many levels `take` would give."""
@@ -56,7 +56,7 @@ class LevelNotes(Protocol):
 
 
 class PlainLevelNotes:
-    """As LevelNotes, on a dictionary."""
+    """The conflation table of changed price levels, in pure Python."""
 
     def __init__(self) -> None:
         self._found: dict[tuple[int, int, int], ChangedLevel] = {}
@@ -99,7 +99,7 @@ class PlainLevelNotes:
 
 
 class NativeLevelNotes:
-    """As LevelNotes, in native code."""
+    """The conflation table of changed price levels, in native code."""
 
     def __init__(self) -> None:
         self._notes = SCAN.Levels()

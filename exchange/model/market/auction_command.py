@@ -8,7 +8,10 @@ from exchange.model.market.trading_rules import DayEnd, ScheduleStep, SessionSte
 
 
 class SetTradingRules(msgspec.Struct, frozen=True, gc=False):
-    """Replaces the trading rules of one instrument (R6, R7); they hold from the next command on."""
+    """Command: replaces the trading rules of one instrument (R6, R7).
+
+    They hold from the next command on.
+    """
 
     rules: TradingRules
     request_id: str
@@ -16,7 +19,7 @@ class SetTradingRules(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetSchedule(msgspec.Struct, frozen=True, gc=False):
-    """R2(a): replaces what is still to come of the schedule; no steps = the schedule ends.
+    """Command: replace what is still to come of a trading schedule; no steps end it (R2(a)).
 
     For one instrument, or every instrument of an asset class, or (both 0) all that are not retired.
     `sessions` rise in time, and need rules version 12. Of those in the past, the last applies at
@@ -32,7 +35,7 @@ class SetSchedule(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetDayEnds(msgspec.Struct, frozen=True, gc=False):
-    """Replaces the times at which the trading day of the market ends by itself; none = by hand."""
+    """Command: replace the times at which the trading day ends by itself; none = by hand."""
 
     ends: tuple[DayEnd, ...]
     request_id: str
@@ -40,7 +43,7 @@ class SetDayEnds(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetIndex(msgspec.Struct, frozen=True, gc=False):
-    """A new value of an index instrument, which is calculated elsewhere and not traded (R7.3)."""
+    """Command: supply a new value of an index, which is calculated elsewhere (R7.3)."""
 
     instrument_id: int
     price: int

@@ -8,7 +8,7 @@ from exchange.model.market.trading_rules import TradingRules
 
 
 class Indicative(msgspec.Struct, frozen=True, gc=False):
-    """R6.1: what a call would uncross to now; price 0 = nothing executes.
+    """Event: an auction's indicative price, volume and imbalance; price 0 = none (R6.1).
 
     `imbalance_side` and `imbalance_qty`: what would be left at that price, 0 = none.
     """
@@ -21,7 +21,7 @@ class Indicative(msgspec.Struct, frozen=True, gc=False):
 
 
 class AuctionExtended(msgspec.Struct, frozen=True, gc=False):
-    """A call goes on until `until_ts_ns`: its price would lie outside the static band (R6.4).
+    """Event: an auction was extended to `until_ts_ns`, as its price is outside the band (R6.4).
 
     `price` 0 = because another node took the lead, so that members can come back (R9.2).
     """
@@ -32,7 +32,7 @@ class AuctionExtended(msgspec.Struct, frozen=True, gc=False):
 
 
 class Uncrossed(msgspec.Struct, frozen=True, gc=False):
-    """R6.2: a call has ended; its trades stand before. Price 0 = none was found.
+    """Event: an auction has uncrossed; its trades come before. Price 0 = none was found (R6.2).
 
     `volume` is what was executed, `imbalance_*` what price determination left over.
     """
@@ -45,7 +45,7 @@ class Uncrossed(msgspec.Struct, frozen=True, gc=False):
 
 
 class VolatilityInterrupted(msgspec.Struct, frozen=True, gc=False):
-    """R7.2: a trade at `price` was about to print outside the dynamic band and did not."""
+    """Event: a trade at `price` was about to print outside the dynamic band and did not (R7.2)."""
 
     instrument_id: int
     price: int
@@ -54,7 +54,10 @@ class VolatilityInterrupted(msgspec.Struct, frozen=True, gc=False):
 
 
 class BreakerTripped(msgspec.Struct, frozen=True, gc=False):
-    """R7.3: a decline of `level` 1, 2 or 3; `reopen_ts_ns` 0 = halted until the next day."""
+    """Event: a circuit breaker tripped at `level` 1, 2 or 3 (R7.3).
+
+    With `reopen_ts_ns` 0, trading is halted until the next day.
+    """
 
     instrument_id: int
     level: int
@@ -65,13 +68,13 @@ class BreakerTripped(msgspec.Struct, frozen=True, gc=False):
 
 
 class TradingRulesChanged(msgspec.Struct, frozen=True, gc=False):
-    """The trading rules of an instrument as they are now."""
+    """Event: an instrument's bands, circuit breaker and auction rules have changed."""
 
     rules: TradingRules
 
 
 class ScheduleChanged(msgspec.Struct, frozen=True, gc=False):
-    """The schedule of an instrument: steps to come and the first of them, 0 where there is none."""
+    """Event: an instrument's trading schedule changed: its steps to come and the next, or 0."""
 
     instrument_id: int
     step_count: int
@@ -80,21 +83,21 @@ class ScheduleChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class DayEndsChanged(msgspec.Struct, frozen=True, gc=False):
-    """How many day ends are to come, and when the first is; 0 where there is none."""
+    """Event: the scheduled ends of the trading day changed: their number and the next, or 0."""
 
     end_count: int
     next_ts_ns: int
 
 
 class IndexChanged(msgspec.Struct, frozen=True, gc=False):
-    """A new value of an index instrument."""
+    """Event: a new value of an index instrument."""
 
     instrument_id: int
     price: int
 
 
 class ClosingPrice(msgspec.Struct, frozen=True, gc=False):
-    """R6.6: the closing price of the day; `source` is a ClosingPriceSource."""
+    """Event: the closing price of the day; `source` is a ClosingPriceSource (R6.6)."""
 
     instrument_id: int
     price: int

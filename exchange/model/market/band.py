@@ -9,7 +9,7 @@ from exchange.model.units import PRICE_MAX
 
 
 class Band(NamedTuple):
-    """Lowest and highest price allowed, 1e-9 quote units."""
+    """A price band: the lowest and highest price allowed, in 1e-9 quote units."""
 
     low: int
     high: int

@@ -20,7 +20,10 @@ def is_ratio(num: int, den: int, rules_version: int) -> bool:
 
 
 class SplitInstrument(msgspec.Struct, frozen=True, gc=False):
-    """Of `den` units of an instrument become `num`: 2/1 doubles them, 1/10 leaves a tenth."""
+    """Command: split an instrument, so that `den` units become `num`.
+
+    2/1 doubles them, and 1/10 leaves a tenth.
+    """
 
     instrument_id: int
     num: int
@@ -31,7 +34,10 @@ class SplitInstrument(msgspec.Struct, frozen=True, gc=False):
 
 
 class ApplyExDate(msgspec.Struct, frozen=True, gc=False):
-    """A split, or with the ratio 1/1 a `dividend` in price units, that adjusts open orders."""
+    """Command: apply a split or dividend on its ex-date, and adjust open orders.
+
+    A `dividend` is in price units, and has the ratio 1/1.
+    """
 
     instrument_id: int
     num: int
@@ -43,7 +49,7 @@ class ApplyExDate(msgspec.Struct, frozen=True, gc=False):
 
 
 class InstrumentSplit(msgspec.Struct, frozen=True, gc=False):
-    """An instrument was split; what changed with it follows in events of their own.
+    """Event: an instrument was split; what changed with it follows in events of their own.
 
     Prices are those before and after, 1e-9 quote units, 0 = none. `position_count` positions were
     changed: a PositionAdjusted each, and a CashAdjusted where a fraction was paid out.
@@ -62,7 +68,7 @@ class InstrumentSplit(msgspec.Struct, frozen=True, gc=False):
 
 
 class PositionLimitAdjusted(msgspec.Struct, frozen=True, gc=False):
-    """After a split, an account's position limit in the instrument is `max_position` base units."""
+    """Event: a split changed an account's position limit to `max_position` base units."""
 
     account_id: int
     instrument_id: int
@@ -70,14 +76,14 @@ class PositionLimitAdjusted(msgspec.Struct, frozen=True, gc=False):
 
 
 class LastPriceAdjusted(msgspec.Struct, frozen=True, gc=False):
-    """A dividend came off the last price of a day that had traded."""
+    """Event: a dividend came off the last price of a day that had traded."""
 
     instrument_id: int
     last_price: int
 
 
 class ExerciseOption(msgspec.Struct, frozen=True, gc=False):
-    """Exercise `qty` base units of a long option and assign its writers (R16.7).
+    """Command: exercise `qty` base units of a long option and assign its writers (R16.7).
 
     With `cash_settled` it pays the intrinsic value instead of delivering the underlying.
     """
@@ -92,7 +98,7 @@ class ExerciseOption(msgspec.Struct, frozen=True, gc=False):
 
 
 class OptionExercised(msgspec.Struct, frozen=True, gc=False):
-    """One account's part in an exercise. Its position and cash events follow.
+    """Event: one account's part in an exercise. Its position and cash events follow.
 
     Attributes:
         qty: contracts exercised (positive) or assigned (negative), base units.

@@ -27,7 +27,7 @@ def is_dark(flags: int) -> bool:
 
 
 class DarkRules(msgspec.Struct, frozen=True, gc=False):
-    """How the dark book of one instrument works.
+    """The settings of one instrument's dark midpoint book.
 
     An instrument whose rules were never set has `default_dark_rules`: its dark book is closed.
 
@@ -82,7 +82,10 @@ def default_dark_rules(instrument_id: int) -> DarkRules:
 
 
 class SetDarkRules(msgspec.Struct, frozen=True, gc=False):
-    """Replaces the dark rules of one instrument; closing the book cancels what rests in it."""
+    """Command: replaces the dark rules of one instrument.
+
+    Closing the book cancels what rests in it.
+    """
 
     rules: DarkRules
     request_id: str
@@ -90,13 +93,15 @@ class SetDarkRules(msgspec.Struct, frozen=True, gc=False):
 
 
 class DarkRulesChanged(msgspec.Struct, frozen=True, gc=False):
-    """The dark rules of an instrument as they are now."""
+    """Event: the dark rules of an instrument as they are now."""
 
     rules: DarkRules
 
 
 class DarkIndication(msgspec.Struct, frozen=True, gc=False):
-    """An indication of interest: open dark orders of one side add up to a block, or no longer do.
+    """Event: an indication of interest.
+
+    Open dark orders of one side add up to a block, or no longer do.
 
     Attributes:
         instrument_id: where.
@@ -110,7 +115,7 @@ class DarkIndication(msgspec.Struct, frozen=True, gc=False):
 
 
 class DarkCrossed(msgspec.Struct, frozen=True, gc=False):
-    """A crossing session was held; its trades stand before. Price 0 = there was no midpoint."""
+    """Event: a dark book held a crossing session; its trades come before. Price 0 = no midpoint."""
 
     instrument_id: int
     price: int

@@ -14,7 +14,9 @@ DEFAULT_EVENT = "the close-out of a defaulter"
 
 
 class DefaultFence(NamedTuple):
-    """Stored as words such as `t1700000000000000000 m3 a12 a15 p12`.
+    """The accounts that the engine blocks while clearing handles a member's default.
+
+    Stored as words such as `t1700000000000000000 m3 a12 a15 p12`.
 
     Attributes:
         since_ns: when it went up.

@@ -27,6 +27,8 @@ FENCE_ALARM_NS = 60 * NS_PER_S
 
 
 class _Record(Protocol):
+    """A replicated record, of which only the value is read."""
+
     @property
     def value(self) -> bytes: ...
 
@@ -36,7 +38,7 @@ FindRecord = Callable[[str, str], _Record | None]
 
 
 class DueTimes(NamedTuple):
-    """Of an instrument: its next corporate action, and its next coupon or its final settlement."""
+    """When an instrument's next corporate action, and its next coupon or settlement, are due."""
 
     action_ns: int
     payment_ns: int

@@ -69,7 +69,7 @@ def default_max_qty(*, is_crypto: bool, qty_decimals: int, rules_version: int) -
 
 
 class TickBand(msgspec.Struct, frozen=True, gc=False):
-    """From `from_price` upward, prices are multiples of `tick_size`."""
+    """A row of a tick size table: from `from_price` up, prices are multiples of `tick_size`."""
 
     from_price: int
     tick_size: int
@@ -99,7 +99,7 @@ NO_BOND = BondTerms()
 
 
 class Instrument(msgspec.Struct, frozen=True, gc=False):
-    """What is traded and in which steps.
+    """The reference data of a tradable instrument: symbol, asset class, tick, lot and limits.
 
     Attributes:
         instrument_id: given by the engine from a counter, from 1; 0 before creation.
@@ -324,7 +324,7 @@ class Member(msgspec.Struct, frozen=True, gc=False):
 
 
 class Account(msgspec.Struct, frozen=True, gc=False):
-    """Where positions are kept; belongs to exactly one member.
+    """A trading account, which holds cash and positions and belongs to exactly one member.
 
     `independent` 1: it has its own client order ids, self-trade scope and order rate (R10.3).
     `parent_id`: the main account of a sub-account, else 0 (R8.14).

@@ -56,7 +56,7 @@ class MatchingRules(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetMatchingRules(msgspec.Struct, frozen=True, gc=False):
-    """Replace an instrument's matching rules."""
+    """Command: replace an instrument's matching rules."""
 
     rules: MatchingRules
     request_id: str
@@ -64,13 +64,13 @@ class SetMatchingRules(msgspec.Struct, frozen=True, gc=False):
 
 
 class MatchingRulesChanged(msgspec.Struct, frozen=True, gc=False):
-    """An instrument's matching rules as they are now."""
+    """Event: an instrument's matching rules as they are now."""
 
     rules: MatchingRules
 
 
 class PriceBandChanged(msgspec.Struct, frozen=True, gc=False):
-    """The limit up-limit down bands; all 0 = none apply.
+    """Event: the limit up-limit down bands; all 0 = none apply.
 
     In a limit state, `pause_ts_ns` is when trading pauses unless the state ends first.
     """
@@ -83,7 +83,7 @@ class PriceBandChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetIpo(msgspec.Struct, frozen=True, gc=False):
-    """Start (`collecting` 1) the opening call of a new listing, or release (0) it to trade."""
+    """Command: start (`collecting` 1) the opening auction of an IPO, or release (0) it."""
 
     instrument_id: int
     collecting: int
@@ -92,7 +92,7 @@ class SetIpo(msgspec.Struct, frozen=True, gc=False):
 
 
 class IpoChanged(msgspec.Struct, frozen=True, gc=False):
-    """An IPO call started (`collecting` 1) or was released."""
+    """Event: an IPO call started (`collecting` 1) or was released."""
 
     instrument_id: int
     collecting: int

@@ -66,7 +66,7 @@ class RunawayLimits(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetRunawayLimits(msgspec.Struct, frozen=True, gc=False):
-    """Replace a set of limits and restart its window. One without any limit is removed."""
+    """Command: replace a set of limits and restart its window. One without any limit is removed."""
 
     limits: RunawayLimits
     request_id: str
@@ -74,13 +74,13 @@ class SetRunawayLimits(msgspec.Struct, frozen=True, gc=False):
 
 
 class RunawayLimitsChanged(msgspec.Struct, frozen=True, gc=False):
-    """A set of limits as it is now."""
+    """Event: a set of limits as it is now."""
 
     limits: RunawayLimits
 
 
 class RunawayAlert(msgspec.Struct, frozen=True, gc=False):
-    """A `RunawayMeasure` reached its warning level, or (`tripped` 1) its limit.
+    """Event: a `RunawayMeasure` reached its warning level, or (`tripped` 1) its limit.
 
     `value` and `limit` are cash units of `currency`, or counts. A trip is followed by the events of
     the kill switch.

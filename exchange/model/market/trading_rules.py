@@ -23,7 +23,7 @@ BREAKER_LEVELS = 3
 
 
 class TradingRules(msgspec.Struct, frozen=True, gc=False):
-    """How one instrument is protected and how its auctions run.
+    """One instrument's dynamic band, circuit breaker and auction settings.
 
     An instrument whose rules were never set has `default_rules`: no dynamic band and no breaker.
 
@@ -95,7 +95,10 @@ def default_rules(instrument_id: int) -> TradingRules:
 
 
 class ScheduleStep(msgspec.Struct, frozen=True, gc=False):
-    """At `ts_ns` the instrument enters `phase`; `call_ns` is the length of a call phase, else 0."""
+    """One step of a trading schedule: at `ts_ns` the instrument enters `phase`.
+
+    `call_ns` is the length of a call phase, else 0.
+    """
 
     ts_ns: int
     phase: int
@@ -128,6 +131,6 @@ class SessionStep(msgspec.Struct, frozen=True, gc=False):
 
 
 class DayEnd(msgspec.Struct, frozen=True, gc=False):
-    """At `ts_ns` the trading day of the whole market ends."""
+    """A scheduled end of the whole market's trading day, at `ts_ns`."""
 
     ts_ns: int

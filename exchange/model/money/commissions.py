@@ -13,7 +13,9 @@ RATE_SCALE = 10**12
 
 
 class CommissionTerms(NamedTuple):
-    """A record of `clearing.commission`: these numbers, separated by spaces.
+    """A broker's commission rate and minimum, by which the engine accrues commissions.
+
+    A record of `clearing.commission` has these numbers, separated by spaces.
 
     `rate` is in parts of `RATE_SCALE`, and `minimum` has the decimals of a fixed fee.
     `midnight_ns` is when clearing's day ends, as a time of day in UTC.

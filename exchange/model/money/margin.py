@@ -73,7 +73,7 @@ def _is_within(initial: int, maintenance: int) -> bool:
 
 
 class SetMarginTerms(msgspec.Struct, frozen=True, gc=False):
-    """Replace the terms of some instruments, all or none. A row of zeros removes them."""
+    """Command: replace the terms of some instruments, all or none. A row of zeros removes them."""
 
     terms: tuple[MarginTerms, ...]
     request_id: str
@@ -81,19 +81,19 @@ class SetMarginTerms(msgspec.Struct, frozen=True, gc=False):
 
 
 class MarginTermsChanged(msgspec.Struct, frozen=True, gc=False):
-    """An instrument's margin terms as they are now."""
+    """Event: an instrument's margin terms as they are now."""
 
     terms: MarginTerms
 
 
 class ScenarioPrice(msgspec.Struct, frozen=True, gc=False):
-    """An option's model price after one move of its underlying."""
+    """An option's model price in one scenario of portfolio margin."""
 
     price: int
 
 
 class SuppliedMark(msgspec.Struct, frozen=True, gc=False):
-    """Prices from a service, in the instrument's price units; 0 = not supplied.
+    """An instrument's mark and index price from a service, in price units; 0 = not supplied.
 
     `scenarios` is empty, or has an option's price for each of `SCENARIO_FIFTHS`.
     """
@@ -118,7 +118,10 @@ class SuppliedMark(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetMarks(msgspec.Struct, frozen=True, gc=False):
-    """Replace the supplied prices of some instruments for `valid_ns`. A row of zeros removes."""
+    """Command: supply mark and index prices of some instruments, valid for `valid_ns`.
+
+    A row of zeros removes.
+    """
 
     valid_ns: int
     marks: tuple[SuppliedMark, ...]
@@ -127,14 +130,17 @@ class SetMarks(msgspec.Struct, frozen=True, gc=False):
 
 
 class MarkChanged(msgspec.Struct, frozen=True, gc=False):
-    """Supplied prices that count until `until_ts_ns`; 0 = they went stale or were removed."""
+    """Event: supplied prices that count until `until_ts_ns`.
+
+    0 = they went stale or were removed.
+    """
 
     until_ts_ns: int
     mark: SuppliedMark
 
 
 class LiquidationOrdered(msgspec.Struct, frozen=True, gc=False):
-    """Why the venue enters the order that follows.
+    """Event: the venue liquidates part of an account with the order that follows, and says why.
 
     Attributes:
         qty: signed base units that it buys (positive) or sells.

@@ -36,7 +36,9 @@ def configured_name(name: str) -> str:
 
 
 class Shortfall(msgspec.Struct, frozen=True):
-    """What a custodian lacked on a date. Once staff accept it, it stops nothing unless it grows.
+    """The amount by which a custodian's statement fell short of the venue's books on a date.
+
+    Once staff accept it, it stops nothing unless it grows.
 
     Attributes:
         covered_by: describes a later statement without it, for staff to confirm.
@@ -64,7 +66,7 @@ class Shortfall(msgspec.Struct, frozen=True):
 
 
 class Deficit(msgspec.Struct, frozen=True):
-    """By how much an asset's equity less its shortfalls is below zero.
+    """The amount by which the venue's equity in an asset, less shortfalls, is below zero.
 
     Attributes:
         is_accepted: staff have released the payouts.
@@ -106,7 +108,7 @@ class PaymentPosting(msgspec.Struct, frozen=True):
 
 
 class AssetTerms(msgspec.Struct, frozen=True):
-    """The API's FundingAsset, with amounts in cash units."""
+    """An asset's deposit and withdrawal settings: the API's FundingAsset, in cash units."""
 
     asset: str
     custodian: str

@@ -66,7 +66,10 @@ class PositionMode(IntEnum):
 
 
 class MarginTier(msgspec.Struct, frozen=True, gc=False):
-    """The limits of position value up to `notional_cap`, in cash units."""
+    """A perpetual's leverage and maintenance rate for position values up to `notional_cap`.
+
+    The cap is in cash units.
+    """
 
     notional_cap: int
     max_leverage: int
@@ -74,7 +77,7 @@ class MarginTier(msgspec.Struct, frozen=True, gc=False):
 
 
 class PerpetualTerms(msgspec.Struct, frozen=True, gc=False):
-    """What makes a future a perpetual.
+    """The contract terms of a perpetual future: funding, margin tiers and insurance fund.
 
     Attributes:
         insurance_account_id: the account whose cash is the insurance fund.
@@ -157,7 +160,7 @@ class PerpetualTerms(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetPerpetual(msgspec.Struct, frozen=True, gc=False):
-    """Make a future without expiry a perpetual, or replace a perpetual's terms."""
+    """Command: make a future without expiry a perpetual, or replace a perpetual's terms."""
 
     terms: PerpetualTerms
     request_id: str
@@ -165,7 +168,7 @@ class SetPerpetual(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetLeverage(msgspec.Struct, frozen=True, gc=False):
-    """Change an account's leverage or `MarginMode` in a perpetual; 0 keeps either."""
+    """Command: change an account's leverage or `MarginMode` in a perpetual; 0 keeps either."""
 
     account_id: int
     instrument_id: int
@@ -176,7 +179,9 @@ class SetLeverage(msgspec.Struct, frozen=True, gc=False):
 
 
 class MoveMargin(msgspec.Struct, frozen=True, gc=False):
-    """Move cash into the wallet of a perpetual's currency; a negative amount moves it back.
+    """Command: move cash into the wallet of a perpetual's currency.
+
+    A negative amount moves it back.
 
     With `isolated` 1, the money moves from that wallet to the position's own margin instead.
     In hedge mode, `position_side` says to which.
@@ -192,7 +197,10 @@ class MoveMargin(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetPositionMode(msgspec.Struct, frozen=True, gc=False):
-    """Switch an account to hedge mode (1) or one-way mode (0). It answers with `AccountChanged`."""
+    """Command: switch an account to hedge mode (1) or one-way mode (0).
+
+    It answers with `AccountChanged`.
+    """
 
     account_id: int
     hedge_mode: int
@@ -201,13 +209,13 @@ class SetPositionMode(msgspec.Struct, frozen=True, gc=False):
 
 
 class PerpetualChanged(msgspec.Struct, frozen=True, gc=False):
-    """A perpetual's terms as they are now."""
+    """Event: a perpetual's terms as they are now."""
 
     terms: PerpetualTerms
 
 
 class LeverageChanged(msgspec.Struct, frozen=True, gc=False):
-    """An account's leverage and `MarginMode` in a perpetual as they are now."""
+    """Event: an account's leverage and `MarginMode` in a perpetual as they are now."""
 
     account_id: int
     instrument_id: int
@@ -216,7 +224,10 @@ class LeverageChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class MarginMoved(msgspec.Struct, frozen=True, gc=False):
-    """The result of a `MoveMargin`. The account's total cash stays the same."""
+    """Event: cash moved into or out of a perpetuals wallet or an isolated position's margin.
+
+    It is the result of a `MoveMargin`. The account's total cash stays the same.
+    """
 
     account_id: int
     instrument_id: int
@@ -227,7 +238,9 @@ class MarginMoved(msgspec.Struct, frozen=True, gc=False):
 
 
 class PositionSideChanged(msgspec.Struct, frozen=True, gc=False):
-    """The long or short of an account in hedge mode as it is now; `qty` and `cost` are signed.
+    """Event: the long or short of an account in hedge mode as it is now.
+
+    `qty` and `cost` are signed.
 
     It moves nothing. All other events count the sum of both sides.
     """
@@ -240,7 +253,10 @@ class PositionSideChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class FundingFixed(msgspec.Struct, frozen=True, gc=False):
-    """The rate that longs pay shorts for the interval up to `funding_ts_ns`. Payments follow."""
+    """Event: the rate that longs pay shorts for the interval up to `funding_ts_ns`.
+
+    Payments follow.
+    """
 
     instrument_id: int
     funding_ts_ns: int
@@ -250,7 +266,10 @@ class FundingFixed(msgspec.Struct, frozen=True, gc=False):
 
 
 class MarginWarning(msgspec.Struct, frozen=True, gc=False):
-    """A pool is near its maintenance margin. `instrument_id` is its largest position."""
+    """Event: a margin pool of perpetuals is near its maintenance margin.
+
+    `instrument_id` is its largest position.
+    """
 
     account_id: int
     instrument_id: int

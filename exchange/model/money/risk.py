@@ -46,7 +46,7 @@ class AccountType(IntEnum):
 
 
 class AccountFlag(IntFlag):
-    """What sort of customer stands behind an account; bits of `AccountLimits.flags`."""
+    """The bits of an account's limits that classify its customer, such as retail."""
 
     RETAIL = 1
     PATTERN_DAY_TRADER = 2
@@ -64,7 +64,7 @@ DISPLAY_DECIMALS = 6
 
 
 class CashDirection(IntEnum):
-    """Which way money or securities move."""
+    """Whether an adjustment of cash or securities is a deposit or a withdrawal."""
 
     DEPOSIT = 1
     WITHDRAWAL = 2
@@ -79,7 +79,7 @@ class MarginCallStatus(IntEnum):
 
 
 class AccountLimits(msgspec.Struct, frozen=True, gc=False):
-    """Bounds of one account; 0 = none.
+    """The pre-trade risk limits of one account; 0 = none.
 
     Attributes:
         account_type: `AccountType`; 0 = its cash is kept but never asked for.
@@ -259,7 +259,7 @@ class FeeSchedule(msgspec.Struct, frozen=True, gc=False):
 
 
 class RiskReference(msgspec.Struct, frozen=True, gc=False):
-    """Figures about one instrument that come from outside: average daily volume, base units."""
+    """An instrument's outside risk data: its average daily volume, in base units."""
 
     instrument_id: int
     adv_qty: int

@@ -18,7 +18,10 @@ from exchange.model.money.risk import (
 
 
 class SetAccountLimits(msgspec.Struct, frozen=True, gc=False):
-    """Replaces all limits of an account; a record of zeros takes them away. Judges new orders."""
+    """Command: replaces all limits of an account; a record of zeros takes them away.
+
+    Judges new orders.
+    """
 
     limits: AccountLimits
     request_id: str
@@ -26,7 +29,7 @@ class SetAccountLimits(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetMemberLimits(msgspec.Struct, frozen=True, gc=False):
-    """Replaces order rates and fee tier of a member."""
+    """Command: replaces order rates and fee tier of a member."""
 
     limits: MemberLimits
     request_id: str
@@ -34,7 +37,7 @@ class SetMemberLimits(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetFeeSchedule(msgspec.Struct, frozen=True, gc=False):
-    """Replaces the fees of an instrument and tier."""
+    """Command: replaces the fees of an instrument and tier."""
 
     schedule: FeeSchedule
     request_id: str
@@ -42,7 +45,7 @@ class SetFeeSchedule(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetRiskReference(msgspec.Struct, frozen=True, gc=False):
-    """Replaces the outside figures about an instrument."""
+    """Command to set an instrument's outside risk data, its average daily volume."""
 
     reference: RiskReference
     request_id: str
@@ -50,7 +53,7 @@ class SetRiskReference(msgspec.Struct, frozen=True, gc=False):
 
 
 class Restrict(msgspec.Struct, frozen=True, gc=False):
-    """R8.3: puts a row on the restricted list; open orders stay."""
+    """Command to bar a member or account from trading an instrument; open orders stay (R8.3)."""
 
     restriction: Restriction
     request_id: str
@@ -59,7 +62,7 @@ class Restrict(msgspec.Struct, frozen=True, gc=False):
 
 
 class Unrestrict(msgspec.Struct, frozen=True, gc=False):
-    """R8.3: takes a row off the restricted list."""
+    """Command to take a row off the restricted list, so that trading is allowed again (R8.3)."""
 
     restriction: Restriction
     request_id: str
@@ -68,7 +71,7 @@ class Unrestrict(msgspec.Struct, frozen=True, gc=False):
 
 
 class AdjustCash(msgspec.Struct, frozen=True, gc=False):
-    """Money comes to (1) or leaves (2) an account, `CashDirection`."""
+    """Command to deposit cash to an account or withdraw it, by `CashDirection`."""
 
     account_id: int
     direction: int
@@ -80,7 +83,7 @@ class AdjustCash(msgspec.Struct, frozen=True, gc=False):
 
 
 class AdjustPosition(msgspec.Struct, frozen=True, gc=False):
-    """Securities come to (1) or leave (2) an account, at a cost `price`, `CashDirection`."""
+    """Command to deposit or withdraw securities at a cost `price`, by `CashDirection`."""
 
     account_id: int
     instrument_id: int
@@ -93,7 +96,7 @@ class AdjustPosition(msgspec.Struct, frozen=True, gc=False):
 
 
 class BustTrade(msgspec.Struct, frozen=True, gc=False):
-    """R9.4: a trade of this trading day is undone; its orders stay as they are."""
+    """Command: a trade of this trading day is undone; its orders stay as they are (R9.4)."""
 
     trade_id: int
     request_id: str
@@ -102,7 +105,7 @@ class BustTrade(msgspec.Struct, frozen=True, gc=False):
 
 
 class CorrectTrade(msgspec.Struct, frozen=True, gc=False):
-    """R9.4: a trade of this trading day gets another price or quantity; 0 = as it is."""
+    """Command: a trade of this trading day gets another price or quantity; 0 = as it is (R9.4)."""
 
     trade_id: int
     price: int
@@ -113,7 +116,10 @@ class CorrectTrade(msgspec.Struct, frozen=True, gc=False):
 
 
 class EmergencyClose(msgspec.Struct, frozen=True, gc=False):
-    """R9.3: reject all, cancel all, end all sessions, close, dump the state."""
+    """Command to close the whole market in an emergency (R9.3).
+
+    It rejects all new orders, cancels all open ones, ends all sessions and dumps the state.
+    """
 
     request_id: str
     operator: str

@@ -21,31 +21,31 @@ from exchange.model.orders.order_state import OrderState
 
 
 class AccountLimitsChanged(msgspec.Struct, frozen=True, gc=False):
-    """The limits of an account as they are now."""
+    """Event: the limits of an account as they are now."""
 
     limits: AccountLimits
 
 
 class MemberLimitsChanged(msgspec.Struct, frozen=True, gc=False):
-    """Order rates and fee tier of a member as they are now."""
+    """Event: order rates and fee tier of a member as they are now."""
 
     limits: MemberLimits
 
 
 class FeeScheduleChanged(msgspec.Struct, frozen=True, gc=False):
-    """Fees of an instrument and tier as they are now."""
+    """Event: fees of an instrument and tier as they are now."""
 
     schedule: FeeSchedule
 
 
 class RiskReferenceChanged(msgspec.Struct, frozen=True, gc=False):
-    """Outside figures about an instrument as they are now."""
+    """Event: an instrument's outside risk data, its average daily volume, has changed."""
 
     reference: RiskReference
 
 
 class RestrictionChanged(msgspec.Struct, frozen=True, gc=False):
-    """A row came on (1) or left (0) the restricted list."""
+    """Event: a row came on (1) or left (0) the restricted list."""
 
     restricted: int
     restriction: Restriction
@@ -54,7 +54,7 @@ class RestrictionChanged(msgspec.Struct, frozen=True, gc=False):
 
 
 class CashAdjusted(msgspec.Struct, frozen=True, gc=False):
-    """Money came or left; `balance` is what the account has now in that currency."""
+    """Event: cash was deposited or withdrawn. `balance` is the account's new balance."""
 
     account_id: int
     amount: int
@@ -65,7 +65,10 @@ class CashAdjusted(msgspec.Struct, frozen=True, gc=False):
 
 
 class PositionAdjusted(msgspec.Struct, frozen=True, gc=False):
-    """Securities came or left, or a retired future ended; `position` is what is there now."""
+    """Event: securities were deposited or withdrawn, or a retired future ended.
+
+    `position` is the account's new position.
+    """
 
     account_id: int
     instrument_id: int
@@ -77,7 +80,10 @@ class PositionAdjusted(msgspec.Struct, frozen=True, gc=False):
 
 
 class TradeFees(msgspec.Struct, frozen=True, gc=False):
-    """Fees of the trade just before, what each side pays to the venue; negative = a rebate."""
+    """Event: fees of the trade just before, what each side pays to the venue.
+
+    Negative = a rebate.
+    """
 
     trade_id: int
     buy_account_id: int
@@ -88,7 +94,7 @@ class TradeFees(msgspec.Struct, frozen=True, gc=False):
 
 
 class TradeBusted(msgspec.Struct, frozen=True, gc=False):
-    """R9.4: the trade never was, for positions, cash and fees; fees given back as they were.
+    """Event: a trade was cancelled, and its positions, cash and fees were reversed (R9.4).
 
     `buy` and `sell` are its orders as they are now. Their executed quantity and value follow the
     change if `revised` is 1, as it is from rules version 10.
@@ -109,7 +115,7 @@ class TradeBusted(msgspec.Struct, frozen=True, gc=False):
 
 
 class TradeCorrected(msgspec.Struct, frozen=True, gc=False):
-    """R9.4: the trade now has `price` and `qty` and these fees instead of the former ones.
+    """Event: the trade now has `price` and `qty` and these fees instead of the former ones (R9.4).
 
     `buy`, `sell` and `revised` are as in `TradeBusted`.
     """
@@ -133,7 +139,7 @@ class TradeCorrected(msgspec.Struct, frozen=True, gc=False):
 
 
 class VariationSettled(msgspec.Struct, frozen=True, gc=False):
-    """Futures: an account's position was marked to `price`, and `amount` paid to it in cash.
+    """Event: futures: an account's position was marked to `price`, and `amount` paid to it in cash.
 
     A future's trade moves no notional; its gain or loss is paid at the end of the trading day, and
     for what is closed at once. `qty` is the position marked, 0 for what a trade closed.
@@ -150,7 +156,7 @@ class VariationSettled(msgspec.Struct, frozen=True, gc=False):
 
 
 class MarginCall(msgspec.Struct, frozen=True, gc=False):
-    """A margin account fell below maintenance, came back, or was liquidated (`status`).
+    """Event: a margin account fell below maintenance, came back, or was liquidated (`status`).
 
     `equity` and `requirement` are as judged; `deadline_ts_ns` is when liquidation begins, 0 where
     there is none.
@@ -165,7 +171,7 @@ class MarginCall(msgspec.Struct, frozen=True, gc=False):
 
 
 class EmergencyClosed(msgspec.Struct, frozen=True, gc=False):
-    """R9.3: last event of an emergency close; the state after it is what the dump holds.
+    """Event: last event of an emergency close; the state after it is what the dump holds (R9.3).
 
     `log_index` is the entry whose end the dump shows.
     """

@@ -11,7 +11,9 @@ OUTSIDE = 0
 
 
 class TransferLeg(msgspec.Struct, frozen=True, gc=False):
-    """A signed `amount`: cash units of `currency`, or base units of an instrument at `price`.
+    """One account's side of an atomic transfer of cash or securities.
+
+    `amount` is signed: cash units of `currency`, or base units of an instrument at `price`.
 
     With both a perpetual and its currency, it moves the account's own cash to its margin (R18.12).
     `position_side` is for an account in hedge mode.
@@ -26,7 +28,9 @@ class TransferLeg(msgspec.Struct, frozen=True, gc=False):
 
 
 class Transfer(msgspec.Struct, frozen=True, gc=False):
-    """Apply all legs or none. They sum to zero in each currency and instrument.
+    """Command to transfer cash or securities between accounts: all legs or none.
+
+    The legs sum to zero in each currency and instrument.
 
     `settles` names obligations (R16.6) that end with it, for the accounts of its legs.
     With `unchanged_id`, it is refused if that instrument has changed after event `since_seq`.
@@ -51,7 +55,7 @@ class WithdrawalHold(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetWithdrawalHold(msgspec.Struct, frozen=True, gc=False):
-    """Replace a hold; an amount of 0 lifts it."""
+    """Command to set how much of a balance cannot be withdrawn; an amount of 0 lifts the hold."""
 
     hold: WithdrawalHold
     request_id: str
@@ -59,7 +63,7 @@ class SetWithdrawalHold(msgspec.Struct, frozen=True, gc=False):
 
 
 class WithdrawalHoldChanged(msgspec.Struct, frozen=True, gc=False):
-    """The hold as it is now."""
+    """Event: the part of an account's balance that cannot be withdrawn has changed."""
 
     hold: WithdrawalHold
 
@@ -73,7 +77,10 @@ class Obligation(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetObligations(msgspec.Struct, frozen=True, gc=False):
-    """Set what up to `LEGS_MAX` accounts are owed, or owe, under a name. An amount of 0 removes."""
+    """Command: set what up to `LEGS_MAX` accounts are owed, or owe, under a name.
+
+    An amount of 0 removes.
+    """
 
     obligations: tuple[Obligation, ...]
     name: str
@@ -83,7 +90,7 @@ class SetObligations(msgspec.Struct, frozen=True, gc=False):
 
 
 class ObligationChanged(msgspec.Struct, frozen=True, gc=False):
-    """An obligation as it is now; an amount of 0 = it was paid or removed."""
+    """Event: an account's receivable or payable has changed; 0 = it was paid or removed."""
 
     obligation: Obligation
     name: str

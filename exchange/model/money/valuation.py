@@ -30,7 +30,10 @@ class PriceSource(IntEnum):
 
 
 class SetPriceProtection(msgspec.Struct, frozen=True, gc=False):
-    """Set an instrument's price protection; 0 = none. With `is_explicit` 0 the edition decides."""
+    """Command: set an instrument's price protection; 0 = none.
+
+    With `is_explicit` 0 the edition decides.
+    """
 
     instrument_id: int
     protection_bp: int
@@ -40,7 +43,7 @@ class SetPriceProtection(msgspec.Struct, frozen=True, gc=False):
 
 
 class ValuationChanged(msgspec.Struct, frozen=True, gc=False):
-    """An instrument's price protection and guard price as they are now.
+    """Event: an instrument's price protection and guard price as they are now.
 
     Attributes:
         protection_bp: how far from the valuation price an incoming order can trade; 0 = any.

@@ -23,7 +23,7 @@ PRICE_SCALES_KEY = "lockstep-price-scales"
 
 
 class PriceScale(NamedTuple):
-    """The scale of one instrument."""
+    """The decimals and offset that map an instrument's displayed prices to integer units."""
 
     decimals: int = PRICE_DECIMALS
     offset: int = 0

@@ -9,7 +9,7 @@ FORCED_SOURCES = LIQUIDATION, DELEVERAGING = "liquidation", "adl"
 
 
 class Sourced(Protocol):
-    """An order or a report, of the model or of the API."""
+    """An order or execution report with a `source`, which shows whether it is a liquidation."""
 
     @property
     def order_id(self) -> int:

@@ -6,7 +6,9 @@ import msgspec
 
 
 class QuoteProtection(msgspec.Struct, frozen=True, gc=False):
-    """Limits on the executions of an account's quotes within `window_ns`; 0 = no limit.
+    """Market-maker protection: limits on the executions of an account's quotes in a window.
+
+    The window is `window_ns`; a limit of 0 is none.
 
     Reaching one cancels all its quotes and refuses new ones for `freeze_ns`, or with 0 until the
     protection is set again. `max_net_qty` counts buys less sells.
@@ -21,7 +23,7 @@ class QuoteProtection(msgspec.Struct, frozen=True, gc=False):
 
 
 class SetQuoteProtection(msgspec.Struct, frozen=True, gc=False):
-    """Replace an account's protection, reset its counters and end a freeze."""
+    """Command to set an account's market-maker protection, reset it and end a freeze."""
 
     protection: QuoteProtection
     request_id: str
@@ -29,7 +31,7 @@ class SetQuoteProtection(msgspec.Struct, frozen=True, gc=False):
 
 
 class QuoteProtectionChanged(msgspec.Struct, frozen=True, gc=False):
-    """The protection was set, or (`frozen_until_ns` above 0) it tripped."""
+    """Event: market-maker protection was set, or (`frozen_until_ns` above 0) it tripped."""
 
     frozen_until_ns: int
     protection: QuoteProtection

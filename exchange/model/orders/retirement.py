@@ -19,7 +19,7 @@ RECENT_MAX: Final = 1_000_000
 
 
 class IdWindow(msgspec.Struct, frozen=True, gc=False):
-    """How much finished work the engine remembers.
+    """How many finished orders and client order ids the engine remembers, to detect retries.
 
     Attributes:
         ids_per_member: retired ids of one member beyond which the oldest expire.
@@ -36,7 +36,7 @@ DEFAULT_WINDOW: Final = IdWindow(ids_per_member=5_000_000, horizon_s=300, recent
 
 
 class SetIdWindow(msgspec.Struct, frozen=True, gc=False):
-    """Change the id window; a field of 0 keeps its value."""
+    """Command to set how many finished orders the engine remembers; 0 keeps a field's value."""
 
     window: IdWindow
     request_id: str
@@ -44,13 +44,13 @@ class SetIdWindow(msgspec.Struct, frozen=True, gc=False):
 
 
 class RecallTrade(msgspec.Struct, frozen=True, gc=False):
-    """Bring a retired trade back for a bust. Sent by the node; it has no events."""
+    """Command: bring a retired trade back for a bust. Sent by the node; it has no events."""
 
     record: TradeRecord
 
 
 class RecallOrder(msgspec.Struct, frozen=True, gc=False):
-    """Bring a retired order back for a bust. Sent by the node; it has no events."""
+    """Command: bring a retired order back for a bust. Sent by the node; it has no events."""
 
     order: OrderState
     entry_ts_ns: int
@@ -59,13 +59,15 @@ class RecallOrder(msgspec.Struct, frozen=True, gc=False):
 
 
 class IdWindowChanged(msgspec.Struct, frozen=True, gc=False):
-    """The id window from now on."""
+    """Event: how many finished orders and client order ids the engine remembers has changed."""
 
     window: IdWindow
 
 
 class RetiredRetry(msgspec.Struct, frozen=True, gc=False):
-    """As `Repeated`, about a retired order: `order` has only its ids and its status.
+    """Event: a retried command names a finished order that has left the engine's memory.
+
+    It is like `Repeated`, but `order` has only its ids and its status.
 
     The node answers the sender with a `Repeated` that it completes from the event index.
     """
@@ -78,7 +80,7 @@ class RetiredRetry(msgspec.Struct, frozen=True, gc=False):
 
 
 class TradesRetired(msgspec.Struct, frozen=True, gc=False):
-    """Consecutive trades that leave the engine, as they stand. Nothing about them changes."""
+    """Event: consecutive trades leave the engine's memory. Nothing about them changes."""
 
     first_trade_id: int
     trades: tuple[TradeRecord, ...]

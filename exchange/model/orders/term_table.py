@@ -18,7 +18,7 @@ from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8, RULES_9
 
 
 class Unit(Enum):
-    """What a term counts: its type in the log and in protobuf, and its description in the API."""
+    """The unit of an order term, with its type in the log and in protobuf, and its description."""
 
     PRICE = "i64", "int64", "In price units."
     OFFSET = "i64", "int64", "In price units, signed."
@@ -36,7 +36,9 @@ class Unit(Enum):
 
 
 class Term:
-    """One term. Zero or "" means that it is not given.
+    """The declaration of one order term, such as a stop price, for all interfaces.
+
+    Zero or "" means that it is not given.
 
     Args:
         name: in the model and in protobuf, and the default of the other names.
@@ -157,7 +159,9 @@ NAMED_TERMS = tuple(term for term in TERMS if term.option)
 
 
 class Flag(NamedTuple):
-    """An instruction's names; "" = that interface lacks it or derives it.
+    """The declaration of one order flag, such as post-only, with its name in each interface.
+
+    "" means that the interface lacks it or derives it.
 
     Attributes:
         option: in scenarios, and in `exctl` if there is a `summary`.

@@ -25,7 +25,7 @@ JUMP: Final = 1 << 32
 
 
 class Fork(msgspec.Struct, frozen=True, gc=False):
-    """Where a history left its parent.
+    """The point at which a restore or DR promotion forked the log into a new history.
 
     Attributes:
         fork_seq, fork_index, fork_ts_ns: the last event and entry that were kept, and its time.
@@ -48,14 +48,20 @@ class Fork(msgspec.Struct, frozen=True, gc=False):
 
 
 class StartHistory(msgspec.Struct, frozen=True, gc=False):
-    """Fork the history. Sent by the node as the first command of an entry; fields as in `Fork`."""
+    """Command to fork the log into a new history after a restore or DR promotion.
+
+    The node sends it as the first command of an entry. The fields are as in `Fork`.
+    """
 
     halted: int = 0
     given_up: int = 0
 
 
 class HistoryStarted(msgspec.Struct, frozen=True, gc=False):
-    """The first event of a new history, and the only one that follows a gap."""
+    """Event: the log has forked after a restore or DR promotion.
+
+    It is the first event of the new history, and the only one that follows a gap.
+    """
 
     fork: Fork
 

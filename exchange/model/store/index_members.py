@@ -8,7 +8,7 @@ import msgspec
 
 
 class IndexMembers(msgspec.Struct):
-    """The keys of `shares` are instrument ids."""
+    """The constituents of a market index. The keys of `shares` are instrument ids."""
 
     shares: dict[int, object]
 

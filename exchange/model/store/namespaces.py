@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 
 class IfUnreadable(Enum):
-    """What follows from a record that is damaged or of a newer version."""
+    """What happens when a replicated record is damaged or of a newer version."""
 
     REFUSED = "what depends on it is refused"
     CLOSED = "its guard fails closed"
@@ -21,7 +21,7 @@ class IfUnreadable(Enum):
 
 
 class Trait(Flag):
-    """How a namespace is treated beyond its own log."""
+    """How a namespace of replicated records is treated by mirror, backup and a full disk."""
 
     MIRRORED = auto()  # copied from the home shard to all others, in the order of the rows
     IN_CUT = auto()  # the backup of a sharded venue is cut before an effect that lacks its cause
@@ -31,7 +31,10 @@ class Trait(Flag):
 
 
 class Namespace(NamedTuple):
-    """`owner` is a service, "node" or "exctl". `version` is the newest known `format`."""
+    """The registration of one namespace of replicated key-value records.
+
+    `owner` is a service, "node" or "exctl". `version` is the newest known `format`.
+    """
 
     owner: str
     if_unreadable: IfUnreadable

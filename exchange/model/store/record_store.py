@@ -24,7 +24,7 @@ def record_limits(rules_version: int) -> tuple[int, int]:
 
 
 class PutRecord(msgspec.Struct, frozen=True, gc=False):
-    """Write a record if it has the expected version."""
+    """Command to write a replicated key-value record if it has the expected version."""
 
     expected_version: int
     namespace: str
@@ -35,7 +35,7 @@ class PutRecord(msgspec.Struct, frozen=True, gc=False):
 
 
 class DeleteRecord(msgspec.Struct, frozen=True, gc=False):
-    """Delete a record if it has the expected version."""
+    """Command to delete a replicated key-value record if it has the expected version."""
 
     expected_version: int
     namespace: str
@@ -45,7 +45,10 @@ class DeleteRecord(msgspec.Struct, frozen=True, gc=False):
 
 
 class StoredRecord(msgspec.Struct, frozen=True, gc=False):
-    """A record and its last write; `version` is the sequence number of that write's event."""
+    """A replicated key-value record with its last write.
+
+    `version` is the sequence number of that write's event.
+    """
 
     version: int
     ts_ns: int
@@ -57,7 +60,10 @@ class StoredRecord(msgspec.Struct, frozen=True, gc=False):
 
 
 class RecordChanged(msgspec.Struct, frozen=True, gc=False):
-    """A record was written or deleted. A retried write reports the same version again."""
+    """Event: a replicated key-value record was written or deleted.
+
+    A retried write reports the same version again.
+    """
 
     deleted: int
     record: StoredRecord

@@ -14,7 +14,9 @@ EXPORTED, IMPORTED, REFUSED = "exported", "imported", "refused"
 
 
 class Debit(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Funds in flight; `amount` is a decimal number.
+    """Funds in flight between shards: debited on one, and not yet credited on the other.
+
+    `amount` is a decimal number.
 
     Attributes:
         is_counted: both shards add it to their Total.
@@ -48,7 +50,10 @@ class Total(msgspec.Struct, frozen=True):
 
 
 class Drift(msgspec.Struct, frozen=True):
-    """What a move brought to one shard less what it took from the other, as a decimal number."""
+    """The net amount that symbol moves added to one shard beyond what they took from another.
+
+    It is a decimal number.
+    """
 
     from_shard: str
     to_shard: str
@@ -56,7 +61,10 @@ class Drift(msgspec.Struct, frozen=True):
 
 
 class Problem(msgspec.Struct, frozen=True):
-    """A transfer or move that lost one side. `what` is an amount with its asset, or a symbol."""
+    """A transfer or symbol move between shards of which one side was lost.
+
+    `what` is an amount with its asset, or a symbol.
+    """
 
     what: str
     account: str
@@ -66,7 +74,7 @@ class Problem(msgspec.Struct, frozen=True):
 
 
 class Move(msgspec.Struct, frozen=True):
-    """The intent to move a symbol, and its outcome.
+    """The record of a request to move a symbol between shards, and its outcome.
 
     Attributes:
         moves: the count in the symbol's placement once it is done.
@@ -86,7 +94,7 @@ class Move(msgspec.Struct, frozen=True):
 
 
 class Step(msgspec.Struct, frozen=True):
-    """What a shard did in the move with this number.
+    """One shard's progress in the move of a symbol between shards. `number` is the move's.
 
     Attributes:
         previous: the version of the Step that it replaced, by which that is found in the events;

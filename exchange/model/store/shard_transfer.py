@@ -34,7 +34,10 @@ SHARD_OPERATOR: Final = "shard transfer"
 
 
 class SetShardNumber(msgspec.Struct, frozen=True, gc=False):
-    """Give a market that has had no order its own range of order and trade ids."""
+    """Command to number a new shard, which gives it its own range of order and trade ids.
+
+    The market must have had no order.
+    """
 
     number: int
     request_id: str
@@ -42,7 +45,9 @@ class SetShardNumber(msgspec.Struct, frozen=True, gc=False):
 
 
 class MoveFunds(msgspec.Struct, frozen=True, gc=False):
-    """Add a signed amount to a balance and write a record, or do neither.
+    """Command for one shard's side of a funds transfer between shards.
+
+    It adds a signed amount to a balance and writes a record, or does neither.
 
     A debit appends the record's version to its key, so that debits are listed in their order.
     """
@@ -57,7 +62,10 @@ class MoveFunds(msgspec.Struct, frozen=True, gc=False):
 
 
 class ExportSymbol(msgspec.Struct, frozen=True, gc=False):
-    """Put an instrument with its orders, positions and their funds into the records of a parcel."""
+    """Command to take a symbol off this shard, with its orders, positions and their funds.
+
+    They go into the records of a parcel, for another shard to import.
+    """
 
     instrument_id: int
     cancel_session_orders: int
@@ -69,7 +77,9 @@ class ExportSymbol(msgspec.Struct, frozen=True, gc=False):
 
 
 class ImportSymbol(msgspec.Struct, frozen=True, gc=False):
-    """Take in what `ExportSymbol` gave, from a copy of its records, and delete those.
+    """Command to take in a symbol that another shard exported, with orders and positions.
+
+    It reads a copy of the records that `ExportSymbol` wrote, and deletes them.
 
     Attributes:
         halts, resumes: the `HaltScope` bits of the market and asset class halts that began, and

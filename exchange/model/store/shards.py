@@ -42,7 +42,7 @@ class Placement(msgspec.Struct, frozen=True):
 
 
 class Progress(msgspec.Struct, frozen=True):
-    """How far the mirror has brought a shard, and why it cannot go on."""
+    """How far the mirror has copied shared settings to a shard, and why it cannot go on."""
 
     seq: int = 0
     problem: str = ""

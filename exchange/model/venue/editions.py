@@ -24,7 +24,7 @@ Value = bool | str
 
 
 class Default(NamedTuple):
-    """One row of the table.
+    """One setting whose default depends on the venue's edition, with its value in each.
 
     Attributes:
         values: in the order of `EDITIONS`.

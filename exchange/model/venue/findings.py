@@ -9,7 +9,10 @@ NAMES_SHOWN = 8
 
 
 class Finding(NamedTuple):
-    """One problem with its fix. Scripts rely on `check`. One that is not serious is a warning."""
+    """A production-readiness problem that `exctl doctor` reports, with its fix.
+
+    Scripts rely on `check`. One that is not serious is a warning.
+    """
 
     check: str
     problem: str

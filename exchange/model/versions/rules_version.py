@@ -33,7 +33,10 @@ FIRST_KIND_OF_RULES_12: Final = 150
 
 
 class ActivateRules(msgspec.Struct, frozen=True, gc=False):
-    """Apply all later commands under `version`. In the first entry of a log it has no events."""
+    """Command to apply all later commands under another version of the market rules.
+
+    In the first entry of a log it has no events.
+    """
 
     version: int
     request_id: str
@@ -41,7 +44,7 @@ class ActivateRules(msgspec.Struct, frozen=True, gc=False):
 
 
 class RulesActivated(msgspec.Struct, frozen=True, gc=False):
-    """The market moved from rules version `previous` to `version`."""
+    """Event: the market moved from rules version `previous` to `version`."""
 
     version: int
     previous: int

@@ -16,6 +16,8 @@ class Unreadable(OperatorFault):
 
 
 class _Marked(msgspec.Struct):
+    """The `format` version field of a stored document, decoded without the rest."""
+
     format: Any = 1
 
 

@@ -84,7 +84,7 @@ class BatchStatus(IntEnum):
 
 
 class EntryHead(NamedTuple):
-    """The head of an entry, checked."""
+    """The validated header of a log entry."""
 
     log_index: int
     epoch: int
@@ -93,7 +93,7 @@ class EntryHead(NamedTuple):
 
 
 class BatchHead(NamedTuple):
-    """The head of an event batch, checked."""
+    """The validated header of an event batch."""
 
     status: int
     event_count: int
@@ -108,7 +108,7 @@ class BatchHead(NamedTuple):
 
 
 class CommandRecord(NamedTuple):
-    """One command as it stands in an entry; `content` is not decoded yet."""
+    """One command as it is framed in a log entry; `content` is not decoded yet."""
 
     kind: int
     version: int

@@ -272,7 +272,10 @@ _CLOSING_QTY_BYTES = 8
 
 
 class _RulesChanged(Layout[ae.TradingRulesChanged]):
-    """Events of before engine version 6 stay in the index; they end before `min_closing_qty`."""
+    """The byte layout of `TradingRulesChanged`, which also reads its older, shorter form.
+
+    Events of before engine version 6 stay in the index; they end before `min_closing_qty`.
+    """
 
     def decode(
         self, data: bytes, start: int = 0, end: int | None = None, rules: int = NEWEST_RULES

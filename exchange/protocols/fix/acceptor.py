@@ -36,7 +36,7 @@ User = TypeVar("User")
 
 
 class LogonRefusedError(Exception):
-    """The counterparty gets a Logout with this text, unless the refusal is `silent`."""
+    """A FIX Logon is refused. The peer gets a Logout with this text, unless it is `silent`."""
 
     def __init__(self, text: str, *, silent: bool = False) -> None:
         super().__init__(text)
@@ -44,7 +44,10 @@ class LogonRefusedError(Exception):
 
 
 class Host(Protocol[User]):
-    """The pluggable side of an acceptor. The first two methods may raise LogonRefusedError."""
+    """What a FIX acceptor needs from its owner: authentication, journal and application.
+
+    The first two methods may raise LogonRefusedError.
+    """
 
     async def authenticate(self, logon: Message, connection: Connection) -> User:
         """Say who logs on. Change nothing: the session may be in use."""
@@ -57,7 +60,9 @@ class Host(Protocol[User]):
 
 
 class Acceptor(Generic[User]):
-    """See the module docstring. `tolerance` gives that of a counterparty's CompID.
+    """A FIX acceptor: it takes connections, checks Logons and runs an application for each.
+
+    `tolerance` gives that of a counterparty's CompID.
 
     Attributes:
         connections: the running sessions by the counterparty's CompID.

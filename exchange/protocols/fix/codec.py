@@ -39,15 +39,15 @@ _DATA_TAGS = frozenset(_LENGTH_OF_DATA)
 
 
 class GarbledError(Exception):
-    """A message has a wrong length, checksum or syntax. The decoder has skipped it."""
+    """A FIX message has a wrong length, checksum or syntax. The decoder has skipped it."""
 
 
 class TooLargeError(Exception):
-    """A message exceeds the size limit. The stream cannot be read further."""
+    """A FIX message exceeds the size limit. The stream cannot be read further."""
 
 
 class Message(dict[int, str]):
-    """A received message by tag. For repeated tags use `group` or `every`.
+    """A received FIX message, as values by tag. For repeated tags use `group` or `every`.
 
     Attributes:
         raw: the whole frame.
@@ -83,7 +83,7 @@ class Message(dict[int, str]):
 
 
 class Decoder:
-    """Splits a byte stream into messages."""
+    """Splits a byte stream into FIX messages."""
 
     def __init__(self, bytes_max: int = MESSAGE_BYTES_MAX) -> None:
         self.bytes_max = bytes_max

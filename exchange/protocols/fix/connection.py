@@ -33,7 +33,7 @@ Commit = Callable[[Sequence[Any]], Mapping[Any, Exception]]
 
 
 class Application(Protocol):
-    """What runs on top of one logged-on session."""
+    """The handler of the application messages of one logged-on FIX session."""
 
     def on_message(self, message: Message) -> None:
         """Take the next application message or Reject (3)."""
@@ -43,7 +43,7 @@ class Application(Protocol):
 
 
 class Flusher:
-    """Commits the journals of its connections together, then writes."""
+    """Group commit for FIX connections: it commits their journals together, then writes."""
 
     def __init__(self, commit: Commit = commit_each) -> None:
         self._commit = commit
@@ -75,7 +75,7 @@ class Flusher:
 
 
 class Connection(asyncio.Protocol):
-    """One socket. Until `attach`, it reads only the first message.
+    """The asyncio socket of one FIX session. Until `attach`, it reads only the first message.
 
     Attributes:
         first: the first message, or why there is none; empty if nothing was sent.

@@ -8,7 +8,10 @@ from typing import Protocol
 
 
 class Journal(Protocol):
-    """The session changes it; the connection commits it before anything is sent."""
+    """A FIX session's message store: its sequence numbers and the sent messages for resends.
+
+    The session changes it; the connection commits it before anything is sent.
+    """
 
     next_in: int
     next_out: int
@@ -41,7 +44,7 @@ def commit_each(journals: Sequence[Journal]) -> dict[Journal, Exception]:
 
 
 class MemoryJournal:
-    """A journal that lasts as long as the process and keeps the newest `frames_max` frames."""
+    """An in-memory FIX message store that keeps the newest `frames_max` frames."""
 
     def __init__(self, frames_max: int = 100_000) -> None:
         self.next_in = self.next_out = 1

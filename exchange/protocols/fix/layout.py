@@ -21,7 +21,10 @@ Writer = Callable[..., str | None]
 
 
 class Kind(IntEnum):
-    """What a step writes. All after ARGUMENT read a field of the message."""
+    """The type of a field in a native FIX encoding template.
+
+    All after ARGUMENT read a field of the message.
+    """
 
     LITERAL = 0
     ARGUMENT = 1
@@ -34,7 +37,7 @@ class Kind(IntEnum):
 
 
 class Step(NamedTuple):
-    """One piece of output.
+    """One field or literal of a template by which native code encodes a FIX message.
 
     Attributes:
         form: its text, with `{}` for the value and `|` for the delimiter.

@@ -63,7 +63,7 @@ Route = tuple[tuple[int, int], ...]
 
 
 class SessionId(NamedTuple):
-    """A session as seen from this side."""
+    """The identity of a FIX session: BeginString, and the local and remote CompID."""
 
     begin_string: str
     local: str
@@ -71,7 +71,7 @@ class SessionId(NamedTuple):
 
 
 class State(Enum):
-    """Where a connection stands."""
+    """The state of a FIX session on its connection, from awaiting the Logon to closed."""
 
     AWAITING_LOGON = auto()
     ACTIVE = auto()
@@ -83,7 +83,7 @@ AWAITING_LOGON, ACTIVE, LOGGING_OUT, CLOSED = State  # a global is faster than a
 
 
 class Session:
-    """See the module docstring.
+    """The FIX session state machine of one connection: sequence numbers, resends, heartbeats.
 
     Attributes:
         on_message: gets each valid application message and Reject once, in sequence.

@@ -8,7 +8,7 @@ from exchange.model.orders.term_table import TERMS
 
 
 class Tag(IntEnum):
-    """Tag numbers under their FIX names. Those from 5000 are user-defined."""
+    """FIX tag numbers under their standard names. Those from 5000 are user-defined."""
 
     Account = 1
     BeginSeqNo = 7

@@ -27,7 +27,7 @@ GROUP_ENTRIES_MAX = 1000
 
 
 class Reason(IntEnum):
-    """SessionRejectReason (373)."""
+    """The values of FIX's SessionRejectReason (373)."""
 
     INVALID_TAG = 0
     REQUIRED_TAG_MISSING = 1
@@ -45,7 +45,7 @@ class Reason(IntEnum):
 
 
 class SessionRejectError(Exception):
-    """A message must be answered with a Reject (3)."""
+    """A FIX message must be answered with a session-level Reject (3)."""
 
     def __init__(self, reason: Reason, tag: int | None, text: str) -> None:
         super().__init__(text if tag is None else f"{named(tag)} {text}")
@@ -54,7 +54,7 @@ class SessionRejectError(Exception):
 
 
 class Tolerance(NamedTuple):
-    """The unknown tags that a session ignores instead of rejecting the message."""
+    """The unknown tags that a FIX session ignores instead of rejecting the message."""
 
     any_tag: bool = False
     tags: frozenset[int] = frozenset()
@@ -129,7 +129,7 @@ _MSG_TYPE = re.compile(r"[0-9A-Za-z]|[A-E][A-Z]|U\w{1,8}")
 
 
 class Format(IntEnum):
-    """The formats that the native codec knows."""
+    """The formats of FIX field values that the native codec can validate."""
 
     WHOLE_NUMBER = 0
     DATE = 1
@@ -141,7 +141,10 @@ Rule = Format | frozenset[str]
 
 
 class Check(NamedTuple):
-    """Of one value. Whatever follows the native codec's `rule` must pass `accepts`."""
+    """The validation of one FIX field's value, with the reject reason if it fails.
+
+    Whatever follows the native codec's `rule` must pass `accepts`.
+    """
 
     accepts: Callable[[str], object]
     reason: Reason

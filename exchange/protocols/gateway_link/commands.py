@@ -24,7 +24,7 @@ _SEPARATORS = 5
 
 
 class PlainOrder(msgspec.Struct, gc=False):
-    """A NewOrder without terms or an expiry time."""
+    """A new order without terms or an expiry time, as a fixed record of the gateway link."""
 
     cl_ord_id: str
     symbol: str
@@ -54,7 +54,7 @@ class PlainOrder(msgspec.Struct, gc=False):
 
 
 class PlainCancel(msgspec.Struct, gc=False):
-    """A CancelOrder."""
+    """A cancel request as a fixed record of the gateway link."""
 
     cl_ord_id: str
     orig_cl_ord_id: str = ""
@@ -75,7 +75,10 @@ class PlainCancel(msgspec.Struct, gc=False):
 
 
 class PlainReplace(msgspec.Struct, gc=False):
-    """A ReplaceOrder of quantity and price. `price_scaled` is that of its `terms`."""
+    """A replace of quantity and price, as a fixed record of the gateway link.
+
+    `price_scaled` is that of its `terms`.
+    """
 
     cl_ord_id: str
     orig_cl_ord_id: str = ""

@@ -24,7 +24,10 @@ _COUNT = struct.Struct("<H")
 
 
 class PlainReport(msgspec.Struct, gc=False):
-    """An ExecutionReport that is no rejection or repeat, of a lit order without an expiry time."""
+    """An ordinary execution report as a fixed record of the gateway link.
+
+    It is no rejection or duplicate, and its order is lit and has no expiry time.
+    """
 
     exec_id: int
     order_id: int
@@ -102,7 +105,10 @@ class PlainReport(msgspec.Struct, gc=False):
 
 
 class PlainResult(msgspec.Struct, gc=False):
-    """A CommandResult without a fault. It has no reports if they went to a report tail instead."""
+    """The successful result of one order command on the gateway link, like a CommandResult.
+
+    It has no reports if they went to a report tail instead.
+    """
 
     reports: Sequence[PlainReport]
 
