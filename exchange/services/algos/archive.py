@@ -37,7 +37,10 @@ _PUT = sa.text(
 
 
 class Archive:
-    """Finished parents and children, midpoints after fills, and makers' daily tallies."""
+    """The algos service's store of finished parent and child orders, and of makers' statistics.
+
+    It also has the midpoints after fills.
+    """
 
     def __init__(self, store: Store) -> None:
         self._store = store

@@ -12,7 +12,7 @@ Positive = Annotated[float, Meta(gt=0, le=1e9)]
 
 
 class VenueConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """An outside venue.
+    """Settings of an outside venue to which the order router can send orders.
 
     Attributes:
         name: shown in routing decisions and reports.
@@ -48,7 +48,7 @@ class VenueConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class MakerConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A market maker in one instrument. Quantities and money are in displayed units.
+    """Settings of a hosted market maker in one instrument, in displayed units.
 
     Attributes:
         member: who quotes, on its first account.
@@ -85,7 +85,7 @@ class MakerConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Execution algorithms, routing and market making.
+    """Settings of the algos service: execution algorithms, routing and market making.
 
     Attributes:
         database: SQLAlchemy URL for routing decisions and reports; empty is SQLite.

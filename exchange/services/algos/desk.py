@@ -47,7 +47,9 @@ AWAY_SELL_TICKS_MIN = 10
 
 
 class Ticket(msgspec.Struct):
-    """A parent with its owner, the terms as typed, and the event after which it arrived.
+    """The stored record of a parent (algo) order: its state, owner and terms as typed.
+
+    It also has the event after which the order arrived.
 
     Attributes:
         source: the session that sent it; "" if unknown.
@@ -70,7 +72,7 @@ class Ticket(msgspec.Struct):
 
 @dataclass
 class Job:
-    """A ticket in this process."""
+    """A parent order that this process is working: its record, stored version and wake-up."""
 
     ticket: Ticket
     version: int = 0
@@ -82,7 +84,10 @@ class Job:
 
 
 class Desk:
-    """All live and recently finished parents. Create it while holding the lease."""
+    """Runs all live parent (algo) orders, and keeps the recently finished ones.
+
+    Create it while holding the lease.
+    """
 
     def __init__(self, ctx: Context[Config], markets: Markets, archive: Archive) -> None:
         self._ctx, self.markets, self.archive = ctx, markets, archive

@@ -1,4 +1,4 @@
-"""AlgoService."""
+"""The gRPC AlgoService: parent orders, routing and their reports."""
 
 from __future__ import annotations
 
@@ -44,7 +44,10 @@ _NOT_TERMS = frozenset({"request_id", "parent_id", "symbol", "account", "source"
 
 
 class AlgoServicer:
-    """Members see and change their own parents; staff see all."""
+    """The gRPC servicer that submits, amends, cancels and lists parent (algo) orders.
+
+    Members see and change their own parents; staff see all.
+    """
 
     def __init__(self, ctx: Context[Config], desk: Desk, obligations: Obligations) -> None:
         self._ctx, self._desk, self._obligations = ctx, desk, obligations

@@ -14,7 +14,7 @@ Access = AccessEvent | PackedAccessEvents
 
 
 class Outline:
-    """What the index and the tip need to know of some access events.
+    """A summary of a page of access events, for the audit trail's index and its end marker.
 
     Attributes:
         cursors: the last number by log id. The trail's own records have the id "".

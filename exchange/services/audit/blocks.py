@@ -40,7 +40,7 @@ _EVENT = struct.Struct("<cQQQ")  # b"E", seq, time, log index
 
 
 class Block(msgspec.Struct, array_like=True, dict=True):
-    """Consecutive records: the events of some batches, then some access events.
+    """A storage block of the audit trail: the events of some batches, then access events.
 
     Attributes:
         seed: gives each leaf a salt, so that nobody can guess a record from a hash in a proof.

@@ -17,7 +17,10 @@ KIND = "fork"
 
 
 class ForkRecord(msgspec.Struct, frozen=True):
-    """The trail goes on after `kept_seq`, which is below `fork_seq` only after a second restore."""
+    """The audit trail's record of a fork of the log, after a restore or DR promotion.
+
+    The trail goes on after `kept_seq`, which is below `fork_seq` only after a second restore.
+    """
 
     fork_seq: int
     first_seq: int
@@ -72,7 +75,7 @@ def lost_at(
 
 
 class Continuity:
-    """Takes the blocks of a whole trail in order.
+    """Checks that an audit trail omits no event and has none twice. It takes blocks in order.
 
     Attributes:
         problems: the events that are omitted, or stored again without a fork.

@@ -19,22 +19,28 @@ Line = Annotated[str, msgspec.Meta(pattern=r"^[^\n]*\Z")]
 
 
 class NotAuthentic(OperatorFault):
-    """Evidence fails verification."""
+    """A receipt, tree head or segment of the audit trail fails verification."""
 
 
 class Strict(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Part of a document. Unknown fields are refused, since nothing would vouch for them."""
+    """Base class of signed audit documents.
+
+    Unknown fields are refused, since nothing would vouch for them.
+    """
 
 
 class Signatures(Strict, frozen=True):
-    """Two signatures of one message. Both must hold."""
+    """The Ed25519 and the ML-DSA signature of one audit message. Both must hold."""
 
     ed25519: bytes = b""
     ml_dsa_65: bytes = b""
 
 
 class PublicKey(Strict, frozen=True):
-    """Two raw public keys, in use from a tree size on, endorsed by their predecessors."""
+    """The audit trail's Ed25519 and ML-DSA public keys, endorsed by their predecessors.
+
+    They are in use from a tree size on.
+    """
 
     ed25519: bytes
     ml_dsa_65: bytes
@@ -64,13 +70,16 @@ class PublicKey(Strict, frozen=True):
 
 
 class KeyList(Strict, frozen=True):
-    """What `exctl audit key` prints, oldest first."""
+    """The audit trail's public keys, oldest first, as `exctl audit key` prints them."""
 
     keys: Annotated[list[PublicKey], msgspec.Meta(min_length=1)]
 
 
 class Head(Strict, frozen=True):
-    """The tree at one size. The head that seals a segment also names it and its first leaf."""
+    """A signed tree head: the size and root hash of the audit trail's Merkle tree.
+
+    The head that seals a segment also names it and its first leaf.
+    """
 
     size: Count
     root: bytes

@@ -20,6 +20,8 @@ from storage.durable import PRIVATE, make_directory, new_file
 
 
 class _KeyFile(msgspec.Struct):
+    """The stored file of the audit trail's public keys and its newest private keys."""
+
     public: list[PublicKey] = []
     ml_dsa_seed: bytes = b""
     ed25519_seed: bytes = b""
@@ -29,7 +31,10 @@ class _KeyFile(msgspec.Struct):
 
 
 class Keyring:
-    """All public keys and the newest private ones, in one file. `rotate` makes the first."""
+    """Holds and rotates the keys that sign the audit trail's tree heads.
+
+    One file has all public keys and the newest private ones. `rotate` makes the first.
+    """
 
     def __init__(self, path: Path, pkcs11: str = "") -> None:
         self.path, self._pkcs11 = path, pkcs11

@@ -11,7 +11,10 @@ from exchange.services.audit.trail import TrailReader
 
 
 class LostNames(Directory):
-    """What the tail before a fork record defined, and otherwise the present directory."""
+    """A directory of names as they were in the part of the log that a fork has lost.
+
+    What that part did not define comes from the present directory.
+    """
 
     def __init__(self, present: Directory, trail: TrailReader, at: int, fork: ForkRecord) -> None:
         super().__init__()

@@ -20,7 +20,7 @@ _SEGMENT_START = b'{"type":"segment"'
 
 
 class Inclusion(Strict, frozen=True):
-    """A leaf in readable and in hashed form, with its path to the root."""
+    """A Merkle inclusion proof of a trade: its leaf, readable and hashed, and the path."""
 
     trade: dict[str, str]
     index: Count
@@ -29,7 +29,7 @@ class Inclusion(Strict, frozen=True):
 
 
 class LostAt(Strict, frozen=True):
-    """The record of a fork, with its path to the root."""
+    """A Merkle inclusion proof of the fork record that took a trade back."""
 
     index: Count
     leaf: bytes
@@ -37,7 +37,10 @@ class LostAt(Strict, frozen=True):
 
 
 class Receipt(Strict, frozen=True, tag="receipt", omit_defaults=True):
-    """Proves one trade, and its corrections and bust so far. `lost`: a fork took it back."""
+    """A verifiable receipt from the audit trail for one trade, its corrections and its bust.
+
+    `lost`: a fork took it back.
+    """
 
     records: Annotated[list[Inclusion], msgspec.Meta(min_length=1)]
     head: Head
@@ -46,7 +49,7 @@ class Receipt(Strict, frozen=True, tag="receipt", omit_defaults=True):
 
 
 class OwnInclusion(Strict, frozen=True):
-    """A leaf without the other party: what it says, its hash, and its path to the root."""
+    """A Merkle inclusion proof of a trade that does not reveal the counterparty."""
 
     trade: dict[str, str]
     index: Count
@@ -55,7 +58,10 @@ class OwnInclusion(Strict, frozen=True):
 
 
 class OwnReceipt(Strict, frozen=True, tag="own_receipt"):
-    """A party's receipt. The leaves name the other party, so the head's key vouches for them."""
+    """A verifiable receipt of a trade for one of its parties, without the counterparty.
+
+    The leaves name the other party, so the head's key vouches for them.
+    """
 
     records: Annotated[list[OwnInclusion], msgspec.Meta(min_length=1)]
     head: Head
@@ -71,7 +77,7 @@ class OwnReceipt(Strict, frozen=True, tag="own_receipt"):
 
 
 class Checkpoint(Strict, frozen=True, tag="head"):
-    """A head, with a consistency proof from the tree of `since_size` leaves."""
+    """A signed head of the audit trail, with a consistency proof from `since_size` leaves."""
 
     head: Head
     keys: list[PublicKey]
@@ -88,7 +94,7 @@ class Checkpoint(Strict, frozen=True, tag="head"):
 
 
 class Segment(Strict, frozen=True, tag="segment"):
-    """The first line of a segment file. `peaks` stand for all earlier records."""
+    """The header of a sealed audit segment file. `peaks` stand for all earlier records."""
 
     head: Head
     keys: list[PublicKey]

@@ -69,7 +69,7 @@ def record_loss(ctx: Context[Any], store: Store, writer: TrailWriter, db: sa.Con
 
 
 class Recorder:
-    """The writing half of the service."""
+    """Appends the event stream and the access logs to the audit trail, and seals its segments."""
 
     def __init__(self, ctx: Context[Any], store: Store, writer: TrailWriter, folder: Path) -> None:
         self._ctx, self.store, self.writer, self._folder = ctx, store, writer, folder

@@ -41,7 +41,7 @@ _END = 1 << 62
 
 
 class Search:
-    """One request. Build it on the event loop, and run it on a thread."""
+    """One search of the audit trail. Build it on the event loop, and run it on a thread."""
 
     def __init__(
         self, request: pb.SearchAuditTrailRequest, trail: TrailReader, directory: Directory

@@ -10,7 +10,7 @@ from exchange.services.runtime import Context, Service
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The audit trail.
+    """Settings of the audit trail service.
 
     Attributes:
         database: a PostgreSQL URL; "" = SQLite in the service's data directory.

@@ -1,4 +1,4 @@
-"""AuditService."""
+"""The gRPC AuditService: search, signed heads, receipts and segments."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def _reporting_damage(ctx: Context[Any]) -> Iterator[None]:
 
 
 class AuditServicer:
-    """The reading half of the service."""
+    """The gRPC servicer that searches the audit trail and gives out its heads and receipts."""
 
     def __init__(self, ctx: Context[Any], recorder: Recorder) -> None:
         self._ctx, self._recorder, self._keyring = ctx, recorder, recorder.writer.keyring

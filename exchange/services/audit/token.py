@@ -18,7 +18,10 @@ _ED25519_OID = bytes.fromhex("06032b6570")
 
 
 class Token:
-    """The token of an RFC 7512 URI, whose `object` is the prefix of our keys' labels."""
+    """A PKCS#11 hardware token that holds the audit trail's Ed25519 keys and signs with them.
+
+    The `object` of its RFC 7512 URI is the prefix of our keys' labels.
+    """
 
     def __init__(self, uri: str) -> None:
         path, _, query = uri.removeprefix("pkcs11:").partition("?")

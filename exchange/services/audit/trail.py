@@ -31,7 +31,7 @@ _BUCKET_BITS = {"order_id": 10, "trade_id": 8, "log_index": 6}
 
 
 class Tip(msgspec.Struct, omit_defaults=True):
-    """The end of the trail.
+    """The current end of the audit trail: its signed head, Merkle peaks and read positions.
 
     Attributes:
         cursors: the last stored number of each node's access log.
@@ -66,7 +66,10 @@ def _index_of(block: Block) -> tuple[int, int, set[int]]:
 
 
 class TrailWriter:
-    """Extends the trail. It trusts the database only at the start, after checking the head."""
+    """Appends blocks to the audit trail and signs its new heads.
+
+    It trusts the database only at the start, after checking the head.
+    """
 
     def __init__(self, db: sa.Connection, keyring: Keyring) -> None:
         self.keyring = keyring
@@ -139,7 +142,10 @@ class TrailWriter:
 
 
 class TrailReader:
-    """Reads what is committed, in short transactions, so that a slow reader holds up nothing."""
+    """Reads the audit trail's committed blocks and Merkle nodes.
+
+    It uses short transactions, so that a slow reader holds up nothing.
+    """
 
     def __init__(self, engine: sa.Engine) -> None:
         self._engine = engine

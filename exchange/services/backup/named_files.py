@@ -15,7 +15,7 @@ _IN_URLS: Final = frozenset(
 
 
 class NamedFile(NamedTuple):
-    """A file or folder.
+    """A file or folder, such as a key, that a service's settings name outside its stores.
 
     Attributes:
         is_movable: the setting is just this file's path, so a restore can point it at a copy.

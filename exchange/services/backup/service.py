@@ -30,7 +30,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class StoreBackupServicer:
-    """Answers StoreBackupService."""
+    """The gRPC servicer that streams this process's service stores for a venue backup."""
 
     def __init__(self, stores: Stores) -> None:
         self._stores = stores

@@ -28,7 +28,7 @@ SQLITE_FILE: Final = "store.sqlite"
 
 
 class Item(NamedTuple):
-    """One thing in a backup, or missing from it.
+    """One file, database dump or omission in the backup of a service's stores.
 
     Attributes:
         kind: FILE is named by its path in the service's directory. DATABASE says that the service
@@ -42,7 +42,10 @@ class Item(NamedTuple):
 
 
 class Stores(NamedTuple):
-    """The stores of one service process: its tables, and where relative paths start."""
+    """Locates and reads the stores of one service process for a backup.
+
+    It has the configuration's tables, and where relative paths start.
+    """
 
     tables: Mapping[str, Any]
     base: Path

@@ -67,6 +67,8 @@ _UNLOGGED = frozenset({"merge_indices", "empty_wallets", "fund_writer", "fund_as
 
 
 class _Work(NamedTuple):
+    """What clearing's books currently need done: commands, holds, alarms and due times."""
+
     effects: list[tuple[str, Effect]]
     holds: list[tuple[int, int, str, int]]
     alarms: dict[str, str]
@@ -93,7 +95,10 @@ def stale_holds(books: Books) -> list[tuple[int, int, str, int]]:
 
 
 class Agent:
-    """Runs while this copy of the service holds the lease."""
+    """Clearing's acting half: it sends the books' commands and holds, and raises their alarms.
+
+    It runs while this copy of the service holds the lease.
+    """
 
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx

@@ -62,7 +62,10 @@ ROUND_WAIT_S = 2.0
 
 
 class Bookkeeper:
-    """Owns the books. `changed` is set after each update. Positions are by shard number."""
+    """Owns clearing's books: it applies the event stream to them, and serialises access.
+
+    `changed` is set after each update. Positions are by shard number.
+    """
 
     def __init__(self, ctx: Context[Any], store: Store, books: Books) -> None:
         self.ctx, self.store, self.market = ctx, store, books.market

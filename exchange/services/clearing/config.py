@@ -26,7 +26,7 @@ class Recipient(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Clearing and settlement.
+    """Settings of the clearing and settlement service.
 
     Attributes:
         database: a PostgreSQL URL; empty = SQLite in the service's directory.

@@ -1,4 +1,4 @@
-"""Tell each shard what will fall due, and what accrues, while this service may be down (R20)."""
+"""Publish to each shard what falls due, and what accrues, while clearing may be down (R20)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,9 @@ RecordName = tuple[str, str]
 
 
 class DueRecords(NamedTuple):
-    """What the engines should know once they have applied the queued commands.
+    """The due times and accrual terms that clearing publishes to the engines.
+
+    They hold once the engines have applied the queued commands.
 
     None keeps a due time as it is, because the amounts that fell due then are refused or unknown.
 

@@ -197,7 +197,10 @@ def _clear(books: Books, run: list[EventBatch], shard: int) -> None:
 
 
 class _Command:
-    """The events of one command, whose first ones say what the later ones mean."""
+    """Applies the events of one engine command to clearing's books.
+
+    Its first events say what the later ones mean.
+    """
 
     def __init__(
         self, books: Books, fees: dict[int, tuple[int, int]], shard: int, events: list[ev.Event]

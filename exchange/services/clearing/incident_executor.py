@@ -32,7 +32,10 @@ _CHECK_AGAIN = frozenset({"INSTRUMENT_CHANGED", "SYMBOL_MOVED", WRONG_SHARD})
 
 
 class _Step(NamedTuple):
-    """`legs` are set for a late bust. `shard` has the instrument now."""
+    """One trade of an incident that is to be busted next.
+
+    `legs` are set for a late bust. `shard` has the instrument now.
+    """
 
     incident_id: str
     trade_id: int
@@ -44,7 +47,7 @@ class _Step(NamedTuple):
 
 
 class Executor:
-    """Part of the agent."""
+    """Sends the trade busts of open incidents to the engines, in batches."""
 
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx

@@ -29,7 +29,9 @@ MAIL_THREADS = 4
 
 
 class Couriers:
-    """One queue per URL or address. Raises OperatorFault for a bad configuration.
+    """Delivers clearing's confirmations and margin calls, with a queue per webhook or address.
+
+    It raises OperatorFault for a bad configuration.
 
     Whatever goes wrong with a delivery or a secret's file raises an alarm, and the notices wait.
     """

@@ -1,4 +1,4 @@
-"""Tell each shard what to keep back until clearing has seen a trade (R12.4, R14.4)."""
+"""Publish to each shard what to keep back until clearing has seen a trade (R12.4, R14.4)."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ Unsettled = dict[tuple[int, str], int]
 
 
 class Progress(NamedTuple):
-    """The last trade id of each shard on rules version 11, and what the engines must wait for."""
+    """How far clearing has seen each shard's trades, and what the engines must hold until then.
+
+    It covers the shards on rules version 11.
+    """
 
     last_trade_ids: dict[int, int]
     holds_unsettled: bool
@@ -53,7 +56,7 @@ def unsettled_securities(books: Books) -> Unsettled:
 
 
 class ProgressWriter:
-    """Keeps the records of `clearing.progress`."""
+    """Publishes the last cleared trade id to each shard, in the records `clearing.progress`."""
 
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper = keeper

@@ -22,6 +22,8 @@ Cells = dict[str, str]
 
 
 class _Layout(NamedTuple):
+    """The columns of one kind of member's reconciliation file, and the RPC to compare it with."""
+
     rpc: str
     listed: str
     required: str
@@ -80,7 +82,10 @@ _ALIASES = {
 
 
 class MemberFile:
-    """A file whose columns say what it lists. Raises OperatorFault, naming rows and columns."""
+    """A member's file of obligations, trades or balances, to reconcile with clearing.
+
+    Its columns say what it lists. It raises OperatorFault, naming rows and columns.
+    """
 
     def __init__(self, path: Path | str, *, date_order: str | None = None, **reading: Any) -> None:
         """`reading` are options of `read_table`."""

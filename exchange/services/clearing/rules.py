@@ -34,6 +34,8 @@ _COIN_DECIMALS = 8
 
 
 class _Section(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Base class of the sections of the venue's clearing rules."""
+
     def __post_init__(self) -> None:
         for name, value in msgspec.structs.asdict(self).items():
             if isinstance(value, Decimal) and number(str(value), name) < 0:
@@ -41,7 +43,7 @@ class _Section(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class InstrumentRules(_Section, frozen=True, omit_defaults=True):
-    """What one instrument does differently."""
+    """One instrument's overrides of the clearing rules, such as its settlement cycle."""
 
     cycle: Cycle | None = None
     calendar: str = ""
@@ -53,7 +55,7 @@ class InstrumentRules(_Section, frozen=True, omit_defaults=True):
 
 
 class Interest(_Section, frozen=True):
-    """Yearly rates on settled cash and on loans."""
+    """The yearly interest rates on settled cash and on loans."""
 
     credit_bp: Bp = 0
     debit_bp: Bp = 0
@@ -61,7 +63,10 @@ class Interest(_Section, frozen=True):
 
 
 class Commission(_Section, frozen=True):
-    """What a broker charges its client accounts. The minimum is `per` trade, or order and day."""
+    """A broker's commission on its client accounts.
+
+    The minimum is `per` trade, or per order and day.
+    """
 
     bp: Decimal = Decimal(0)
     minimum: Decimal = Decimal(0)
@@ -77,7 +82,10 @@ class Tier(_Section, frozen=True):
 
 
 class Rules(_Section, frozen=True):
-    """All rules; clearing.md explains each. No default charges or buys in anyone."""
+    """The venue's clearing rules: calendars, settlement cycle, penalties and margin.
+
+    clearing.md explains each. No default charges or buys in anyone.
+    """
 
     zone: str = "UTC"
     calendar: str = ""

@@ -32,7 +32,10 @@ from exchange.services.runtime import Context, Shard
 
 
 class Sender:
-    """The books drop a command when its request id is acknowledged in the log."""
+    """Sends clearing's queued commands, such as transfers and exercises, to the engine.
+
+    The books drop a command when its request id is acknowledged in the log.
+    """
 
     def __init__(self, ctx: Context[Any], market: Market, key: str, effect: Effect) -> None:
         self._ctx, self._client, self._market = ctx, ctx.client, market

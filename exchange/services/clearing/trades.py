@@ -47,7 +47,10 @@ _FUTURE = AssetClass.FUTURE.value
 
 
 class _Sums:
-    """Trades summed by instrument and account. All in one instrument settle on the same terms."""
+    """A page of trades netted by instrument and account, before clearing books them.
+
+    All in one instrument settle on the same terms.
+    """
 
     def __init__(self, books: Books) -> None:
         self._books = books

@@ -21,7 +21,7 @@ def our_symbol(text: str) -> str:
 
 
 class FeedConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The market data of an outside venue.
+    """Settings of the market data feed of an outside venue.
 
     Attributes:
         name: shown in books, on the tape and in alarms.
@@ -72,7 +72,7 @@ class FeedConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class IndexConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The index price of one symbol.
+    """Settings of one symbol's index price, which is computed from outside feeds.
 
     Attributes:
         symbol: our name for it.
@@ -109,7 +109,7 @@ class IndexConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Outside feeds, the consolidated book and tape, and index prices.
+    """Settings of the consolidator: outside feeds, consolidated book and tape, index prices.
 
     Attributes:
         database: SQLAlchemy URL for the history; empty is SQLite.

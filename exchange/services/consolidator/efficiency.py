@@ -33,7 +33,7 @@ def _window() -> deque[float]:
 
 
 class Efficiency:
-    """The samples of one symbol."""
+    """Measures one symbol's price efficiency across venues, over a moving window of samples."""
 
     def __init__(self) -> None:
         self._prices, self._crossed = _window(), _window()

@@ -24,11 +24,11 @@ CLEANUP_S = 5.0
 
 
 class GapError(Exception):
-    """Messages were lost, so the books must be loaded again."""
+    """An outside venue's feed has lost messages, so its books must be loaded again."""
 
 
 class Feed:
-    """The sources of one venue, by its symbols."""
+    """The connection to one outside venue's market data, with a book for each of its symbols."""
 
     def __init__(self, config: FeedConfig, tape: Tape) -> None:
         self.config = config

@@ -55,7 +55,9 @@ MIGRATIONS = [_v1]
 
 
 class History:
-    """What was received. It does not follow from the log, so a fork leaves it alone.
+    """The consolidator's SQL store of the trades and quotes that it received.
+
+    It does not follow from the log, so a fork leaves it alone.
 
     If copies can share the store, trades and quotes are stored only while `lease` is valid.
     """

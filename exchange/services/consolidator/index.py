@@ -21,7 +21,10 @@ _PAIR = 2
 
 
 class Split(msgspec.Struct):
-    """The price before and after a split, and the venues that have quoted the new shares."""
+    """A stock split that an index is crossing: the price before and after it.
+
+    `adjusted` has the venues that have quoted the new shares.
+    """
 
     before: Decimal
     after: Decimal
@@ -59,7 +62,7 @@ def _close_median(prices: list[Decimal]) -> Decimal | None:
 
 
 class Index:
-    """The index of one symbol.
+    """Computes one symbol's index price as the weighted median of trusted venues' midpoints.
 
     Attributes:
         statuses: says of each venue that it is USED, or why not.

@@ -13,7 +13,7 @@ UNIT_FACTOR = 5
 
 
 class JumpGuard:
-    """Watches the index of one instrument."""
+    """Holds back an index price that jumps far from the engine's, until it proves real."""
 
     def __init__(self, symbol: str, index: Index) -> None:
         self._symbol, self._index = symbol, index

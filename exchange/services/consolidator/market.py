@@ -16,7 +16,10 @@ from exchange.services.consolidator.sources import LIVE, Levels, Source, Tape, t
 
 
 class Market:
-    """The book is merged only when somebody reads it."""
+    """One symbol's consolidated book and statistics across all venues.
+
+    The book is merged only when somebody reads it.
+    """
 
     def __init__(
         self, symbol: str, sources: Sequence[Source], index: IndexConfig | None, tape: Tape

@@ -1,4 +1,4 @@
-"""ConsolidatedService."""
+"""The gRPC ConsolidatedService: feeds, and the consolidated book and tape."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ LEVELS_MAX = 25_000
 
 
 class ConsolidatedServicer:
-    """Answers from memory, and from the history for the past."""
+    """The gRPC servicer for the book, quotes and trades consolidated across venues.
+
+    Answers from memory, and from the history for the past.
+    """
 
     def __init__(
         self, feeds: Sequence[Feed], markets: Mapping[str, Market], tape: Tape, history: History

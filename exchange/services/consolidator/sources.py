@@ -34,7 +34,7 @@ def text(value: Decimal | None) -> str:
 
 
 class Tape:
-    """Numbers everything that happens, and holds the newest trades for the streams."""
+    """The consolidated tape: it numbers all updates, and holds the newest trades for streams."""
 
     def __init__(self, stored_seq: int = 0) -> None:
         # The time skips the numbers that an earlier run published but did not store.
@@ -69,7 +69,7 @@ class Tape:
 
 
 class Source:
-    """One symbol at one venue. Times are monotonic.
+    """One symbol's book and trades at one outside venue. Times are monotonic.
 
     Attributes:
         name: the venue's symbol.

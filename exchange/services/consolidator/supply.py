@@ -34,7 +34,10 @@ _SPLITS = kinds_of(InstrumentSplit)
 
 
 class Seen(msgspec.Struct):
-    """An instrument's reference price at an event of a shard, and its last split before that."""
+    """An instrument's reference price and last split, as the index supplier last saw them.
+
+    They are as of the event `seq` of a shard.
+    """
 
     shard: int
     seq: int
@@ -43,7 +46,7 @@ class Seen(msgspec.Struct):
 
 
 class Supplier:
-    """Supplies the instruments of one shard."""
+    """Sends index prices to one shard's engine, as marks and as the centre of static bands."""
 
     def __init__(
         self, ctx: Context[Config], shard: Shard, indices: Mapping[str, Index], history: History

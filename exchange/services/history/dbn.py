@@ -45,7 +45,7 @@ _IS_LAST = "ts IS DISTINCT FROM lead(ts) OVER (PARTITION BY instrument_id ORDER 
 
 
 class DbnOptions(NamedTuple):
-    """How a DBN file is made.
+    """Options for exporting history as a Databento DBN file.
 
     Attributes:
         size_decimals: sizes count at most this many decimals; None = base units.
@@ -163,7 +163,7 @@ def _write(
 
 
 class _Records:
-    """Rows, in the order of their events, as records."""
+    """Converts rows of the Parquet history, in event order, to Databento DBN records."""
 
     def __init__(self, options: DbnOptions) -> None:
         self._options = options

@@ -37,7 +37,7 @@ PART_BYTES = 1 << 20
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The history service.
+    """Settings of the history service, which stores the events as Parquet.
 
     Attributes:
         store: a directory or s3://BUCKET/PREFIX; "" = the service's data directory.
@@ -57,7 +57,7 @@ def _open_writer(store: Store) -> HistoryWriter:
 
 
 class History:
-    """The running service, and its HistoryService."""
+    """The history service: it writes the events to Parquet, and serves those files over gRPC."""
 
     def __init__(self, ctx: Context[Config]) -> None:
         self._ctx = ctx

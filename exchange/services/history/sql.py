@@ -53,7 +53,10 @@ FROM trades t ASOF LEFT JOIN (
 
 
 class Selection(NamedTuple):
-    """Which rows the views hold: a half-open period, some symbols or all, the candle interval."""
+    """The period, symbols and candle interval of the SQL views over the Parquet history.
+
+    The period is half open.
+    """
 
     start_ns: int = 0
     end_ns: int = TIMESTAMP_MAX_NS

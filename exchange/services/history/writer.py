@@ -51,7 +51,7 @@ def _newest_gap(store: Store, archive: Archive) -> int:
 
 
 class HistoryWriter:
-    """Continues the history in a store. One thread at a time.
+    """Appends events to the Parquet history, in segments. One thread at a time.
 
     A call that fails with OSError can be repeated.
 

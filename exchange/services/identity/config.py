@@ -44,7 +44,7 @@ class OidcConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class AmlConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Alerts on deposits and withdrawals.
+    """Settings of anti-money-laundering alerts on deposits and withdrawals.
 
     Attributes:
         thresholds: the reporting threshold of each asset. Other assets are not monitored.
@@ -67,7 +67,7 @@ class AmlConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class SignUpConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Lets anybody with a mail address open an account.
+    """Settings of self-service sign-up, with which anybody with a mail address opens an account.
 
     Attributes:
         member: the member that holds these accounts.
@@ -82,7 +82,7 @@ class SignUpConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Sign-in, customer accounts, notices and KYC.
+    """Settings of the identity service: sign-in, customer accounts, notices and KYC.
 
     Attributes:
         database: SQLAlchemy URL; "" = SQLite in the data directory.

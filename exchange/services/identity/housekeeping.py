@@ -63,6 +63,8 @@ T = TypeVar("T")
 
 
 class _Expiring(msgspec.Struct):
+    """The expiry time and owner of a stored credential or invitation, read to remove it."""
+
     expires: float = 0
     user: str = ""
     uid: str = ""

@@ -57,7 +57,7 @@ def signed_in_user(ctx: Context[Config], call: Call) -> User:
 
 
 class Sessions:
-    """Opens, refreshes and ends sessions. Refusals are ClientFaults."""
+    """Opens, refreshes and ends users' sign-in sessions. Refusals are ClientFaults."""
 
     def __init__(self, ctx: Context[Config], store: Store) -> None:
         self._ctx, self._store = ctx, store

@@ -21,6 +21,8 @@ WINDOWS_MAX = 200_000
 
 @dataclass(slots=True)
 class _Window:
+    """One key's count of attempts in the current window of a throttle."""
+
     ends: float
     count: int = 0
 
@@ -32,7 +34,7 @@ def client_address() -> str:
 
 
 class Throttle:
-    """Counts in fixed windows, in memory."""
+    """Limits attempts, such as failed sign-ins, by counting them in fixed windows in memory."""
 
     def __init__(self, what: str = "failed sign-in attempts", window_s: int = WINDOW_S) -> None:
         self._what, self._window_s = what, window_s

@@ -19,7 +19,7 @@ OLD_SESSION = (
 
 
 class Content(msgspec.Struct, frozen=True):
-    """The settings that decide a session's messages."""
+    """The settings that decide which messages an ITCH session carries."""
 
     symbols: tuple[str, ...] = ()
     exclude: tuple[str, ...] = ()
@@ -33,7 +33,7 @@ class Content(msgspec.Struct, frozen=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One line of the ITCH feed.
+    """Settings of one line of the ITCH feed.
 
     Attributes:
         source: role of the node to read from while there is one; differs between lines.

@@ -18,7 +18,7 @@ PACKETS_KEPT = 4096
 
 
 class Fec:
-    """Makes parity packets, or recovers lost packets from them."""
+    """Forward error correction for the ITCH multicast: it makes and uses parity packets."""
 
     def __init__(self) -> None:
         try:

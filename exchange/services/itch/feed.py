@@ -41,7 +41,7 @@ _EVERYTHING = Content()
 
 
 class Encoding(IntFlag):
-    """Options of the native encoder."""
+    """Options of the native ITCH encoder."""
 
     OMIT_UNFIT = 1
     ORDER_IDS = 2
@@ -49,7 +49,7 @@ class Encoding(IntFlag):
 
 
 class ItchFeed:
-    """The messages of one session.
+    """Encodes the engine's events as the ITCH 5.0 messages of one session.
 
     Attributes:
         listed: instruments on the feed, with the symbols they were announced under.

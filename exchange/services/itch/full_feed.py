@@ -53,7 +53,7 @@ _LIMIT_STATE = "limit state"
 
 
 class FullFeed(ItchFeed):
-    """See the module docstring."""
+    """The ITCH encoder for `messages = "full"`, which adds day events, crosses and IPOs."""
 
     _CONTROLS = kinds_of(
         *(InstrumentChanged, PhaseChanged, Indicative, BreakerTripped),

@@ -15,7 +15,9 @@ _MESSAGES_PER_PACKET_MAX = 100
 
 
 class MessageLog:
-    """Holds at least the newest `retained` messages; `grown` pulses when there are new ones.
+    """The numbered messages of an ITCH session, kept for retransmission and replay.
+
+    It holds at least the newest `retained`; `grown` pulses when there are new ones.
 
     The newest stay in memory until they fill half a row. Call `flush` before a commit.
     """

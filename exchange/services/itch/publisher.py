@@ -33,7 +33,7 @@ REPLAY_PORT, SNAPSHOT_PORT = 26400, 26401
 
 
 class _Saved(msgspec.Struct, omit_defaults=True):
-    """A session.
+    """The checkpoint of an ITCH session: its name, symbols and image of the market.
 
     Attributes:
         history: the first event after the newest fork; 0 = there was none.
@@ -116,6 +116,8 @@ async def _image_at_fork(ctx: Context[Config], image: MarketImage, first_seq: in
 
 
 class _Line:
+    """The multicast sockets of one ITCH line, which send its packets and their parity."""
+
     def __init__(self, ctx: Context[Config], feed: ItchFeed, messages: MessageLog) -> None:
         self._ctx, self._feed, self._messages = ctx, feed, messages
         self._fec = Fec() if ctx.config.fec else None

@@ -33,11 +33,11 @@ BUFFER_BYTES = 8 << 20
 
 
 class FeedLost(OperatorFault):
-    """No line can supply the next message."""
+    """No line of the ITCH feed can supply the next message."""
 
 
 class Line(NamedTuple):
-    """The HOST:PORT addresses of one line; `fec` is "" if it sends no parity."""
+    """The HOST:PORT addresses of one line of the ITCH feed; `fec` is "" without parity."""
 
     multicast: str
     retransmit: str
@@ -69,7 +69,7 @@ class Line(NamedTuple):
 
 
 class Receiver:
-    """Iterate `messages()`.
+    """An ITCH client that joins several lines and repairs gaps. Iterate `messages()`.
 
     Args:
         lines: all of one session.

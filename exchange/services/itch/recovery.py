@@ -30,7 +30,7 @@ END_OF_SNAPSHOT = b"G"
 
 
 class Sources:
-    """Who may ask for recovery, and how often."""
+    """The allow list and rate limit for requests to recover ITCH messages."""
 
     def __init__(self, allowed: Sequence[str], per_second: int) -> None:
         self._networks = [ip_network(text, strict=False) for text in allowed]
@@ -75,7 +75,7 @@ class Retransmitter(asyncio.DatagramProtocol):
 
 
 class SoupServer:
-    """Serves snapshots if it has a source of them, otherwise replay that continues live."""
+    """A SoupBinTCP server for ITCH recovery: snapshots, or else replay that continues live."""
 
     def __init__(
         self, messages: MessageLog, sources: Sources, snapshot: Callable[[], bytes] | None

@@ -20,7 +20,10 @@ from exchange.services.itch.feed import Encoding, ItchFeed, stock_of
 
 
 class SuspendingFeed(ItchFeed):
-    """See the module docstring."""
+    """The ITCH encoder that continues a session of release 0.2.0.
+
+    It takes an instrument off the feed while that has an order which does not fit.
+    """
 
     _ENCODING = Encoding(0)
 

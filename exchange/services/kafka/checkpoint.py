@@ -18,7 +18,7 @@ KEY = "destination"
 
 
 class Destination(msgspec.Struct, frozen=True):
-    """The topics that the shared position is about."""
+    """The Kafka brokers and topic prefix that the sink's stored position applies to."""
 
     prefix: str
     brokers: tuple[str, ...]

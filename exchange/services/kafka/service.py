@@ -31,7 +31,7 @@ Topic = Literal["trades", "quotes", "depth", "executions", "forks", "marks", "fu
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The Kafka sink.
+    """Settings of the Kafka sink.
 
     Attributes:
         brokers: HOST:PORT, several with commas; required.
@@ -58,7 +58,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Sink:
-    """A producer that reports trouble as an alarm."""
+    """The Kafka producer that publishes the events, and reports trouble as an alarm."""
 
     def __init__(self, ctx: Context[Config]) -> None:
         from confluent_kafka import KafkaException, Producer

@@ -25,7 +25,7 @@ below the newest event is followed by another question at once."""
 
 
 class Broadcast:
-    """The streams of one market. Event loop thread only."""
+    """Fans market data updates out to streams without queues. Event loop thread only."""
 
     def __init__(self, cadence: Cadence, last_seq: Callable[[], int]) -> None:
         self._cadence = cadence

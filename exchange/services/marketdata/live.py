@@ -36,7 +36,7 @@ PUBLISH_S = 1.0
 
 
 class LiveServicer(ProductServicer):
-    """MarketProductService on the live event stream."""
+    """The gRPC servicer for quotes, candles and indices on the live event stream."""
 
     def __init__(self, ctx: Context[Any], market: Products, quality: QualityConfig) -> None:
         super().__init__(market, quality, lambda: max(time.time_ns(), market.ts_ns))

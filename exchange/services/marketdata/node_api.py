@@ -28,7 +28,7 @@ TRADES_PER_MESSAGE = 1000
 
 
 class _ReadOnlyCore:
-    """The part of `Core` that the public servicers read."""
+    """A stand-in for a node's `Core`, so that its public servicers can run in this service."""
 
     node_name = "marketdata"
     epoch = 0
@@ -54,7 +54,7 @@ class _ReadOnlyCore:
 
 
 class _TapeServicer(MarketDataServicer):
-    """Takes trades from the tape, where a node reads its event index."""
+    """A MarketDataService that reads past trades from the tape, not from an event index."""
 
     def __init__(
         self, core: Core, market: Products, forks: Sequence[Fork], past: Directory

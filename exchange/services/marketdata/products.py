@@ -88,7 +88,9 @@ class Ticker(msgspec.Struct):
 
 
 class ProductState(msgspec.Struct):
-    """What a checkpoint holds beside the tape. The tape is complete from `first_seq`.
+    """The market data service's checkpoint, apart from the tape.
+
+    The tape is complete from `first_seq`.
 
     The candles lack events up to `gap_seq`, unless that is 0.
     """
@@ -122,7 +124,7 @@ class ProductState(msgspec.Struct):
 
 
 class Products(PublicMarket):
-    """The public market with everything that is derived from it."""
+    """The public market with its derived market data: tickers, tape, candles and indices."""
 
     def __init__(self, state: ProductState, tape: Tape, *, with_accounts: bool = True) -> None:
         super().__init__(state.image, Cadence(SHARE), with_accounts=with_accounts)

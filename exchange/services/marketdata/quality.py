@@ -21,7 +21,9 @@ _Positive = Annotated[float, msgspec.Meta(gt=0, le=1e18)]
 
 
 class Thresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Bounds whose breach in continuous trading raises an alarm; none is set by default.
+    """Limits on spread, depth and imbalance whose breach raises a market quality alarm.
+
+    They apply in continuous trading. None is set by default.
 
     Attributes:
         max_spread_bp: quoted spread. A one-sided book breaches it.

@@ -31,7 +31,7 @@ POLL_S = 0.05
 
 
 class Replay:
-    """A market that starts at an image, and its server."""
+    """Plays a past period of market data to the clients of a loopback server."""
 
     def __init__(self, image: MarketImage) -> None:
         self._cache = LocalCache("", SCHEMA)  # a temporary file

@@ -32,7 +32,7 @@ BREACHES_SHOWN = 5
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The market-data service.
+    """Settings of the market data service.
 
     Attributes:
         tape_days: how long single trades and candles below a minute are kept.

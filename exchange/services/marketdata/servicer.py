@@ -39,7 +39,10 @@ Stream = AsyncIterator[bytes]
 
 
 class ProductServicer:
-    """Answers from a folded market, at the time that `now_ns` gives."""
+    """The gRPC servicer for quotes, statistics, candles and indices, live or in a replay.
+
+    It answers from a folded market, at the time that `now_ns` gives.
+    """
 
     def __init__(self, market: Products, quality: QualityConfig, now_ns: Callable[[], int]) -> None:
         self._market, self._quality, self._now_ns = market, quality, now_ns

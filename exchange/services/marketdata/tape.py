@@ -53,7 +53,7 @@ def series(number: int, basis: int) -> int:
 
 
 class Print(NamedTuple):
-    """A trade, bust or correction."""
+    """A print on the public tape: a trade, bust or correction."""
 
     instrument_id: int
     seq: int
@@ -68,7 +68,7 @@ class Print(NamedTuple):
 
 
 class Tape:
-    """The trades of all instruments.
+    """The stored trades of all instruments, with their candles.
 
     New ones wait in memory until there are many or the tape is read. Call `flush` before a commit.
     """

@@ -87,7 +87,10 @@ def _view(client: AsyncClient, name: str) -> AsyncClient:
 
 
 class _Refusals:
-    """Lets work go on past what a full disk refuses, since a revocation or halt may follow."""
+    """Defers a full disk's refusals while copying to a shard, so that a halt still gets there.
+
+    The same holds for a revocation.
+    """
 
     def __init__(self) -> None:
         self.first: ClientError | None = None
@@ -106,7 +109,7 @@ class _Refusals:
 
 
 class Copier:
-    """Copies from the home shard to one other."""
+    """Copies members, limits, keys and other shared state from the home shard to one other."""
 
     def __init__(
         self, client: AsyncClient, name: str, alarm: Alarm, controls: Controls | None = None

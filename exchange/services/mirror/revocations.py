@@ -33,7 +33,7 @@ from exchange.rpc.access.kyc_status import BLOCKING, Gate
 
 
 class Revocations(NamedTuple):
-    """How the home shard stands.
+    """The home shard's revoked credentials, which the mirror must not undo after a fork.
 
     Attributes:
         keys: of its records in REVOCATIONS.

@@ -36,7 +36,9 @@ def documents(block: bytes) -> Iterator[tuple[int, bytes]]:
 
 
 class Blocks(NamedTuple):
-    """A table of blocks. A block's id is a key without its lowest `bits`.
+    """A SQL table that stores many documents of neighbouring keys in each row.
+
+    A block's id is a key without its lowest `bits`.
 
     `summary` gives the columns between `id` and `data`, from the documents.
     """

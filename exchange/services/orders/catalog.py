@@ -20,7 +20,10 @@ INSTRUMENT, MEMBER, ACCOUNT = 1, 2, 3
 
 
 class Version(msgspec.Struct, frozen=True):
-    """What is needed to display a row. `parcel` names the move that caused this version."""
+    """An instrument's symbol and scales during one period, to display its stored orders.
+
+    `parcel` names the move that caused this version.
+    """
 
     symbol: str = ""
     qty_decimals: int = 0
@@ -36,14 +39,20 @@ UNKNOWN = Version()
 
 
 class Family(NamedTuple):
-    """The listings of one instrument. `shard` trades it; None while a move is only half known."""
+    """The listings that one instrument has had on different shards.
+
+    `shard` trades it; None while a move is only half known.
+    """
 
     listings: list[int]
     shard: int | None
 
 
 class Catalog:
-    """All versions, in memory. The store's writer changes it, and any thread may read it."""
+    """The order store's history of instruments' symbols and scales, in memory.
+
+    The store's writer changes it, and any thread may read it.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.RLock()

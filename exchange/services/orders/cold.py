@@ -99,7 +99,10 @@ async def _move_trades(mover: Mover, shard: int, before_ns: int, old: OldPlaces)
 
 
 class _Index(NamedTuple):
-    """`maybe_old` narrows the scan. `unpack` gives a row's group, entries and last place."""
+    """How one index of the order store moves to cold storage.
+
+    `maybe_old` narrows the scan. `unpack` gives a row's group, entries and last place.
+    """
 
     local: Segmented
     cold: Grouped

@@ -10,7 +10,7 @@ Days = Annotated[int, msgspec.Meta(ge=0, le=36_500)]
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The store of orders, fills and trades. Open orders are always kept.
+    """Settings of the service that stores orders, fills and trades. Open orders always stay.
 
     Attributes:
         database: a PostgreSQL URL; "" = SQLite in the service's data directory.

@@ -122,6 +122,8 @@ def _write_plain(
 
 
 class _Fold:
+    """Turns one page of events into the order store's rows, in Python."""
+
     def __init__(
         self, db: sa.Connection, shard: int, catalog: Catalog, known: dict[int, Record]
     ) -> None:

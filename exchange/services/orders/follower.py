@@ -25,7 +25,10 @@ IDLE_EVENTS = 1000
 
 
 class Follower:
-    """`seq` is the last event whose rows are stored."""
+    """Keeps the order store current with one shard's events.
+
+    `seq` is the last event whose rows are stored.
+    """
 
     def __init__(self, shard: Shard, store: Store, catalog: Catalog) -> None:
         self.shard, self._store, self._catalog = shard, store, catalog

@@ -23,7 +23,9 @@ from exchange.services.orders.schema import KEYS_AT_ONCE, LINKS, LOST, PAGES, RE
 
 
 class Tail:
-    """The rows of one shard after its last kept event. Take the fills first.
+    """Takes back the stored orders and fills of one shard that a fork of the log has lost.
+
+    They are the rows after its last kept event. Take the fills first.
 
     `kept` has that event for each shard that goes back now.
     """

@@ -25,7 +25,7 @@ _UNTRIGGERED = (OrdStatus.NEW, OrdStatus.PARTIALLY_FILLED)
 
 
 class Messages:
-    """Any thread may use it."""
+    """Converts stored orders, fills and trades to API messages. Any thread may use it."""
 
     def __init__(self, catalog: Catalog, names: Names) -> None:
         self._catalog, self._names = catalog, names

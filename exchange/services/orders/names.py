@@ -28,7 +28,10 @@ _OF_STEM = NAMES.select().where(
 
 
 class Name(NamedTuple):
-    """An id that the order with some key got at a place; at minus its key if that is unknown."""
+    """An entry of the order store's index by client order id.
+
+    The order with `key` got the id at `place`, which is minus its key if that is unknown.
+    """
 
     member_id: int
     cl_ord_id: str

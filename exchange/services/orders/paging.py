@@ -24,7 +24,10 @@ Condition = sa.ColumnElement[bool]
 
 
 class Window(NamedTuple):
-    """The first `size` rows from `low` up to, but without, `high`; or the last ones."""
+    """One page of a range of an index: the first or the last `size` rows.
+
+    The range is from `low` up to, but without, `high`.
+    """
 
     low: Key
     high: Key

@@ -35,7 +35,10 @@ ID_MAX = (1 << 63) - 1
 
 
 class Scope(NamedTuple):
-    """Whose rows and of what. Member 0 is any; no accounts or listings are all."""
+    """The member, accounts and instruments that a query of the order store covers.
+
+    Member 0 is any; no accounts or listings are all.
+    """
 
     member_id: int = 0
     accounts: Sequence[int] = ()
@@ -288,7 +291,7 @@ def _by_use(
 
 
 class _Found(NamedTuple):
-    """An order or trade that was found by its id."""
+    """A stored order or trade that a query found by its id."""
 
     id: int
     listing: int

@@ -35,7 +35,7 @@ _PROGRESS = Struct(f"<{HEAD.size + 24}xQ{7 + 28}xB10xq")  # ts_ns, ord_status, c
 
 
 class Record(msgspec.Struct, frozen=True, gc=False):
-    """An order on one shard. It depends on that shard's log alone.
+    """The stored state of an order on one shard. It depends on that shard's log alone.
 
     Attributes:
         entry_seq: 0 if it was entered before the store's first event.

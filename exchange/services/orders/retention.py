@@ -37,7 +37,7 @@ def horizon(db: sa.Connection, *kinds: str, shard: int | None = None) -> int:
 
 
 class OldPlaces:
-    """The places that no rewind takes back in place. Only their rows go to cold storage."""
+    """The event positions that are too old for a rewind, whose rows may go to cold storage."""
 
     def __init__(self, db: sa.Connection) -> None:
         rows = db.execute(HORIZONS.select().filter_by(kind=UNDO))

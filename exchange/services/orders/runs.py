@@ -43,7 +43,7 @@ NEIGHBOUR_BITS = 6
 
 
 class Index(IntEnum):
-    """The kinds of list, all below `INDEX.stride`.
+    """The order store's indexes by time, such as orders of a member; all below `INDEX.stride`.
 
     An entry has the key of its order, or in TRADES the trade id.
     """
@@ -59,7 +59,10 @@ class Index(IntEnum):
 
 
 class List(NamedTuple):
-    """`part` is the shard, or the listing for an account's list in one listing, or 0."""
+    """The key of one owner's list in a time index of the order store.
+
+    `part` is the shard, or the listing for an account's list in one listing, or 0.
+    """
 
     kind: int
     owner: int

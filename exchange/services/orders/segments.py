@@ -33,7 +33,10 @@ _NEWEST = SEGMENTS.select().where(_OWN).order_by(SEGMENTS.c.number.desc()).limit
 
 
 class Segmented(NamedTuple):
-    """A table whose first column holds a value below `stride`, plus `stride` times the segment."""
+    """An index table that is written in segments, as in a log-structured merge tree.
+
+    A table whose first column holds a value below `stride`, plus `stride` times the segment.
+    """
 
     table: sa.Table
     stride: int

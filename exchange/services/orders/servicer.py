@@ -35,7 +35,10 @@ INCOMPLETE = "ORDERS_INCOMPLETE"
 
 
 class OrderHistoryServicer:
-    """Every call first waits until the store has what the primaries have."""
+    """The gRPC servicer for past orders, fills and trades.
+
+    Every call first waits until the store has what the primaries have.
+    """
 
     def __init__(
         self,

@@ -34,7 +34,7 @@ _KIND_AND_ID = Struct(f"<{_EVENT_AT + 2}xB5xQ")
 
 
 class Row(NamedTuple):
-    """A stored event."""
+    """A trade, bust or correction as the order store keeps it."""
 
     place: int
     ts_ns: int

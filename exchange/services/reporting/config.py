@@ -12,7 +12,9 @@ Person = Annotated[str, msgspec.Meta(pattern=r"^[A-Z]{2}:[!-~]{1,35}\Z")]
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What reports need beyond the log. Party data takes precedence over it.
+    """Settings of the reporting service: what regulatory reports need beyond the log.
+
+    Party data takes precedence over it.
 
     Attributes:
         venue_lei: the submitting entity; "" = each member submits its own reports.

@@ -35,6 +35,8 @@ _AUCTION_ONLY = {TimeInForce.AT_THE_OPENING, TimeInForce.AT_THE_CLOSE}
 
 
 class _Receipt(NamedTuple):
+    """The quotes at the time an order was received, against which its fills are measured."""
+
     sums: Counter[str]
     ts_ns: int
     sign: int
@@ -54,6 +56,8 @@ def is_exit_sized(event: object) -> bool:
 
 
 class _Statistics:
+    """Accumulates the basic execution quality report from a period's events."""
+
     def __init__(self, job: Job, market: PublicMarket) -> None:
         self._job = job
         self._quotes: dict[int, tuple[int, ...]] = {}

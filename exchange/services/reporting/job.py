@@ -45,7 +45,7 @@ _RESTATED = kinds_of(e.Restated)
 
 
 class Listing(NamedTuple):
-    """What a summary has a row for. A new symbol or quantity unit starts another."""
+    """The instrument of a row in a regulatory summary. A new symbol or unit starts another."""
 
     instrument_id: int
     symbol: str
@@ -58,7 +58,9 @@ class Listing(NamedTuple):
 
 @dataclass
 class Job:
-    """`problems` fail the report. `defaults` counts the records that get a warning.
+    """One regulatory report being built: its period, scope, output and problems.
+
+    `problems` fail the report. `defaults` counts the records that get a warning.
 
     `accrued` gives the accrued interest of a bond trade's id and quantity; None if it is unknown.
     """

@@ -48,6 +48,8 @@ _EVENTS = (e.Accepted, e.Replaced, e.Restated, e.Triggered, e.Canceled, e.Expire
 
 @dataclass(slots=True)
 class _Covered:
+    """An order that the Rule 605 report covers, with the quote when it became executable."""
+
     measures: Measures
     ts_ns: int
     sign: int
@@ -68,7 +70,10 @@ class _Covered:
 
 
 class _Statistics:
-    """`_quotes` keeps the last valid quote of continuous trading, for horizons past its end."""
+    """Accumulates the SEC Rule 605 report from a period's events.
+
+    `_quotes` keeps the last valid quote of continuous trading, for horizons past its end.
+    """
 
     def __init__(self, job: Job, market: PublicMarket) -> None:
         self._job = job

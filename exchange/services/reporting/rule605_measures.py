@@ -60,7 +60,7 @@ class Quote(NamedTuple):
 
 
 class Measures:
-    """Sums over the orders of one category. Averages are weighted by quantity."""
+    """The Rule 605 statistics of one category of orders. Averages are weighted by quantity."""
 
     def __init__(self, instrument: Instrument) -> None:
         self._instrument = instrument

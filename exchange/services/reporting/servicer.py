@@ -1,4 +1,4 @@
-"""ReportingService."""
+"""The gRPC ReportingService, which builds regulatory reports on request."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ REGULATORY = {"execution-quality": rule605.write, "order-to-trade": rts9.write}
 
 
 class ReportingServicer:
-    """Builds one report at a time, in a temporary file."""
+    """The gRPC servicer that builds regulatory reports, one at a time in a temporary file."""
 
     def __init__(self, ctx: Context[Config]) -> None:
         self._ctx, self._building = ctx, asyncio.Lock()
@@ -104,7 +104,10 @@ class ReportingServicer:
 
 
 class _AccruedInterest:
-    """Asks the clearing service, which knows the settlement date. Called on the report's thread."""
+    """Gets a bond trade's accrued interest from clearing, which knows the settlement date.
+
+    It is called on the report's thread.
+    """
 
     def __init__(self, ctx: Context[Config]) -> None:
         self._ctx, self._loop = ctx, asyncio.get_running_loop()

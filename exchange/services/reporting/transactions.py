@@ -32,7 +32,7 @@ _SHORT = {OrderFlag.SHORT_EXEMPT: "SSEX", OrderFlag.SHORT_SELL: "SESH"}
 
 
 class _Deal(NamedTuple):
-    """A trade as one side reports it. An away fill has the `trade_id` 0."""
+    """One side of a trade in a MiFID transaction report. An away fill has the `trade_id` 0."""
 
     trade_id: int
     ts_ns: int

@@ -61,7 +61,7 @@ T = TypeVar("T")
 
 
 class Shared(NamedTuple):
-    """What the services of one process have in common."""
+    """The connections, reference data and credentials that a process's services share."""
 
     plan: Plan
     link: ClusterLink
@@ -74,7 +74,9 @@ class Shared(NamedTuple):
 
 
 class Context(Clients, Generic[C]):
-    """The argument of a service's `run`. Event loop thread only.
+    """What the runtime gives a running service: configuration, clients, events and stores.
+
+    It is the argument of a service's `run`. Event loop thread only.
 
     Attributes:
         config: the service's table of the configuration, with the defaults of the venue's edition.

@@ -17,12 +17,14 @@ from exchange.model.venue.findings import Finding
 
 
 class NoConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A service without settings."""
+    """The empty configuration of a service that has no settings."""
 
 
 @dataclass(frozen=True)
 class Service:
-    """The `SERVICE` of a service module.
+    """The definition of a service: its `run` function, configuration type and summary.
+
+    A service module exports it as `SERVICE`.
 
     Attributes:
         run: takes a Context and runs until cancelled. After an exception it is called again.

@@ -26,7 +26,10 @@ ROWS_AT_ONCE = 1000
 
 
 class _Key:
-    """An empty secret leaves values as they are, and has the id 0."""
+    """An AES-SIV key for the personal data in a store.
+
+    An empty secret leaves values as they are, and has the id 0.
+    """
 
     def __init__(self, secret: bytes = b"") -> None:
         self._cipher = AESSIV(hmac.digest(secret, b"personal data", "sha512")) if secret else None
@@ -52,6 +55,8 @@ _KEYS: WeakKeyDictionary[sa.Dialect, _Key] = WeakKeyDictionary()
 
 
 class _Personal(sa.TypeDecorator[Any]):
+    """Base class of the SQLAlchemy column types that encrypt personal data."""
+
     def process_bind_param(self, value: Any, dialect: sa.Dialect) -> Any:
         return _KEYS[dialect].encrypt(value)
 
@@ -60,13 +65,16 @@ class _Personal(sa.TypeDecorator[Any]):
 
 
 class PersonalText(_Personal):
-    """Text in a store that has been through `protect`. It cannot be part of a primary key."""
+    """A SQL column type for encrypted personal text. It cannot be part of a primary key.
+
+    Its store must have been through `protect`.
+    """
 
     impl, cache_ok = sa.Text, True
 
 
 class PersonalBytes(_Personal):
-    """As PersonalText, for bytes."""
+    """A SQL column type for encrypted personal bytes, under the same rules as `PersonalText`."""
 
     impl, cache_ok = sa.LargeBinary, True
 

@@ -48,7 +48,9 @@ class PublicTls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One `exchange service run`. Relative paths start at the configuration file's directory.
+    """The configuration of one `exchange service run`.
+
+    Relative paths start at the configuration file's directory.
 
     Attributes:
         endpoints: HOST:PORT of every data node, as a list or with commas.
@@ -93,7 +95,9 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Placement(NamedTuple):
-    """One of several processes on a data directory, whose lock their parent holds.
+    """A service process's place among several that share one data directory.
+
+    Their parent holds its lock.
 
     Attributes:
         instance: of the directory; leases are held under it.
@@ -112,7 +116,9 @@ class Placement(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """What a process runs. `settings` also has an attribute with each service's table.
+    """The services that a process runs, and their resolved settings.
+
+    `settings` also has an attribute with each service's table.
 
     `explicit` has the keys that those tables set, as SERVICE.KEY.
     """

@@ -42,11 +42,14 @@ LONG_PAGE_MS = 250
 
 
 class Diverged(RefusedError):
-    """HISTORY_DIVERGED. Unlike the client's error, it cannot be caught as a pruned position."""
+    """A service's position was lost in a fork of the log (HISTORY_DIVERGED).
+
+    Unlike the client's error, it cannot be caught as a pruned position.
+    """
 
 
 class Clients:
-    """Clients that carry a service's name and lease.
+    """A service's API clients, whose calls carry its name and its lease.
 
     Attributes:
         client: calls the primary with the service's own rights.
@@ -97,7 +100,9 @@ class Clients:
 
 
 class Shard(Clients):
-    """One log. Its clients call this shard alone.
+    """A service's access to one shard, or to the only log: clients, directory and events.
+
+    Its clients call this shard alone.
 
     Attributes:
         name: "" unless the service covers several shards.

@@ -42,6 +42,8 @@ async def run_courier(client: AsyncClient, alarm: Callable[[str, str], None]) ->
 
 
 class _Courier:
+    """Completes pending funds transfers and symbol moves between shards."""
+
     def __init__(
         self, client: AsyncClient, alarm: Callable[[str, str], None], group: TaskGroup
     ) -> None:

@@ -18,7 +18,7 @@ REASON = "repair after a restore or promotion"
 
 
 class Finding(NamedTuple):
-    """Something that the shards disagree on.
+    """A discrepancy between shards in funds, positions or symbols, with its repair.
 
     Attributes:
         key: names it from one check to the next.
@@ -35,7 +35,7 @@ class Finding(NamedTuple):
 
 
 class Stored(NamedTuple, Generic[T]):
-    """A record's value and version."""
+    """A replicated record's decoded value, and its version."""
 
     value: T
     version: int

@@ -24,6 +24,8 @@ _NOTHING = Stored(Total(), 0)
 
 
 class _Flow(NamedTuple):
+    """The transfers of one account and asset from one shard to another."""
+
     source: str
     target: str
     member: str
@@ -70,7 +72,10 @@ async def _totals(shards: Shards, namespace: str) -> dict[_Flow, Stored[Total]]:
 
 
 class _Books:
-    """Both sides of one flow. `missing` is debited and never to be credited; it may be negative."""
+    """What one shard has sent and another has received of one account's asset.
+
+    `missing` is debited and never to be credited; it may be negative.
+    """
 
     def __init__(
         self,

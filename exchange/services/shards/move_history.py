@@ -21,7 +21,10 @@ READ_S = 60.0
 
 
 class Taken(NamedTuple):
-    """A step, the cash that it booked by account id and asset, and the positions that it moved."""
+    """A step that a shard took in a symbol's move, with the cash and positions that it moved.
+
+    The cash is by account id and asset.
+    """
 
     shard: str
     version: int
@@ -31,7 +34,10 @@ class Taken(NamedTuple):
 
 
 class MoveHistory:
-    """Follows `Step.previous`. Only a return to a snapshot reuses versions, so reads are kept."""
+    """Reads the past steps of symbols' moves between shards back from the events.
+
+    Follows `Step.previous`. Only a return to a snapshot reuses versions, so reads are kept.
+    """
 
     def __init__(self) -> None:
         self._known: dict[tuple[str, int], Taken | None] = {}

@@ -30,7 +30,7 @@ Choice = Callable[[Finding], Action | None]
 
 
 class Watcher:
-    """The automatic repairs of the `shards` service."""
+    """Looks for discrepancies between shards, and repairs those that need no operator."""
 
     def __init__(self, client: AsyncClient, alarm: Callable[[str, str], None]) -> None:
         self._client, self._alarm, self._history = client, alarm, MoveHistory()

@@ -32,7 +32,7 @@ from exchange.services.shards.position_check import check_positions
 
 
 class _State(NamedTuple):
-    """What the shards say of one symbol."""
+    """Which shards hold one symbol, and what each records of its moves."""
 
     holders: list[str]
     steps: dict[str, Stored[Step]]
@@ -80,6 +80,8 @@ async def _states(shards: Shards) -> dict[str, _State]:
 
 
 class _Symbol:
+    """Checks that one symbol is on exactly one shard, and proposes the repair if not."""
+
     def __init__(self, shards: Shards, history: MoveHistory, name: str, state: _State) -> None:
         self._shards, self._history, self._name, self._state = shards, history, name, state
         self._home = next(iter(shards))

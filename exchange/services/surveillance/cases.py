@@ -30,7 +30,7 @@ _ALLOWED_IN = {
 
 
 class Step(msgspec.Struct):
-    """A decision or comment."""
+    """An analyst's decision or comment in a surveillance case."""
 
     ts_ns: int
     author: str
@@ -45,7 +45,7 @@ def step_key(alert_id: str, number: int) -> str:
 
 
 class Case:
-    """The handling of one alert so far."""
+    """A surveillance case: the decisions and comments on one alert so far."""
 
     def __init__(self, directory: Directory, alert_id: str) -> None:
         self._id, self.status, self.assignee = alert_id, "open", ""

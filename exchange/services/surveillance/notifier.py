@@ -22,7 +22,7 @@ _STOPPED = {Phase.HALTED, Phase.VOLATILITY_AUCTION}
 
 
 class Notifier:
-    """Queues each notification for the URLs that the configuration gives for its kind."""
+    """Queues webhooks about surveillance alerts and halts, for the URLs configured for each."""
 
     def __init__(self, ctx: Context[Any], store: Store) -> None:
         self._ctx, self._store, secrets = ctx, store, dict[str, str]()

@@ -37,6 +37,8 @@ _KINDS = kinds_of(
 
 
 class _Book:
+    """An order book that is rebuilt around a surveillance alert, with suspects' orders marked."""
+
     def __init__(self, alert: Alert, market: PublicMarket, directory: Directory) -> None:
         self._alert, self._directory = alert, directory
         sides = zip(Side, market.books.depth(alert.instrument_id), strict=True)

@@ -13,7 +13,7 @@ from exchange.services.surveillance.thresholds import Thresholds
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Market surveillance.
+    """Settings of the market surveillance service.
 
     Attributes:
         database: a PostgreSQL URL; "" = SQLite in the service's data directory.

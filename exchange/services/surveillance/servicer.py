@@ -1,4 +1,4 @@
-"""SurveillanceService."""
+"""The gRPC SurveillanceService: alerts, cases, replays and watch lists."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from exchange.services.surveillance.watcher import Watcher
 
 
 class SurveillanceServicer:
-    """The reading half of the service, and its replicated decisions."""
+    """The gRPC servicer for market abuse alerts, their cases and the watch lists."""
 
     def __init__(self, ctx: Context[Any], watcher: Watcher) -> None:
         self._ctx, self._watcher, self._deciding = ctx, watcher, asyncio.Lock()

@@ -30,7 +30,9 @@ Count = Annotated[int, msgspec.Meta(ge=1, le=1_000_000)]
 
 
 class Thresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Detector thresholds. A `_size` is a multiple of the instrument's typical order.
+    """The thresholds of the market abuse detectors.
+
+    A `_size` is a multiple of the instrument's typical order.
 
     Attributes:
         disabled: patterns that raise no alerts.

@@ -16,7 +16,10 @@ VARIANCE_MIN = 0.05
 
 
 class Sample:
-    """A uniform sample of at most MINUTES_MAX feature vectors; equal input gives an equal one."""
+    """A uniform sample of traders' minutes, for training surveillance's outlier model.
+
+    It has at most MINUTES_MAX feature vectors; equal input gives an equal sample.
+    """
 
     def __init__(self) -> None:
         self.minutes: list[list[float]] = []

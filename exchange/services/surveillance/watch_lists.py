@@ -39,7 +39,10 @@ _DIRECTIONS = dict.fromkeys(("positive", "up", "good"), Side.BUY) | dict.fromkey
 
 
 class Entry(msgspec.Struct, omit_defaults=True):
-    """A row of any list. `text` is the owner or headline."""
+    """A row of a surveillance watch list, such as an insider or a news item.
+
+    `text` is the owner or headline.
+    """
 
     instrument_id: int = 0
     account_id: int = 0

@@ -48,7 +48,10 @@ _LISTS = watch_lists.NAMESPACES.values()
 
 
 class Watcher:
-    """The writing half of the service. `busy` is held while a thread changes a monitor."""
+    """Runs the surveillance detectors on the live events, and stores and announces alerts.
+
+    `busy` is held while a thread changes a monitor.
+    """
 
     def __init__(
         self, ctx: Context[Any], store: Store, monitors: dict[int, Monitor], notifier: Notifier

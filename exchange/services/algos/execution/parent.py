@@ -44,7 +44,10 @@ _TEMPORARY = (
 
 
 class Outcome(NamedTuple):
-    """A child's cumulative result. `value` sums price times quantity; `fee` is in cash units."""
+    """A child order's cumulative result.
+
+    `value` sums price times quantity; `fee` is in cash units.
+    """
 
     filled: int = 0
     value: int = 0
@@ -54,7 +57,7 @@ class Outcome(NamedTuple):
 
 
 class Child(msgspec.Struct):
-    """An immediate-or-cancel order, or one that rests until `expire_ns`.
+    """A child order of an execution algorithm: immediate-or-cancel, or resting to `expire_ns`.
 
     A resting one ends earlier with the trading day if `is_day`, or is withdrawn at `passive_ns`.
     """
@@ -76,7 +79,7 @@ class Child(msgspec.Struct):
 
 
 class Totals(msgspec.Struct):
-    """Sums over the children at one venue."""
+    """The sent and filled quantity, value and fees of a parent's child orders at one venue."""
 
     sent: int = 0
     filled: int = 0
@@ -85,7 +88,9 @@ class Totals(msgspec.Struct):
 
 
 class Parent(msgspec.Struct):
-    """A driver calls `step`, sends its children, cancels those marked `withdraw`, and reports back.
+    """A parent order of an execution algorithm, such as TWAP, as a state machine without I/O.
+
+    A driver calls `step`, sends its children, cancels those marked `withdraw`, and reports back.
 
     Attributes:
         revision: rises with each change that must be stored before acting.

@@ -17,7 +17,10 @@ Levels = Sequence[tuple[int, int]]
 
 
 class VenueBook(NamedTuple):
-    """One venue's (price, quantity) levels, best first, and what trading there is like."""
+    """One venue's order book with its fee, fill probability and latency, for the order router.
+
+    Levels are (price, quantity), best first.
+    """
 
     venue: str
     bids: Levels
@@ -28,7 +31,7 @@ class VenueBook(NamedTuple):
 
 
 class View(NamedTuple):
-    """The market as a strategy sees it.
+    """The books of all venues in one instrument, as an execution algorithm sees them.
 
     Attributes:
         books: of the venues with fresh data.
@@ -67,7 +70,7 @@ class View(NamedTuple):
 
 
 class Route(NamedTuple):
-    """An order to send, and why."""
+    """A routing decision: the venue, quantity and price of one child order, and the reason."""
 
     venue: str
     qty: int

@@ -15,7 +15,7 @@ DEPTH = 20
 
 
 class Simulation:
-    """One parent over markets that list its instrument alike.
+    """Runs one parent order against simulated markets that list its instrument alike.
 
     The market named "lit" is the home market. It needs `record=True`, and `step` drains it.
     `fees_ppm` is by venue; `dark_min_qty` says that the home market's dark book is open.

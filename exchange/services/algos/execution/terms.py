@@ -39,7 +39,10 @@ _SIGNS = {"buy": 1, "sell": -1, "sell_short": -1}
 
 
 class Terms(msgspec.Struct, frozen=True):
-    """Validated terms. `curve` is the share of volume expected by evenly spaced times."""
+    """The validated parameters of a parent order: strategy, quantity, limit and duration.
+
+    `curve` is the share of volume expected by evenly spaced times.
+    """
 
     strategy: str
     sign: int

@@ -26,7 +26,9 @@ INVENTORY_PENALTY = 0.02
 
 
 class QuotingEnv(gymnasium.Env[Array, Array]):
-    """One step is a second. `flow` gives an episode's frames for a seed.
+    """A Gymnasium environment in which a market-making agent quotes in the matching engine.
+
+    One step is a second. `flow` gives an episode's frames for a seed.
 
     Observation: inventory, book imbalance, last return, spread and time elapsed, within -1 to 1.
     Action: the distances of bid and ask from the midpoint, as shares of 10 basis points.

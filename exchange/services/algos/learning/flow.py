@@ -12,7 +12,11 @@ TAKE_CHANCE = 0.7
 
 
 class Frame(NamedTuple):
-    """The best quotes as a second begins, and its aggressive orders as (signed quantity, limit)."""
+    """One second of other traders' activity in the quoting environment.
+
+    It has the best quotes as the second begins, and its aggressive orders as (signed quantity,
+    limit).
+    """
 
     bid: int
     bid_qty: int

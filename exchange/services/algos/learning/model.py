@@ -24,7 +24,10 @@ _SIDES = np.array([[1, 1, 1, 1, 1], [-1, -1, -1, 1, 1]])
 
 @dataclass(frozen=True)
 class Model:
-    """A linear term plus one tanh layer. The ask is the bid of the mirrored market."""
+    """A small neural network that sets a market maker's quotes: a linear term and a tanh layer.
+
+    The ask is the bid of the mirrored market.
+    """
 
     weights: NDArray[Any]
 

@@ -29,7 +29,7 @@ _MOVES = frozenset({CommandKind.EXPORT_SYMBOL, CommandKind.IMPORT_SYMBOL})
 
 
 class Adjustments:
-    """Keeps the quoters of one account in step with the events of its shard."""
+    """Applies changes of position or profit other than fills to one account's hosted makers."""
 
     def __init__(self, shard: Shard, account_id: int, quoters: Iterable[Quoter]) -> None:
         self._shard, self._account_id = shard, account_id

@@ -28,7 +28,7 @@ _LIMIT_FOR_DAY = api.ORD_TYPE_LIMIT, api.TIME_IN_FORCE_DAY
 
 @dataclass
 class OpenQuote:
-    """One side, until the execution stream shows that it has ended."""
+    """A market maker's resting bid or ask, until the execution stream shows that it has ended."""
 
     symbol: str
     sign: int
@@ -43,7 +43,9 @@ def plain_instrument(listed: api.Instrument) -> Instrument:
 
 
 class LiveMaker:
-    """Sends all changed quotes in one message, on a session that takes them with it when it ends.
+    """Keeps one member's market-making quotes on a live exchange.
+
+    It sends all changed quotes in one message, on a session that takes them with it when it ends.
 
     `on_problem` gets the current problem after each round, or "". Fills count from the event
     `start_seq`; 0 is the present.

@@ -30,7 +30,7 @@ _UNDISPLAYED = api.ORDER_FLAG_HIDDEN | api.ORDER_FLAG_ALL_OR_NONE | api.ORDER_FL
 
 
 class Tally(msgspec.Struct):
-    """An obligation and the sums of its samples."""
+    """A designated market maker's quoting obligation, and the sums of its compliance samples."""
 
     member: str
     instrument_id: int
@@ -76,7 +76,10 @@ def _is_displayed(order: api.Order) -> bool:
 
 
 class Obligations:
-    """Designations are replicated records. Each version of one has its own tally per day."""
+    """Designates market makers, and measures how well they meet their quoting obligations.
+
+    Designations are replicated records. Each version of one has its own tally per day.
+    """
 
     def __init__(self, ctx: Context[Config], archive: Archive) -> None:
         self._ctx, self._archive, self._changed = ctx, archive, asyncio.Event()

@@ -28,7 +28,7 @@ def black_scholes(
 
 
 class Pnl(msgspec.Struct, frozen=True):
-    """A profit in cash units, with the inventory and the fair value that it is marked to."""
+    """A market maker's P&L in cash units, with its inventory and the fair value of its mark."""
 
     profit: int
     inventory: int = 0
@@ -36,7 +36,7 @@ class Pnl(msgspec.Struct, frozen=True):
 
 
 class Quoter:
-    """Feed it fair values and fills, and ask it for quotes.
+    """Computes Avellaneda-Stoikov quotes from the fair values and fills that it is given.
 
     Attributes:
         inventory: the position less its target.

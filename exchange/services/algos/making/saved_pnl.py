@@ -20,6 +20,8 @@ STEPS = 100
 
 
 class _Saved(msgspec.Struct, frozen=True):
+    """A hosted market maker's P&L as stored, with the settings that it belongs to."""
+
     settings: MakerConfig
     pnl: Pnl
 

@@ -34,7 +34,10 @@ ID_MEMORY_NS = 60 * NS_PER_S
 
 
 class Broker:
-    """Acts for one account in one instrument. `splits` grows with each split of that."""
+    """Sends child orders to a venue, and books their fills, for one account and instrument.
+
+    `splits` grows with each split of that instrument.
+    """
 
     def __init__(
         self,

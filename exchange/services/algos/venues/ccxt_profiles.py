@@ -16,7 +16,10 @@ WINDOW_MS = 120_000
 
 @dataclass(frozen=True)
 class Profile:
-    """For an exchange whose `fetch_order` takes a client order id."""
+    """How the router names a child order at a ccxt exchange, and finds it again.
+
+    This default is for an exchange whose `fetch_order` takes a client order id.
+    """
 
     id_length: int = 32
     id_parameter: str = "clientOrderId"
@@ -42,7 +45,7 @@ class Profile:
 
 
 class _Bybit(Profile):
-    """Recent orders and older ones are in two lists."""
+    """Finds a routed order at Bybit, where recent and older orders are in two lists."""
 
     async def find(self, client: Any, symbol: str, child: Child, known: str | None) -> Order | None:
         for fetch in (client.fetch_open_orders, client.fetch_canceled_and_closed_orders):
@@ -53,7 +56,7 @@ class _Bybit(Profile):
 
 
 class _Kraken(Profile):
-    """Only the lists take a client order id."""
+    """Finds a routed order at Kraken, where only the order lists take a client order id."""
 
     async def find(self, client: Any, symbol: str, child: Child, known: str | None) -> Order | None:
         if known:
@@ -65,7 +68,7 @@ class _Kraken(Profile):
 
 
 class _Coinbase(Profile):
-    """No query takes a client order id."""
+    """Finds a routed order at Coinbase, where no query takes a client order id."""
 
     async def find(self, client: Any, symbol: str, child: Child, known: str | None) -> Order | None:
         if known:

@@ -28,7 +28,10 @@ _FINAL = frozenset({"closed", "canceled", "expired", "rejected"})
 
 
 class CcxtVenue:
-    """A `Connector`. It loads the markets when it is first needed."""
+    """The order router's connector to a crypto exchange through ccxt.
+
+    It loads the markets when it is first needed.
+    """
 
     def __init__(self, venue: OutsideVenue, symbols: Mapping[str, str]) -> None:
         self._ccxt, self._client, self._symbols = venue.ccxt, venue.ccxt_client(), symbols

@@ -40,7 +40,10 @@ def require_terms(
 
 
 class Connector(Protocol):
-    """Prices and quantities are in the units of our own instrument."""
+    """The order router's interface to a venue: read its book, send orders, learn outcomes.
+
+    Prices and quantities are in the units of our own instrument.
+    """
 
     async def book(self, instrument: Instrument) -> tuple[Levels, Levels]:
         """Bids and asks that can be traded now."""

@@ -31,7 +31,7 @@ _UNKNOWN_ORDER = "5"
 
 
 class FixVenue:
-    """A `Connector`. It logs on when it is first needed."""
+    """The order router's connector to a venue over FIX 4.4. It logs on when first needed."""
 
     def __init__(self, venue: OutsideVenue, symbols: Mapping[str, str]) -> None:
         self._venue, self._symbols = venue, symbols

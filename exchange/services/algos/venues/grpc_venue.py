@@ -25,7 +25,10 @@ _Listing = tuple[str, PriceScale, PriceScale]
 
 
 class GrpcVenue:
-    """A `Connector`. The venue may scale prices and quantities differently."""
+    """The order router's connector to a Lockstep exchange over gRPC.
+
+    That venue may scale prices and quantities differently.
+    """
 
     def __init__(self, client: AsyncClient, symbols: Mapping[str, str], account: str = "") -> None:
         self.client, self._symbols, self._account = client, symbols, account

@@ -55,7 +55,10 @@ _cash = partial(parse_units, decimals=CASH_DECIMALS, most=None)
 
 @dataclass
 class Account:
-    """An account with children. `doubled` has those whose stop order and payable both count."""
+    """The state of one account's holds for child orders that were routed to other venues.
+
+    `doubled` has the children whose stop order and payable both count.
+    """
 
     member: str
     name: str
@@ -70,7 +73,10 @@ class Account:
 
 
 class Hold:
-    """That of one child. Its state is in the engine, so any copy of the service can release it."""
+    """The reservation of funds here for one child order that is routed to another venue.
+
+    Its state is in the engine, so any copy of the service can release it.
+    """
 
     def __init__(
         self, ctx: Context[Config], shard: Shard, home: GrpcVenue, account: Account, child: Child

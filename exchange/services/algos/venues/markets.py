@@ -37,7 +37,7 @@ SMOOTHING = 0.1
 
 @dataclass
 class Quality:
-    """Moving averages of a venue's results."""
+    """Moving averages of a venue's fill probability and latency, for the order router."""
 
     fill_probability: float = 1.0
     latency_ms: float = 0.0
@@ -50,7 +50,7 @@ class Quality:
 
 @dataclass
 class Feed:
-    """One instrument's newest view, and the running totals of its trades here."""
+    """The order router's cached books of one instrument, and the totals of its trades here."""
 
     view: View | None = None
     asked_at: float = 0.0
@@ -62,7 +62,7 @@ class Feed:
 
 
 class Markets:
-    """This exchange and the configured outside venues."""
+    """The order router's connectors and live books: this exchange and the outside venues."""
 
     def __init__(self, ctx: Context[Config]) -> None:
         self._ctx = ctx

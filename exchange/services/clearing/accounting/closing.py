@@ -21,14 +21,14 @@ from exchange.services.clearing.books.tables import CLOSINGS
 
 
 class Closing(NamedTuple):
-    """The general ledger at one moment."""
+    """The general ledger's balances and earnings at one moment, such as a day's close."""
 
     balances: Amounts
     earned: Amounts
 
 
 class StoredClosing(msgspec.Struct):
-    """A `Closing`, as rows of account, asset and credit."""
+    """The general ledger's closing balances as stored: rows of account, asset and credit."""
 
     balances: list[tuple[str, str, int]]
     earned: list[tuple[str, str, int]]

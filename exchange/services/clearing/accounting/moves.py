@@ -31,7 +31,10 @@ _OUTSIDE = {chart.ISSUERS, chart.DEPOSITORY, chart.AWAY, chart.TAX, chart.UNCRED
 
 
 class Side(NamedTuple):
-    """`account` is a member's or house account, or 0 if only the general ledger has it."""
+    """The source or target account of a move of the venue's own money.
+
+    `account` is a member's or house account, or 0 if only the general ledger has it.
+    """
 
     name: str
     account: int
@@ -39,7 +42,7 @@ class Side(NamedTuple):
 
 
 class Move(NamedTuple):
-    """A request, read."""
+    """A parsed staff request to move the venue's own money, or to change its custodian."""
 
     source: Side
     target: Side

@@ -18,7 +18,10 @@ SANDBOX = "sandbox"
 
 
 class Custody(NamedTuple):
-    """What funding's records say: the real assets, and shortfalls by custody account and asset."""
+    """What custodians hold, by the funding service's records, for the solvency check.
+
+    It has the real assets, and the shortfalls by custody account and asset.
+    """
 
     real: set[str]
     shortfalls: list[tuple[str, str, Shortfall]]

@@ -79,7 +79,10 @@ _STATEMENT_NOTES = (
 
 
 class Letterhead(NamedTuple):
-    """Who sends the document to whom. `broker` is the holder itself for a member's own account."""
+    """The issuer, broker and account holder at the top of a statement or confirmation.
+
+    `broker` is the holder itself for a member's own account.
+    """
 
     issuer: Party
     broker: Party

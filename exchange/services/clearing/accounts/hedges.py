@@ -16,7 +16,7 @@ from exchange.services.clearing.books.records import TradeRow, Valuation
 
 
 class HeldSide(NamedTuple):
-    """One side of a hedge. `qty` and `cost` are signed."""
+    """The long or the short position of an account in hedge mode. `qty` and `cost` are signed."""
 
     unit: str
     side: PositionSide

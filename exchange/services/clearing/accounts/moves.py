@@ -13,7 +13,9 @@ from exchange.services.clearing.books.shard_events import book_id
 
 
 class Moves:
-    """The accounts of a member have one owner, except the independent ones.
+    """Detects the legs of a command that move holdings between one owner's accounts.
+
+    The accounts of a member have one owner, except the independent ones.
 
     A customer that a default has ported owns both its accounts.
     """

@@ -24,7 +24,10 @@ Cell = str | Decimal | tuple[str, ...]
 
 
 class Section(NamedTuple):
-    """A table. The keys of a row are its headings, and `totals` follow in bold."""
+    """A titled table in a PDF document.
+
+    The keys of a row are its headings, and `totals` follow in bold.
+    """
 
     title: str
     rows: Sequence[Mapping[str, Cell]]
@@ -32,7 +35,10 @@ class Section(NamedTuple):
 
 
 class Document(NamedTuple):
-    """Each address is a label, a name and further lines."""
+    """The content of a PDF statement or confirmation: title, addresses, tables and notes.
+
+    Each address is a label, a name and further lines.
+    """
 
     title: str
     subject: str

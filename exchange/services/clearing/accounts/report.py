@@ -38,7 +38,10 @@ _LOT_DECIMALS = 6
 
 
 class Report:
-    """Created on the writer thread. The slow part, reading history, then runs beside it."""
+    """One account's tax lots, P&L, balances and activity over a period.
+
+    Created on the writer thread. The slow part, reading history, then runs beside it.
+    """
 
     history: History
 

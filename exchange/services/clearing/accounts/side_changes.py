@@ -17,7 +17,9 @@ from exchange.services.clearing.books.shard_events import book_id
 
 
 class SideChanges:
-    """Only an account in hedge mode has `PositionSideChanged`, and it has one for every change.
+    """Finds which hedge-mode positions, long or short, an engine command has changed.
+
+    Only an account in hedge mode has `PositionSideChanged`, and it has one for every change.
 
     That also holds while the shards disagree on an account's mode.
     """

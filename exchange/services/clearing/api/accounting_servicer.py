@@ -1,4 +1,4 @@
-"""AccountingService."""
+"""The gRPC AccountingService: house accounts, balance sheet and journal."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ from exchange.services.clearing.shortfalls import withdrawable
 
 
 class AccountingServicer:
-    """An answer about today covers all that every shard has acknowledged, or it is an error."""
+    """The gRPC servicer for the venue's house accounts, balance sheet and journal.
+
+    An answer about today covers all that every shard has acknowledged, or it is an error.
+    """
 
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx

@@ -1,4 +1,4 @@
-"""IncidentService."""
+"""The gRPC IncidentService: preview and bust many erroneous trades at once."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ from exchange.services.clearing.incidents.selection import select
 
 
 class IncidentServicer:
-    """A preview covers all that every shard has acknowledged, or it is an error."""
+    """The gRPC servicer that previews, busts and lists incidents of erroneous trades.
+
+    A preview covers all that every shard has acknowledged, or it is an error.
+    """
 
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx = keeper, keeper.ctx

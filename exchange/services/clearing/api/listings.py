@@ -34,7 +34,7 @@ _STATUSES = ("open", "closed", "provisional", "instructed", "rejected", "failing
 
 
 class Scope(NamedTuple):
-    """What a caller asked for and may see; 0 and None mean all."""
+    """The member and accounts that a clearing query asks for and may see; 0 and None mean all."""
 
     member: int = 0
     account: int = 0

@@ -56,7 +56,10 @@ _CHANGE_WHAT_IS_DUE = frozenset(
 
 
 class Servicer:
-    """Every answer reflects all that the primary had acknowledged when the call arrived."""
+    """The gRPC servicer of ClearingService: obligations, corporate actions and defaults.
+
+    Every answer reflects all that the primary had acknowledged when the call arrived.
+    """
 
     def __init__(self, keeper: Bookkeeper) -> None:
         self._keeper, self._ctx, self._market = keeper, keeper.ctx, keeper.market

@@ -1,4 +1,4 @@
-"""Tell the engine what accounts will receive or pay, so that it counts before the pay date."""
+"""Send the engine what accounts will receive or pay, so that it counts before the pay date."""
 
 from __future__ import annotations
 

@@ -24,7 +24,10 @@ _DEFERRAL = "deferral"
 
 
 class Parties(NamedTuple):
-    """The calls on a share before an action, and the cash of their holders and covered writers."""
+    """The call options on a share before a corporate action, with holders and covered writers.
+
+    It has the cash of each of them.
+    """
 
     share: Instrument
     calls: list[int]

@@ -1,4 +1,4 @@
-"""Tell the engine from when an instrument must wait for a corporate action (R7.8)."""
+"""Send the engine the time from which an instrument must wait for a corporate action (R7.8)."""
 
 from __future__ import annotations
 

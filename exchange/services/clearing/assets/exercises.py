@@ -30,7 +30,7 @@ _LEGS_PER_SALE = 4
 
 
 class Offer(NamedTuple):
-    """Base units with which a writer can pay, and their price."""
+    """Shares with which an assigned option writer can pay, in base units, and their price."""
 
     writer: int
     share: Instrument

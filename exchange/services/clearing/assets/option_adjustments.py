@@ -28,7 +28,10 @@ _LEAST_DIVIDEND = Fraction(25, 2)
 
 
 class Exchange(NamedTuple):
-    """One share at `price` becomes `shares` and `cash`, all as displayed. A price of 0 = none."""
+    """What a corporate action gives for one share at `price`: `shares` and `cash`.
+
+    All are in displayed units. A price of 0 = none.
+    """
 
     price: Fraction
     shares: Fraction = Fraction(1)
@@ -46,7 +49,10 @@ class Exchange(NamedTuple):
 
 
 class Terms(NamedTuple):
-    """An adjusted option: its multiplier, strike and mark, and how many contracts replace one."""
+    """An option's terms after a corporate action: multiplier, strike and mark.
+
+    `contracts` is how many contracts replace one.
+    """
 
     underlying: Instrument
     size: int

@@ -22,7 +22,10 @@ _OF_POOLS = LeverageChanged, MarginMoved, MarginWarning
 
 
 class MarginPools:
-    """Takes the events of one command. Trades are counted where they are cleared."""
+    """Follows the cost and margin of positions in perpetuals through one command's events.
+
+    Trades are counted where they are cleared.
+    """
 
     def __init__(self, books: Books) -> None:
         self._books = books

@@ -15,7 +15,10 @@ Key = tuple[int, str]
 
 
 class BalanceIndex:
-    """The keys of some tables, and some that they no longer have. It is built at its first use."""
+    """An index of clearing's balances by account and by asset, built at its first use.
+
+    It may still list keys that its tables no longer have.
+    """
 
     def __init__(self) -> None:
         self.tables: list[Iterable[Key]] = []
@@ -48,7 +51,7 @@ class BalanceIndex:
 
 
 class StoredBalances(Stored[Key, int]):
-    """A stored table of an index."""
+    """A stored table of clearing's balances that keeps a `BalanceIndex` up to date."""
 
     def __init__(self, db: sa.Connection, kind: str, index: BalanceIndex) -> None:
         super().__init__(db, kind, tuple[int, str], int)
@@ -63,7 +66,7 @@ class StoredBalances(Stored[Key, int]):
 
 
 class SummedBalances(dict[Key, int]):
-    """A table of an index that is changed only with `+=`."""
+    """A table of balances, changed only with `+=`, that keeps a `BalanceIndex` up to date."""
 
     def __init__(self, index: BalanceIndex) -> None:
         self._index = index

@@ -24,7 +24,10 @@ _LEVEL = Level.MAINTENANCE
 
 
 class EngineModel:
-    """Some instruments as a closed market of the reference engine, at the books' prices."""
+    """Values clearing's positions with the reference engine's own mark and margin rules.
+
+    It sets up some instruments as a closed market, at the books' prices.
+    """
 
     def __init__(self, books: Books, instruments: Iterable[int]) -> None:
         self._books, self._state = books, State()

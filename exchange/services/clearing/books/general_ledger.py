@@ -31,7 +31,7 @@ Amounts = Counter[tuple[str, str]]
 
 
 class Line(NamedTuple):
-    """A row of the journal."""
+    """One line of the general ledger's journal: an amount credited to an account."""
 
     id: int
     entry: int
@@ -44,7 +44,7 @@ class Line(NamedTuple):
 
 
 class LedgerHead(msgspec.Struct):
-    """`is_open` is false while balances from before the first entry are missing."""
+    """The general ledger's counters, and whether it has its opening balances (`is_open`)."""
 
     is_open: bool
     last_line: int = 0
@@ -52,7 +52,7 @@ class LedgerHead(msgspec.Struct):
 
 
 class GeneralLedger:
-    """Part of the books.
+    """The venue's double-entry general ledger, as part of clearing's books.
 
     Attributes:
         earned: the part of each balance of the equity that is income.

@@ -32,7 +32,10 @@ ORDER_COLUMNS = TradeRow._fields[-4:]
 
 
 class Selection(NamedTuple):
-    """Which rows to read. `accounts` None = all; `after` is an id; dates are inclusive."""
+    """A filter and page for clearing's stored trades or journal rows.
+
+    `accounts` None = all; `after` is an id; dates are inclusive.
+    """
 
     accounts: Sequence[int] | None = None
     start: str = ""
@@ -43,7 +46,7 @@ class Selection(NamedTuple):
 
 
 class History:
-    """The history tables within one transaction."""
+    """Writes and reads clearing's past trades, journal rows and values in one SQL transaction."""
 
     def __init__(self, db: sa.Connection) -> None:
         self.db = db

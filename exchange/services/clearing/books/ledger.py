@@ -83,7 +83,9 @@ _OTHER_SIDES = {
 
 
 class Books:
-    """All open state. It is a function of the log, and only the store's writer thread changes it.
+    """Clearing's open state: settled balances, obligations, collateral and pending commands.
+
+    It is a function of the log, and only the store's writer thread changes it.
 
     Attributes:
         pending: the sum of open obligations by account and unit.

@@ -26,7 +26,9 @@ SELECTED_MAX = 100
 
 @dataclass(slots=True)
 class Lot:
-    """Quantity, cost and proceeds are negative for a short. A split can leave fractions.
+    """A tax lot: a quantity with its acquisition date and cost, and its proceeds once closed.
+
+    Quantity, cost and proceeds are negative for a short. A split can leave fractions.
 
     `terms` are a security's at the close. `side` is the `PositionSide` in hedge mode, else 0.
     """
@@ -123,7 +125,9 @@ def replay(
 
 
 class Lots:
-    """An account's open and closed lots. `moving` has those between accounts, by their move.
+    """An account's open and closed tax lots.
+
+    `moving` has those between accounts, by their move.
 
     `notes` are the rows that may change how an earlier one is booked. `transferred` has the lots
     that were deposited or, with a negated cost, withdrawn, by the day and currency of that flow.

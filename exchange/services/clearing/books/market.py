@@ -19,7 +19,9 @@ from exchange.services.clearing.books.stored import Stored
 
 
 class Market:
-    """Instruments, members, accounts and marks. Lookups by name raise ClientFault.
+    """Clearing's copy of the reference data and marks, as of the last event that it booked.
+
+    Lookups by name raise ClientFault.
 
     Attributes:
         aliases: the id of a symbol that a further shard has listed, by that shard and its own id.

@@ -28,7 +28,9 @@ class House(IntEnum):
 
 
 class Head(msgspec.Struct):
-    """The business date, rules and counters. `last_trade` is a `TradeRow.number`.
+    """The header of clearing's books: business date, rules and counters.
+
+    `last_trade` is a `TradeRow.number`.
 
     In a sandbox, the time of the books is `ahead_ns` later than that of the log.
     `knows_shard_cash` is false in books of a release that did not follow each shard's cash, until
@@ -158,7 +160,10 @@ class Obligation(msgspec.Struct, omit_defaults=True, gc=False):
 
 
 class Leg(NamedTuple):
-    """One movement. `price` is what a security costs its receiver, in price units."""
+    """One account's movement of cash or securities in a clearing transfer.
+
+    `price` is what a security costs its receiver, in price units.
+    """
 
     account: int
     unit: str
@@ -167,7 +172,9 @@ class Leg(NamedTuple):
 
 
 class Effect(msgspec.Struct):
-    """A command that the engine has yet to apply. `action` names a method of `Sender`.
+    """A command that clearing has queued and that the engine has yet to apply.
+
+    `action` names a method of `EngineCommandSender`.
 
     `later_legs` are booked, but go in a second transfer that depends on the result of this one.
     They are in the shares of before `split_since`.
@@ -190,7 +197,10 @@ class Effect(msgspec.Struct):
 
 
 class EngineView(msgspec.Struct):
-    """An instrument as the engine has it, while the books are ahead by an action on `share`."""
+    """The engine's older view of an instrument, while clearing is a corporate action ahead.
+
+    The action is on `share`.
+    """
 
     share: int
     instrument: Instrument
@@ -220,7 +230,7 @@ class InterestDay(msgspec.Struct):
 
 
 class Action(msgspec.Struct):
-    """A corporate action.
+    """A corporate action in clearing's books, such as a dividend, split or merger.
 
     Attributes:
         amount: cash per displayed share.
@@ -266,7 +276,7 @@ class OrderFills(msgspec.Struct):
 
 
 class Owed(msgspec.Struct):
-    """What the engine of one shard has been told that each account will receive."""
+    """The receivables by account that clearing has declared to one shard's engine."""
 
     shard: int
     currency: str
@@ -274,7 +284,10 @@ class Owed(msgspec.Struct):
 
 
 class Exercise(msgspec.Struct):
-    """A request that awaits the engine's answer to the `Effect` with the number `effect`."""
+    """A request to exercise an option that awaits the engine's answer.
+
+    `effect` is the number of its queued command.
+    """
 
     effect: int
     option: int
@@ -283,7 +296,7 @@ class Exercise(msgspec.Struct):
 
 
 class Cover(msgspec.Struct):
-    """What a member has posted in one currency, and its open margin call."""
+    """A member's collateral at the clearing house in one currency, and its open margin call."""
 
     margin: int = 0
     default_fund: int = 0
@@ -293,7 +306,7 @@ class Cover(msgspec.Struct):
 
 
 class WarnedPool(msgspec.Struct):
-    """The money of a margin pool that has been warned.
+    """The money and positions of a margin pool of perpetuals at its last margin warning.
 
     `isolated` has the quantity and cost at the warning, by instrument: of its own position, or for
     a wallet of the account's isolated positions. The short of a hedge has the negated id.
@@ -304,7 +317,9 @@ class WarnedPool(msgspec.Struct):
 
 
 class Claim(msgspec.Struct):
-    """What a layer of the waterfall has paid and not got back, by member; 0 is the house.
+    """What a layer of the default waterfall has paid and not got back, by member.
+
+    Member 0 is the house.
 
     `account` is that of an insurance fund, and 0 for the other layers.
     """
@@ -316,7 +331,7 @@ class Claim(msgspec.Struct):
 
 
 class DefaultCase(msgspec.Struct):
-    """A member's default.
+    """The record of a clearing member's default: prices, accounts, successor and progress.
 
     Attributes:
         prices, rates: as stated on `date`, by instrument and by BASE/QUOTE.
@@ -357,7 +372,10 @@ class DefaultCase(msgspec.Struct):
 
 
 class PendingBust(msgspec.Struct, frozen=True):
-    """A trade as it was approved. `orders` are those that bear a commission per order, else 0."""
+    """A trade that is approved for a bust but not busted yet.
+
+    `orders` are those that bear a commission per order, else 0.
+    """
 
     price: int
     qty: int
@@ -366,7 +384,9 @@ class PendingBust(msgspec.Struct, frozen=True):
 
 
 class Incident(msgspec.Struct):
-    """Trades that are busted together. Each is in one of the dictionaries, by its id.
+    """A set of erroneous trades that are busted under one approval.
+
+    Each is in one of the dictionaries, by its id.
 
     Attributes:
         pending: in the order in which they are sent.
@@ -419,7 +439,9 @@ class TradeRow(NamedTuple):
 
 
 class Entry(NamedTuple):
-    """A journal row. With an amount of 0 it only instructs the tax lots.
+    """A row of an account's journal in clearing: a change of one balance, with its cause.
+
+    With an amount of 0 it only instructs the tax lots.
 
     `value` is the signed cost of the amount in `currency`; None leaves the lots alone.
 
@@ -442,7 +464,7 @@ class Entry(NamedTuple):
 
 
 class Change(NamedTuple):
-    """When an instrument's terms changed: the date, and the counters of `Head`."""
+    """An instrument's former terms, with the date and the books' counters when they changed."""
 
     instrument: int
     date: str

@@ -55,7 +55,10 @@ def _rows(db: sa.Connection, kind: str) -> Iterator[tuple[str, str]]:
 
 
 class Stored(dict[K, V]):
-    """One kind of record. Change it with `put` and `drop`; a restart changes its order."""
+    """A dictionary of one kind of clearing record that tracks which keys must be saved.
+
+    Change it with `put` and `drop`; a restart changes its order.
+    """
 
     def __init__(self, db: sa.Connection, kind: str, key: type[K], value: type[V]) -> None:
         keys, values = msgspec.json.Decoder(key), msgspec.json.Decoder(value)

@@ -71,7 +71,7 @@ def _pairs(given: Iterable[str], field: str, form: str) -> dict[str, str]:
 
 
 class _Quote(NamedTuple):
-    """A stated rate, or the price of a spot pair."""
+    """An exchange rate for a default's close-out: stated by staff, or a spot pair's price."""
 
     base: str
     rate: Fraction
@@ -80,7 +80,10 @@ class _Quote(NamedTuple):
 
 
 class Prices:
-    """Of one default. `rate_pairs` are the spot pairs that have given a rate."""
+    """The prices and exchange rates at which one defaulted member is closed out.
+
+    `rate_pairs` are the spot pairs that have given a rate.
+    """
 
     def __init__(self, books: Books, case: DefaultCase) -> None:
         self._books, self._case = books, case

@@ -19,7 +19,7 @@ _COLLATERAL = {"margin": "defaulter's margin", "default_fund": "defaulter's fund
 
 
 class Share(NamedTuple):
-    """A line of the preview."""
+    """The part of a default's loss that one party bears in one layer of the waterfall."""
 
     layer: str
     party: str
@@ -28,7 +28,9 @@ class Share(NamedTuple):
 
 
 class Waterfall:
-    """One run. All cash passes through the first of the defaulter's own accounts.
+    """Allocates a defaulted member's loss through the layers of the default waterfall.
+
+    All cash passes through the first of the defaulter's own accounts.
 
     Attributes:
         shares: what it has booked.

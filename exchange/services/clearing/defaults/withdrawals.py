@@ -13,6 +13,8 @@ _HANDED_OVER = frozenset({"sending", "unknown", "completed"})
 
 
 class _Posting(PaymentPosting, frozen=True):
+    """A funding payment's posting, read together with the payment's state."""
+
     state: str = "unknown"
 
 

@@ -47,7 +47,10 @@ def changed_units(books: Books, trade: TradeRow) -> str:
 
 
 class Finality:
-    """Checks some trades whose trading day has ended, while the books do not change."""
+    """Decides whether trades of an earlier trading day are final or can still be busted.
+
+    The books must not change while it is used.
+    """
 
     def __init__(self, books: Books, trades: Sequence[TradeRow]) -> None:
         self._books, self._trades = books, trades

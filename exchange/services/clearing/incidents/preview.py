@@ -17,7 +17,9 @@ from exchange.services.clearing.incidents.selection import select
 
 
 class Preview:
-    """Raises ClientFault for a bad selection.
+    """What busting an incident's selected trades would do, and which cannot be busted.
+
+    It raises ClientFault for a bad selection.
 
     Attributes:
         late: the ids of the trades whose trading day has ended.

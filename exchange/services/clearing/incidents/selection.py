@@ -23,7 +23,10 @@ DAYS_MAX = 7
 
 
 class Selected(NamedTuple):
-    """Standing trades, oldest first, and the price of each instrument that distances count from."""
+    """The unbusted trades that match an incident's criteria, oldest first.
+
+    `references` has each instrument's price from which distances count.
+    """
 
     trades: list[TradeRow]
     references: dict[int, int]
@@ -54,7 +57,10 @@ def select(books: Books, selection: IncidentSelection) -> Selected:
 
 
 class _Distance:
-    """The condition on prices. `first_trades` has each instrument's first in the period."""
+    """An incident's filter on how far a trade's price is from the reference price.
+
+    `first_trades` has each instrument's first trade in the period.
+    """
 
     def __init__(self, books: Books, least: Fraction, stated: dict[int, int]) -> None:
         self._books, self._least, self._stated = books, least, stated

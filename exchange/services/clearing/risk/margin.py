@@ -30,7 +30,7 @@ _CONTRACTS = frozenset({AssetClass.FUTURE, AssetClass.OPTION})
 
 @dataclass
 class Exposure:
-    """One member in one currency."""
+    """The clearing house's exposure to one member in one currency, and its margin requirement."""
 
     gross: int = 0
     mark_to_market: int = 0

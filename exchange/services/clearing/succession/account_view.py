@@ -17,7 +17,7 @@ from exchange.services.runtime import Shard
 
 
 class AccountView(NamedTuple):
-    """An account on one shard."""
+    """An account's portfolio and margin pools on one shard, as read from its engine."""
 
     portfolio: Portfolio
     pools: perp.GetPerpetualAccountResponse
@@ -79,7 +79,10 @@ def gain(future: Instrument, held: Holding, price: int) -> int:
 
 
 class Margin(NamedTuple):
-    """The cash that an account must add to a pool, and whether its position would be too large."""
+    """The cash that an account must add to a perpetual's margin pool to take on a position.
+
+    `is_above_tier` says whether the position would be too large.
+    """
 
     cash: int
     is_above_tier: bool

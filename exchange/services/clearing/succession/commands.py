@@ -35,7 +35,9 @@ from exchange.services.runtime import Shard
 
 
 class DefaultCommands:
-    """Each can be repeated, as it reads first what is left to do. It ends with a logged outcome.
+    """The steps of a member's default that must read the engines' state before they send.
+
+    Each can be repeated, as it reads first what is left to do. It ends with a logged outcome.
 
     The books learn of their transfers from the engine's events.
     """

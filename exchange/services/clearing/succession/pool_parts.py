@@ -12,7 +12,10 @@ from exchange.services.clearing.succession.account_view import AccountView, gain
 
 
 class PoolPart(NamedTuple):
-    """A position at its entry price, with its share of the wallet and its isolated margin."""
+    """A perpetual position with its margin, as one piece that can move to another account.
+
+    It has its entry price, its share of the wallet and its isolated margin.
+    """
 
     symbol: str
     qty: int = 0

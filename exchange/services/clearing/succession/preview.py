@@ -50,6 +50,8 @@ NO_LOSS = "there is no loss"
 
 
 class _OnShard(NamedTuple):
+    """The accounts, perpetual terms and orders of one shard, as read for a default's preview."""
+
     number: int
     views: dict[int, AccountView]
     terms: dict[str, PerpetualTerms]
@@ -57,12 +59,14 @@ class _OnShard(NamedTuple):
 
 
 class _Unwritten(History):
+    """A stand-in for clearing's history tables that discards writes, for a default's preview."""
+
     def add(self, table: sa.TableClause, *row: Any) -> None:
         """Keep no row of a trial."""
 
 
 class Preview(NamedTuple):
-    """What a default would do.
+    """The result of a dry run of a member's default: who would pay, and which margin moves.
 
     Attributes:
         paused: the accounts whose margin pools it changes.
@@ -149,7 +153,9 @@ def _accounts(name: str, request: pb.ClearingDefault | None, books: Books) -> tu
 
 
 class _Trial:
-    """Takes the steps of `procedure` at once. Customers stay in their accounts.
+    """A dry run of a member's default on a copy of clearing's books.
+
+    It takes the steps of `procedure` at once. Customers stay in their accounts.
 
     Attributes:
         margins: as in `Preview`.

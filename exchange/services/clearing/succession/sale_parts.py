@@ -15,7 +15,10 @@ Sale = tuple[int, int]
 
 
 class SalePart(NamedTuple):
-    """`margin` is what the successor's pool needs more after these sales; it can be negative."""
+    """One part of the close-out of a defaulter's perpetuals to the successor.
+
+    `margin` is what the successor's pool needs more after these sales; it can be negative.
+    """
 
     listed: Instrument
     sellers: list[Sale]

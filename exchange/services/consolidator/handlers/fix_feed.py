@@ -21,7 +21,10 @@ _NOT_TRADING = frozenset({"1", "2", "4", "5", "18", "19", "21", "22"})
 
 
 class _WatchedSession(Session):
-    """Shows each message before the session repairs a gap, as market data is not resent."""
+    """A FIX session that shows each message before it repairs a gap.
+
+    Market data is not resent.
+    """
 
     on_arrival: Callable[[Message], None]
 
@@ -45,6 +48,8 @@ async def follow(venue: OutsideVenue, feed: Feed) -> None:
 
 
 class _Book:
+    """One symbol's book, built from FIX market data snapshots and increments."""
+
     def __init__(self, key: str, source: Source) -> None:
         self.key, self.source, self.is_open = key, source, True
         self.sides: dict[str, dict[Decimal, Decimal]] = {}
@@ -75,6 +80,8 @@ class _Book:
 
 
 class _Reader:
+    """Dispatches the market data messages of one FIX session to the symbols' books."""
+
     def __init__(self, feed: Feed, session: _WatchedSession) -> None:
         self._feed, self._session = feed, session
         self.books = {str(n): _Book(str(n), x) for n, x in enumerate(feed.sources.values(), 1)}

@@ -31,6 +31,8 @@ async def follow_with(client: AsyncClient, feed: Feed) -> None:
 
 
 class _Symbol:
+    """Follows one symbol's book, trades and status at a Lockstep exchange over gRPC."""
+
     def __init__(self, client: AsyncClient, feed: Feed, source: Source) -> None:
         self._client, self._feed, self._source = client, feed, source
         self._prices, self._qty_decimals = PriceScale(), 0

@@ -63,6 +63,8 @@ async def _count(receiver: Receiver, feed: Feed) -> None:
 
 
 class _Book:
+    """One symbol's price levels, summed from the orders of an ITCH feed."""
+
     def __init__(self, source: Source, round_lot: int, former: _Book | None) -> None:
         self.source, self._lot = source, Decimal(round_lot)
         self.is_open: bool = former.is_open if former else False

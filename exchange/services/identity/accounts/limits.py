@@ -23,7 +23,10 @@ FIELDS = ("max_order_notional", "credit_limit", "max_position_display")
 
 
 class Limit(msgspec.Struct, frozen=True):
-    """`broker` has two values while one replaces the other. "0" is no limit."""
+    """One limit of an account, as the venue set it and as its broker tightened it.
+
+    `broker` has two values while one replaces the other. "0" is no limit.
+    """
 
     venue: str
     broker: list[str]

@@ -55,7 +55,7 @@ CHANGES_INVESTOR, CHANGES_BROKER = 100, 10_000
 
 
 class AccountServicer:
-    """Answers CustomerAccountService."""
+    """The gRPC servicer with which customers and brokers open, limit and fund their accounts."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox

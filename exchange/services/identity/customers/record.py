@@ -30,7 +30,7 @@ from exchange.services.runtime.lookups import account_names
 
 
 class Customers:
-    """Reads the replicated part of the record."""
+    """Looks up customers with their accounts, users and state in the replicated records."""
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx = ctx

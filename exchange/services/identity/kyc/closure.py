@@ -49,7 +49,10 @@ _AMOUNTS = {
 
 
 class Closure:
-    """A retry of either step completes what an outage has interrupted."""
+    """Closes a customer's account, and erases the personal data of a closed one.
+
+    A retry of either step completes what an outage has interrupted.
+    """
 
     def __init__(
         self, ctx: Context[Config], store: Store, outbox: Outbox, lifecycle: Lifecycle

@@ -42,7 +42,10 @@ ADOPTED = "profiles_adopted"
 
 
 class Decision(NamedTuple):
-    """`note` is for staff and `message` for the customer. The status implies an empty `state`."""
+    """A KYC reviewer's decision on a customer.
+
+    `note` is for staff and `message` for the customer. The status implies an empty `state`.
+    """
 
     status: str
     reviewer: str
@@ -59,7 +62,10 @@ def last_message(db: sa.Connection, customer: int) -> str:
 
 
 class Lifecycle:
-    """Callers hold `deciding` from reading a state until they have changed it."""
+    """Applies KYC decisions to a customer's state, such as approved, restricted or closed.
+
+    Callers hold `deciding` from reading a state until they have changed it.
+    """
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox

@@ -17,7 +17,10 @@ YEAR_MAX = 9999
 
 
 class ListServicer:
-    """One import at a time is collected in memory."""
+    """The gRPC methods of KycService that import and search sanctions lists.
+
+    One import at a time is collected in memory.
+    """
 
     def __init__(self, screening: Screening) -> None:
         self._screening, self._replacing = screening, asyncio.Lock()

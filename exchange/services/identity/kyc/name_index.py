@@ -51,7 +51,10 @@ class _Multimap:
 
 
 class NameIndex:
-    """An immutable list of names. `kinds` says of each whether it is a person's, a firm's or ""."""
+    """An immutable fuzzy search index of names, for sanctions screening.
+
+    `kinds` says of each whether it is a person's, a firm's or "".
+    """
 
     def __init__(self, names: Sequence[str], kinds: Sequence[str] = ()) -> None:
         self._texts: list[str] = []

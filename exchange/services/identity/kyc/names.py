@@ -47,7 +47,10 @@ _REPEATS = re.compile(r"(.)\1+")
 
 
 class Spelling(NamedTuple):
-    """One way to read a name. `is_firm`: it had a legal form, which `words` leaves out."""
+    """One normalised reading of a person's or firm's name, for sanctions screening.
+
+    `is_firm`: it had a legal form, which `words` leaves out.
+    """
 
     words: list[str]
     is_firm: bool = False

@@ -25,7 +25,7 @@ BIRTH_YEARS_APART = 2
 
 
 class Listed(NamedTuple):
-    """A name or alias on a list. The years of birth are 0 if unknown."""
+    """A name or alias on a sanctions list. The years of birth are 0 if unknown."""
 
     name: str
     reference: str
@@ -45,7 +45,10 @@ class Listed(NamedTuple):
 
 
 class Screening:
-    """The lists in memory. They change only on the store's writer thread."""
+    """Screens customers' profiles against the sanctions lists, which it holds in memory.
+
+    The lists change only on the store's writer thread.
+    """
 
     def __init__(self, store: Store, threshold: int) -> None:
         self._store, self._threshold = store, threshold

@@ -54,7 +54,7 @@ NEW_DETAILS, SANCTIONS_ALERT = "new details", "sanctions alert"
 
 
 class ProviderResult(msgspec.Struct):
-    """The body of a provider's callback. Further fields are ignored."""
+    """The body of an outside KYC provider's callback. Further fields are ignored."""
 
     member: str
     status: str
@@ -63,7 +63,7 @@ class ProviderResult(msgspec.Struct):
 
 
 class KycServicer(ListServicer):
-    """Answers KycService."""
+    """The gRPC servicer for customers' KYC profiles, their review and their status."""
 
     def __init__(
         self,

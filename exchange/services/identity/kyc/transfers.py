@@ -103,6 +103,8 @@ def finding(rules: AmlConfig, threshold: Decimal, amounts: Sequence[Decimal]) ->
 
 
 class _Transfer(NamedTuple):
+    """A customer's deposit or withdrawal, as anti-money-laundering monitoring sees it."""
+
     seq: int
     customer: int
     asset: str

@@ -45,7 +45,7 @@ def is_allowed(address: str, networks: Sequence[str]) -> bool:
 
 
 class Courier:
-    """Works off the outbox."""
+    """Delivers the queued notices to users by mail and webhook."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox

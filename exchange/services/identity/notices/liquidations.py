@@ -1,4 +1,4 @@
-"""Tells customers that the venue has closed their positions in perpetuals."""
+"""Notifies customers that the venue has closed their positions in perpetuals."""
 
 from __future__ import annotations
 

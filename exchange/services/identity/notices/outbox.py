@@ -33,7 +33,7 @@ MAILBOX_MAX = 100
 
 
 class Notice(msgspec.Struct, frozen=True):
-    """One message, as a webhook carries it. `type` is its topic."""
+    """A notification to a user, as a webhook carries it. `type` is its topic."""
 
     type: str
     subject: str
@@ -59,7 +59,7 @@ def erase_contact(db: sa.Connection, uid: str) -> None:
 
 
 class Outbox:
-    """Queues each notice once per recipient and channel.
+    """The durable queue of notifications to users, once per recipient and channel.
 
     Attributes:
         queued: set when a channel has something new.

@@ -37,7 +37,7 @@ HOURLY_URLS_MAX = 10
 
 
 class NoticeServicer:
-    """Answers NoticeService."""
+    """The gRPC servicer for users' notification settings and other services' notices."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox

@@ -31,12 +31,17 @@ _KEY = sa.tuple_(PARTIES.c.account_id, PARTIES.c.role)
 
 
 class _Key(NamedTuple):
+    """The key of a party's stored name and address: its account and its role."""
+
     account_id: int
     role: str
 
 
 class PartyServicer:
-    """Answers PartyService. The audit trail gets the names of parties and fields, never values."""
+    """The gRPC servicer for the names, addresses and identifiers of members and clients.
+
+    The audit trail gets the names of parties and fields, never values.
+    """
 
     def __init__(self, ctx: Context[Config], store: Store) -> None:
         self._ctx, self._store = ctx, store

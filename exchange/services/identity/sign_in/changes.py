@@ -31,7 +31,10 @@ _RECORDS = kinds_of(RecordChanged)
 
 
 class Changes:
-    """Call `hold` before a change takes effect, and `report` with it."""
+    """Holds withdrawals after a change of a user's credentials, and reports the change.
+
+    Call `hold` before a change takes effect, and `report` with it.
+    """
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox

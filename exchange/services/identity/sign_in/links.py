@@ -55,7 +55,7 @@ def use_link(db: sa.Connection, link: sa.Row[Any]) -> None:
 
 
 class Links:
-    """Sends and finds links."""
+    """Sends and checks the one-time links by which a user proves control of a mail address."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox

@@ -32,7 +32,7 @@ AUTHENTICATOR_S = 600
 
 
 class LoginServicer(SessionServicer):
-    """Answers LoginService."""
+    """The gRPC servicer for sign-up, password reset and a user's changes to their login."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         super().__init__(ctx, store, outbox)

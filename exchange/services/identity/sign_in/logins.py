@@ -24,7 +24,7 @@ RETRY_STEPS = 600 // factors.STEP_S
 
 
 class Logins:
-    """Checks factors. Callers do the throttling."""
+    """Checks users' passwords, TOTP codes and recovery codes. Callers do the throttling."""
 
     def __init__(self, store: Store, outbox: Outbox) -> None:
         self._store, self._outbox = store, outbox

@@ -36,6 +36,8 @@ RESPONSE_BYTES_MAX = 1 << 20
 
 
 class _Discovery(msgspec.Struct):
+    """An OpenID Connect provider's discovery document."""
+
     issuer: str
     authorization_endpoint: str
     token_endpoint: str
@@ -43,11 +45,13 @@ class _Discovery(msgspec.Struct):
 
 
 class _KeySet(msgspec.Struct):
+    """An OpenID Connect provider's signing keys (JWKS)."""
+
     keys: list[dict[str, Any]]
 
 
 class Provider:
-    """One identity provider. Refusals and its failures are ClientFaults."""
+    """A client of one OpenID Connect provider. Refusals and its failures are ClientFaults."""
 
     _discovery: _Discovery
     _keys: list[dict[str, Any]]

@@ -51,7 +51,7 @@ from exchange.services.runtime.state.store import Store
 
 
 class SignInServicer:
-    """Answers SignInService."""
+    """The gRPC servicer for enrolment, sign-in, token refresh and sign-out."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox

@@ -25,7 +25,7 @@ CONFIRMATIONS_MAX = 30
 
 
 class SessionServicer:
-    """Part of the servicer."""
+    """The gRPC methods of LoginService for a user's sign-in sessions and the venue's terms."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox

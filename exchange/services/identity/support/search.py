@@ -27,7 +27,7 @@ ID_MAX = 2**63 - 1
 
 
 class Search:
-    """One search.
+    """One search of the support desk for customers, by whatever they quote.
 
     Attributes:
         found: what matched, by customer.

@@ -40,7 +40,7 @@ PAGE_DEFAULT, PAGE_MAX = 25, 100
 
 
 class SupportServicer:
-    """Answers SupportService."""
+    """The gRPC servicer of the support desk: find customers, add notes and reset logins."""
 
     def __init__(
         self, ctx: Context[Config], store: Store, outbox: Outbox, closure: Closure

@@ -19,7 +19,7 @@ RESUBSCRIBE_S = 0.5
 
 
 class AccessReporter:
-    """Forwards one service's access log, at least once."""
+    """Forwards one service's logins and refusals to a node for the audit trail, at least once."""
 
     def __init__(self, link: ClusterLink, name: str) -> None:
         self.log = AccessLog(name)

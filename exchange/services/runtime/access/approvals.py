@@ -31,7 +31,9 @@ SCAN_S = 0.25
 
 
 class ServiceApprovals:
-    """Holds requests, and carries out the approved ones. Their request ids make that idempotent.
+    """Holds a service's requests that need a second approver, and runs the approved ones.
+
+    Their request ids make that idempotent.
 
     A servicer with such RPCs has `async summarize(request)`. It refuses an invalid request, and
     returns a sentence for the approver, or "" if the request says it all. One that it calls

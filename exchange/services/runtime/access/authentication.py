@@ -42,7 +42,7 @@ VERIFIED_MAX = 20_000
 
 
 class Verifier:
-    """The credentials that the cluster accepts, and the open sessions that depend on them."""
+    """Checks clients' credentials against the cluster's, and ends sessions when they lapse."""
 
     def __init__(self, link: ClusterLink, reference: ReferenceData, tls: TlsConfig) -> None:
         self.link = link
@@ -103,7 +103,7 @@ class Verifier:
 
 
 class _Verified(msgspec.Struct, gc=False):
-    """The owner of a token, for as long as no record changes and nothing expires."""
+    """A cached token check: the token's owner, until a record changes or something expires."""
 
     principal: Principal
     changes: int
@@ -111,7 +111,10 @@ class _Verified(msgspec.Struct, gc=False):
 
 
 class Authentication:
-    """`ctx.auth`. Refusals raise ClientFault and are audited; `address` is the client's IP."""
+    """Authenticates a gateway's clients by token, signature or certificate; it is `ctx.auth`.
+
+    Refusals raise ClientFault and are audited; `address` is the client's IP.
+    """
 
     def __init__(self, verifier: Verifier, access_log: AccessLog) -> None:
         self._verifier = verifier

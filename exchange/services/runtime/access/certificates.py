@@ -17,7 +17,10 @@ LOOK_S = 0.5
 
 
 class Certificates:
-    """Raises OperatorFault if a file cannot be used."""
+    """The TLS certificates of a service process, with alarms for their expiry.
+
+    Raises OperatorFault if a file cannot be used.
+    """
 
     def __init__(self, settings: Settings, client: TlsFiles | None) -> None:
         tls, public = settings.tls, settings.public_tls

@@ -38,7 +38,7 @@ from exchange.services.runtime.shard import Shard
 
 
 class Owner(Protocol):
-    """What the server needs from the context of its service."""
+    """What a service's gRPC server needs from the context of that service."""
 
     settings: Settings
     metrics: CollectorRegistry
@@ -51,7 +51,7 @@ class Owner(Protocol):
 
 
 class GrpcHost(grpc.aio.ServerInterceptor):
-    """Serves some gRPC services on one port."""
+    """A service's own gRPC server on one port, with permissions and limits as on a node."""
 
     def __init__(
         self,

@@ -60,7 +60,7 @@ def advertised(host: str, port: int, settings: Settings) -> str:
 
 
 class RememberedPorts:
-    """Default listeners keep their ports over restarts, so that clients can reconnect."""
+    """Binds a service's default listeners to their earlier ports, so clients can reconnect."""
 
     def __init__(self, path: Path, *, free_ports: bool = False) -> None:
         self._path, self._free_ports = path, free_ports

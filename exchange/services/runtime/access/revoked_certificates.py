@@ -21,7 +21,9 @@ LAST_WORDS_S = 0.2
 
 
 class RevokedCertificates:
-    """An authenticator that asks another one, unless a node or the local list revokes the caller.
+    """An authenticator wrapper that refuses revoked client certificates.
+
+    A node or the local list can revoke one.
 
     Raises OperatorFault if `tls.client_crl_file` cannot be used.
     """

@@ -41,7 +41,9 @@ FINAL = frozenset({"OUT_OF_RANGE", "FAILED_PRECONDITION", "INVALID_ARGUMENT", "U
 
 
 class NodeLink:
-    """One node. `role` is "" while it does not answer, and `problem` says why.
+    """A service process's connection to one node, with its heartbeat.
+
+    `role` is "" while the node does not answer, and `problem` says why.
 
     Attributes:
         revoked: issuer and serial number of the certificates that it last reported as revoked.
@@ -152,7 +154,9 @@ def client_tls(access: ClusterAccess) -> TlsFiles | None:
 
 
 class ClusterLink:
-    """All nodes. Raises OperatorFault for unusable endpoints or credentials files.
+    """A service process's connections to all nodes of one cluster.
+
+    It raises OperatorFault for unusable endpoints or credentials files.
 
     Attributes:
         lock_id: distinguishes the holders of leases and commit counts, also among clones.

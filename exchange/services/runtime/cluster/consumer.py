@@ -15,7 +15,10 @@ STEP_EVENTS = 1000
 
 
 class Consumer:
-    """`seq` is the last event whose results are durable."""
+    """Reports a service's position in the event stream, so that nodes do not prune past it.
+
+    `seq` is the last event whose results are durable.
+    """
 
     def __init__(self, name: str, client: AsyncClient, records: Records) -> None:
         self.seq = 0

@@ -19,7 +19,10 @@ DISK_RESERVE_BYTES = 128 << 20
 
 
 class DependencyWatch:
-    """`alarms` has a text, or "", by name."""
+    """Raises alarms for what a service process depends on: its disk and the nodes.
+
+    `alarms` has a text, or "", by name.
+    """
 
     def __init__(self, data_dir: str, logs: ShardLogs) -> None:
         self.alarms: dict[str, str] = {}

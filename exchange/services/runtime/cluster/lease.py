@@ -22,7 +22,7 @@ REFUSED_S = 2.0
 
 
 class Lease:
-    """One service's lease. `version` is its fencing token."""
+    """The lease that lets only one copy of a service act. `version` is its fencing token."""
 
     def __init__(self, link: ClusterLink, name: str) -> None:
         self.version = 0

@@ -70,7 +70,9 @@ async def _download(link: ClusterLink, *, reference_only: bool) -> bytes:
 
 
 class ReferenceData:
-    """Follows the primary, so that revocations arrive without a follower's delay.
+    """A service process's live copy of the market's directory and replicated records.
+
+    Follows the primary, so that revocations arrive without a follower's delay.
 
     Attributes:
         forks: of this history, oldest first.

@@ -23,7 +23,7 @@ LOOK_S = 0.5
 
 
 class Log(NamedTuple):
-    """One cluster, as all services of a process share it."""
+    """A service process's connection, reference data and event stream for one shard."""
 
     name: str
     number: int
@@ -33,7 +33,10 @@ class Log(NamedTuple):
 
 
 class ShardLogs:
-    """The process's own cluster and, once opened, the other shards with the same credentials."""
+    """A service process's connections to all shards, with the credentials of its own cluster.
+
+    The other shards are there once opened.
+    """
 
     def __init__(self, settings: Settings, link: ClusterLink, reference: ReferenceData) -> None:
         self._settings, self._link, self._reference = settings, link, reference

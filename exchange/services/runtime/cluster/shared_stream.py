@@ -35,14 +35,20 @@ BATCH_BYTES = 400
 
 
 class Chunk(NamedTuple):
-    """One message. `end` counts the bytes of the stream up to and including it."""
+    """One buffered page of a process's shared event stream.
+
+    `end` counts the bytes of the stream up to and including it.
+    """
 
     page: Page
     end: int
 
 
 class Reader:
-    """A cursor on the shared stream. `offset` is the `end` of the last chunk that it has taken."""
+    """One service's cursor on its process's shared event stream.
+
+    `offset` is the `end` of the last chunk that it has taken.
+    """
 
     def __init__(
         self, cursor: EventCursor, kinds: Kinds | None, linger_ms: int, prefer: str
@@ -66,7 +72,10 @@ class Reader:
 
 
 class SharedStream:
-    """The newest events of one log. Event loop thread only."""
+    """One subscription to a log's events that all services of a process read.
+
+    It buffers the newest events. Event loop thread only.
+    """
 
     def __init__(self, link: ClusterLink) -> None:
         self._link = link

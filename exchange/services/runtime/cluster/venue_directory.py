@@ -25,7 +25,9 @@ def local_id(instrument_id: int) -> tuple[int, int]:
 
 
 class VenueDirectory(Directory):
-    """Instruments have their `venue_id`, and the terms and phase of the shard that trades them.
+    """The reference data of a whole sharded venue, with the instruments of all shards.
+
+    Instruments have their `venue_id`, and the terms and phase of the shard that trades them.
 
     A moved symbol gets a new id, and the old one keeps working. Member and account ids are the
     same on all shards.

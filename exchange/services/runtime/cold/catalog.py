@@ -14,7 +14,9 @@ if TYPE_CHECKING:
 
 
 class Chunk(NamedTuple):
-    """A row of the catalog, without its search columns. A higher `id` is newer.
+    """Where some compressed rows are in cold storage: a catalog row without its search columns.
+
+    A higher `id` is newer.
 
     Attributes:
         low, high: the first column of its first and last row.

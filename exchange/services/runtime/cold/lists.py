@@ -41,7 +41,7 @@ _ROWS = msgspec.msgpack.Decoder(list[Row])
 
 
 class Cold(NamedTuple):
-    """A store's moved rows."""
+    """The catalog and the S3 objects of the rows that a store has moved to cold storage."""
 
     catalog: sa.TableClause
     objects: Objects
@@ -54,7 +54,7 @@ def cold_of(db: sa.Connection) -> Cold | None:
 
 
 class NewChunk(NamedTuple):
-    """A chunk that is still to be written."""
+    """A compressed group of rows that is still to be written to cold storage."""
 
     bucket: int
     low: int
@@ -67,7 +67,7 @@ class NewChunk(NamedTuple):
 
 
 class Span(NamedTuple):
-    """Which moved rows to read, and in which direction. All bounds are inclusive."""
+    """Which rows to read from cold storage, and in which direction. All bounds are inclusive."""
 
     low: int = -RANK_MAX
     high: int = RANK_MAX
@@ -77,7 +77,10 @@ class Span(NamedTuple):
 
 
 class _List:
-    """`width` columns identify a row. `day` is the place of its ISO date, if it has one."""
+    """Base class of the sorted lists of rows in cold storage.
+
+    `width` columns identify a row. `day` is the place of its ISO date, if it has one.
+    """
 
     def __init__(self, name: str, *, width: int = 1, day: int | None = None) -> None:
         self._name, self._width, self._day = name, width, day
@@ -160,7 +163,10 @@ class _List:
 
 
 class Ranked(_List):
-    """Rows that are found by their rank. Those of a chunk differ only in its lowest `bits`."""
+    """A list of rows in cold storage that are found by their first column, the rank.
+
+    The ranks of a chunk differ only in their lowest `bits`.
+    """
 
     def __init__(self, name: str, bits: int, *, width: int = 1, day: int | None = None) -> None:
         super().__init__(name, width=width, day=day)
@@ -196,7 +202,7 @@ class Ranked(_List):
 
 
 class Grouped(_List):
-    """Rows that are found by a group, such as their account.
+    """A list of rows in cold storage that are found by a group, such as their account.
 
     Groups are hashed to buckets, of which a larger move has more. The catalog keeps four bytes of
     the hash of each group in a chunk, so a scan fetches only the chunks that have its group.

@@ -48,7 +48,7 @@ async def detached(work: Callable[..., T], *args: Any) -> T:
 
 
 class Mover:
-    """The cold storage of one store."""
+    """Moves one store's old rows to cold storage on S3, in the background."""
 
     def __init__(self, ctx: Context[Any], store: Store, *, moves: bool) -> None:
         self._ctx, self.store, self._config = ctx, store, ctx.settings.cold_storage

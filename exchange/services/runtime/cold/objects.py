@@ -31,7 +31,7 @@ CHECK_BUCKET = "check the bucket, [cold_storage] and the service's AWS credentia
 
 
 class ColdUnavailable(StoreUnavailable):
-    """Moved rows cannot be read now. Clients do not retry it."""
+    """Rows in cold storage cannot be read now. Clients do not retry it."""
 
     def __init__(self, message: str) -> None:
         super().__init__(message)
@@ -44,7 +44,10 @@ def digest_of(data: bytes) -> bytes:
 
 
 class Objects:
-    """Writes raise OSError, and reads ColdUnavailable. `absent` says why there is no URL."""
+    """Reads and writes a service's content-addressed objects in cold storage on S3.
+
+    Writes raise OSError, and reads ColdUnavailable. `absent` says why there is no URL.
+    """
 
     def __init__(self, service: str, config: ColdConfig, absent: str) -> None:
         self._service, self._url, self._absent = service, config.url.rstrip("/"), absent

@@ -20,6 +20,8 @@ from exchange.services.runtime.state.rewinding import Rewind
 
 
 class _WithImage(Protocol):
+    """A feed's checkpoint state that includes an image of the market."""
+
     image: MarketImage
 
 
@@ -32,7 +34,10 @@ CHECKPOINT_SHARE = 0.01
 
 
 class LocalCache:
-    """Rows written since the last checkpoint are rolled back by a crash, and written again."""
+    """A feed service's private SQLite cache of rebuildable rows, with its checkpoint.
+
+    Rows written since the last checkpoint are rolled back by a crash, and written again.
+    """
 
     def __init__(self, path: Path | str, schema: str) -> None:
         self.db, self._path = sqlite3.connect(path), path

@@ -15,7 +15,9 @@ _ROOM_NS = 1000
 
 
 class MergeOrder:
-    """Keeps a record `SHARD.SEQ` per outage: the earliest merge time of the events from SEQ on.
+    """Records where late events were placed in a merge of shards, so that a rebuild agrees.
+
+    Keeps a record `SHARD.SEQ` per outage: the earliest merge time of the events from SEQ on.
 
     The record is written before anything is passed on without that shard, with the negative of
     its limit. It gets its time when the shard's next events arrive.

@@ -31,13 +31,15 @@ Limit = Callable[[int], Awaitable[int]]
 
 
 class MergedPage(NamedTuple):
-    """Batches with their shards' numbers, and each shard's position after them."""
+    """A page of event batches merged from all shards, with each shard's position after it."""
 
     batches: list[tuple[int, EventBatch]]
     positions: dict[int, Position]
 
 
 class _Reader:
+    """Reads and buffers one shard's events for the time-ordered merge of all shards."""
+
     def __init__(self, shard: Shard, after: Position, order: MergeOrder | None) -> None:
         self.shard, self.received, self.passed = shard, after, after
         self.batches: deque[EventBatch] = deque()

@@ -30,7 +30,7 @@ Progress = Callable[[Sequence[str]], Iterable[str]]
 
 
 class NotStored(OperatorFault):
-    """The history does not cover a time or an event."""
+    """The history service's files do not cover a time or an event."""
 
 
 def read_table(files: Files, name: str) -> pa.Table:
@@ -58,7 +58,7 @@ def check_period(stored: Sequence[str], start_ns: int, end_ns: int) -> None:
 
 
 class Archive:
-    """The events and images that a history holds now."""
+    """Reads the history service's stored events and market images, to rebuild a past market."""
 
     def __init__(self, files: Files) -> None:
         self._files = files

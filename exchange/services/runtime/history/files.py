@@ -46,7 +46,7 @@ def overlapping(names: list[str], start_ns: int, end_ns: int) -> list[str]:
 
 
 class Files(Protocol):
-    """A history that can be read."""
+    """The interface for listing and reading the history service's files."""
 
     def names(self, table: str) -> list[str]:
         """The files of a table, oldest first."""
@@ -56,7 +56,7 @@ class Files(Protocol):
 
 
 class LocalFiles:
-    """A directory."""
+    """The history service's files in a local directory."""
 
     def __init__(self, root: Path) -> None:
         self.root = root.absolute()
@@ -90,7 +90,10 @@ class LocalFiles:
 
 
 class S3Files:
-    """A prefix in a bucket, with the usual AWS credentials. Failures raise OSError."""
+    """The history service's files under an S3 prefix, with the usual AWS credentials.
+
+    Failures raise OSError.
+    """
 
     def __init__(self, url: str, endpoint: str, timeout_s: float = 0) -> None:
         """With `timeout_s`, a call is tried twice and waits that long for each answer."""

@@ -31,7 +31,10 @@ REPORT_S = 0.5
 
 
 class ServiceHost:
-    """`await start()`, then `await stop()`, also after a failed start."""
+    """Runs a set of services on one event loop, with their shared connections.
+
+    `await start()`, then `await stop()`, also after a failed start.
+    """
 
     shared: Shared
 

@@ -23,7 +23,10 @@ HEALTHY = "lockstep_service_healthy"
 
 
 class Post(msgspec.Struct, frozen=True):
-    """One process's state. A family is its name, help, type and samples."""
+    """One service process's metrics and readiness, as shared with the process that serves them.
+
+    A family is its name, help, type and samples.
+    """
 
     at: float
     is_ready: bool
@@ -37,7 +40,7 @@ class Post(msgspec.Struct, frozen=True):
 
 
 class HostCollector(Collector):
-    """Health and lag of each service, and its own metrics under a `service` label."""
+    """A Prometheus collector of each service's health, lag and own metrics, by `service` label."""
 
     def __init__(self, shared: Shared, runners: Mapping[str, Runner]) -> None:
         self._shared, self._runners = shared, runners
@@ -91,7 +94,7 @@ class HostCollector(Collector):
 
 
 class MergingCollector(Collector):
-    """The state of this process, and what the others last posted."""
+    """A Prometheus collector that merges this process's metrics with those of its siblings."""
 
     def __init__(self, own: HostCollector, placement: Placement) -> None:
         self._own, self._placement = own, placement

@@ -48,7 +48,10 @@ class Started(msgspec.Struct, frozen=True):
 
 
 class EndpointsFile:
-    """services.json. A full disk must not stop the services that need none."""
+    """Keeps services.json, the list of a process's service addresses, up to date.
+
+    A full disk must not stop the services that need none.
+    """
 
     def __init__(self, path: Path) -> None:
         self._path = path

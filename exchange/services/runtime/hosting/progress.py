@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class ProgressWatch:
-    """How long a position has stood still while later events were waiting."""
+    """Detects a stalled service: one whose position stands still while later events wait."""
 
     def __init__(self, *, after_store_failure: bool = False) -> None:
         self._is_in_doubt = after_store_failure

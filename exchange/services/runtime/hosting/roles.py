@@ -27,7 +27,7 @@ MAIN = "main"
 
 
 class Role(NamedTuple):
-    """One process."""
+    """A group of services that share one operating system process, and its priority."""
 
     name: str
     services: tuple[str, ...]

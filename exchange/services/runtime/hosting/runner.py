@@ -44,7 +44,7 @@ SLOW_WRITE_TIMEOUTS, STALLED_TIMEOUTS = 1 / 3, 4
 
 
 class Runner:
-    """One service of a process.
+    """Runs one service, restarts it after a failure, and reports its health.
 
     Attributes:
         context: of the current or last run.

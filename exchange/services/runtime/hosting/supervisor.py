@@ -50,7 +50,10 @@ PRELOADED = {
 
 
 class Child:
-    """The process of one role. `pid` is 0 while it waits for `start_at`."""
+    """A supervised child process that runs the services of one role.
+
+    `pid` is 0 while it waits for `start_at`.
+    """
 
     def __init__(self, role: Role, copy: int) -> None:
         self.role, self.copy = role, copy
@@ -64,7 +67,10 @@ class Child:
 
 
 class Supervisor:
-    """The parent process. `run` has the arguments and errors of `process.serve`."""
+    """The parent process that forks one process per role of services, and restarts them.
+
+    `run` has the arguments and errors of `process.serve`.
+    """
 
     def __init__(self, plan: Plan, stack: ExitStack) -> None:
         settings = plan.settings

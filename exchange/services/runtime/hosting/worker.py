@@ -22,7 +22,7 @@ STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
 
 class Report(msgspec.Struct, frozen=True):
-    """One line to the parent.
+    """A status line from a forked service process to its supervisor.
 
     Attributes:
         endpoints: those that changed; "" for one that is gone.

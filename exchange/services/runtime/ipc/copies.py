@@ -9,7 +9,10 @@ from exchange.services.runtime.ipc.shared_memory import SharedBuckets, SharedCou
 
 
 class Copies:
-    """Created before the fork. `counts.column` is the number of the present process, from 0."""
+    """The listening port and limit counters that the forked processes of one service share.
+
+    Created before the fork. `counts.column` is the number of the present process, from 0.
+    """
 
     def __init__(self, count: int) -> None:
         self.counts, self.buckets = SharedCounts(count), SharedBuckets()

@@ -22,7 +22,9 @@ _FILE = "instance"
 
 
 class DirectoryLock:
-    """Held until closed, also by forked children. Blocks, and raises OperatorFault.
+    """An exclusive lock on the services' data directory, with the instance name that it gives.
+
+    Held until closed, also by forked children. Blocks, and raises OperatorFault.
 
     Attributes:
         instance: survives a restart and a reboot, but not a copy or another host name.

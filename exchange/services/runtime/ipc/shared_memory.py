@@ -16,7 +16,7 @@ SIZE_BYTES = 4
 
 
 class SharedMemory:
-    """Zeroed bytes, and a lock that the system releases if its holder is killed."""
+    """Zeroed memory that forked processes share, with a lock that survives a killed holder."""
 
     def __init__(self, size: int) -> None:
         self.data = mmap.mmap(-1, size)
@@ -51,7 +51,9 @@ class SharedMemory:
 
 
 class _Table(SharedMemory):
-    """A hash table of 64-bit numbers. Forks share the seed of `hash`, which callers cannot know.
+    """A hash table of 64-bit numbers in shared memory, for limits across processes.
+
+    Forks share the seed of `hash`, which callers cannot know.
 
     Keys that find no free row share one, so an overfull table makes a limit stricter.
     """
@@ -74,7 +76,10 @@ class _Table(SharedMemory):
 
 
 class SharedBuckets(_Table):
-    """Token buckets by key, each stored as the time at which it is full again."""
+    """Rate-limiting token buckets by key, shared by several processes.
+
+    Each is stored as the time at which it is full again.
+    """
 
     def __init__(self) -> None:
         super().__init__(1)
@@ -98,7 +103,7 @@ class SharedBuckets(_Table):
 
 
 class Counts:
-    """How many of something are in use, by key, within one process."""
+    """Counts how many of a limited resource, such as connections, each key uses in one process."""
 
     def __init__(self) -> None:
         self._used = Counter[str]()
@@ -118,7 +123,10 @@ class Counts:
 
 
 class SharedCounts(_Table, Counts):
-    """`Counts` over several processes. Each has a column, which it selects after the fork."""
+    """Counts how many of a limited resource each key uses, over several processes.
+
+    Each process has a column, which it selects after the fork.
+    """
 
     def __init__(self, processes: int) -> None:
         super().__init__(processes)

@@ -23,7 +23,7 @@ Address = Annotated[str, msgspec.Meta(pattern=r"\A([A-Za-z0-9._%+'=-]+@[A-Za-z0-
 
 
 class Smtp(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A mail server.
+    """The settings of an SMTP mail server.
 
     Attributes:
         host: its name or address.

@@ -31,7 +31,7 @@ PUBLIC = "public"
 
 
 class Access(Protocol):
-    """The settings that say where a venue is and who we are there."""
+    """The settings that say where an outside exchange is and who we are there."""
 
     name: str
     address: str
@@ -43,7 +43,10 @@ class Access(Protocol):
 
 
 class OutsideVenue:
-    """Checked settings and credentials. Nothing is connected until a client is used."""
+    """Creates gRPC, FIX or ccxt clients for a configured outside exchange.
+
+    Checked settings and credentials. Nothing is connected until a client is used.
+    """
 
     def __init__(self, config: Access, token: str, roots: str) -> None:
         self.config, self.token, self._roots = config, token, roots

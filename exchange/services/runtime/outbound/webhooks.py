@@ -61,7 +61,10 @@ MIGRATIONS = [_v1]
 
 
 class Signer:
-    """HMAC-SHA256 under a plain or `whsec_` secret. Raises OperatorFault for a weak one."""
+    """Signs and verifies webhooks with HMAC-SHA256, under a plain or `whsec_` secret.
+
+    It raises OperatorFault for a weak one.
+    """
 
     def __init__(self, secret: str, *, is_users: bool = False) -> None:
         # Every log line is searched for each concealed secret, and users have too many for that.
@@ -111,7 +114,7 @@ def check_url(url: str) -> None:
 
 
 class Webhooks:
-    """Delivers at least once, in order per URL. One per service.
+    """A service's durable queue of webhooks, delivered at least once and in order per URL.
 
     URLs must come from the operator: the sender can reach whatever its host can.
 

@@ -22,7 +22,10 @@ _KINDS = kinds_of(MarginCall, MarginWarning)
 
 
 class MarginFeed:
-    """Follows every shard once for the whole process, from its first listener on."""
+    """Hands margin calls and warnings to a gateway's connections of the account's owner.
+
+    Follows every shard once for the whole process, from its first listener on.
+    """
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx = ctx

@@ -34,7 +34,10 @@ NOT_RUNNING = (
 
 @dataclass
 class _Found:
-    """Once seen, the service is expected for good: its absence must not read as "no such order"."""
+    """A gateway's cache of whether the orders service exists, and where.
+
+    Once seen, the service is expected for good: its absence must not read as "no such order".
+    """
 
     is_expected: bool = False
     endpoints: tuple[str, ...] = ()
@@ -45,7 +48,10 @@ _FOUND: WeakKeyDictionary[Context[Any], _Found] = WeakKeyDictionary()
 
 
 class OrderHistory:
-    """The store, as the caller of `client` may see it. Methods raise ClientError."""
+    """A gateway's client of the orders service, for past orders and fills.
+
+    It shows what the caller of `client` may see. Methods raise ClientError.
+    """
 
     def __init__(self, ctx: Context[Any], client: AsyncClient) -> None:
         self._ctx, self._client = ctx, client

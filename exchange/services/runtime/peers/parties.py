@@ -23,7 +23,7 @@ CONCAT = re.compile(r"[A-Z]{2}([0-9]{8})[A-Z][A-Z#]{4}[A-Z][A-Z#]{4}")
 
 
 class Parties(dict[str, Party]):
-    """Parties by name. One without data is empty."""
+    """The names and addresses of members and clients, by name. One without data is empty."""
 
     def __missing__(self, name: str) -> Party:
         return Party(party=name)

@@ -34,7 +34,9 @@ _INSERT = sa.text("INSERT INTO service_state VALUES (:row, 0, :seq, 0)")
 
 
 class Count(msgspec.Struct, frozen=True):
-    """One writer's commits. `store` is another for a new database, `cluster` after a restore.
+    """How many commits one writer has made to a service's database, to detect lost ones.
+
+    `store` is another for a new database, `cluster` after a restore.
 
     `leased_at` is a digest of where the database is, or 0 if no copy can replace it.
     `moves` is how often the store was taken over without a lease.
@@ -49,7 +51,7 @@ class Count(msgspec.Struct, frozen=True):
 
 
 class Writer(NamedTuple):
-    """Who counts.
+    """The identity of the process that commits to a service's database, and the store's kind.
 
     Attributes:
         name, place: the data directory's `lock_id` and `place_id`.
@@ -88,7 +90,9 @@ def is_missing_table(error: BaseException) -> bool:
 
 
 class CommitCount:
-    """The counter of one service in one data directory. Raises OSError for its file.
+    """Counts a service's database commits inside and outside it, to detect a rollback.
+
+    It raises OSError for its file.
 
     Attributes:
         row, key: its names in the database and in the log.

@@ -32,7 +32,10 @@ _SETTINGS = sa.text("""
 
 
 class Durability:
-    """The newest `finding` about a store's server. While that cannot be asked, the last stands."""
+    """Checks that a store's PostgreSQL server is set up to keep acknowledged commits.
+
+    While the server cannot be asked, the last `finding` stands.
+    """
 
     def __init__(self, store: Store) -> None:
         self.finding: Finding | None = None

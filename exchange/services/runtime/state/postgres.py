@@ -22,7 +22,10 @@ PING_S = 3.0
 
 
 class PatientConnection(psycopg.Connection[Any]):
-    """Closes itself and raises OperationalError once the server is silent for `patience_s`."""
+    """A PostgreSQL connection that fails once its server is silent for `patience_s`.
+
+    It closes itself and raises OperationalError.
+    """
 
     patience_s = PING_S
 

@@ -29,11 +29,16 @@ KnownForks = Mapping[int, int]
 
 
 class OtherLog(OperatorFault):
-    """Stored state is of another log. The process stays up, so that it can be asked to rebuild."""
+    """A service's stored state belongs to another log.
+
+    The process stays up, so that it can be asked to rebuild.
+    """
 
 
 class Rewind(NamedTuple):
-    """What a service has to take back. All mappings are by shard number.
+    """How far a service must roll back its state, after a fork of the log or for a rebuild.
+
+    All mappings are by shard number.
 
     Attributes:
         kept: the last event to keep, for the affected shards; 0 if there is no fork point.
@@ -65,7 +70,7 @@ def known_forks(forks: Iterable[Fork]) -> dict[int, int]:
 
 
 class Notices:
-    """What an operator should know of a service, though it is healthy. Survives restarts."""
+    """Lasting notes to operators about a healthy service. They survive restarts."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -91,7 +96,10 @@ class Notices:
 
 
 class Rewinds:
-    """`ctx.rewinds`: call `due` before using stored state, and `done` after taking it back."""
+    """Decides whether a service must roll back its stored state; it is `ctx.rewinds`.
+
+    Call `due` before using stored state, and `done` after taking it back.
+    """
 
     def __init__(
         self, name: str, service: Service, instance: str, shards: Sequence[Shard], notice: Notice

@@ -55,7 +55,9 @@ _MOVE = STATE.update().filter_by(service=sa.bindparam("row"), seq=sa.bindparam("
 
 
 class Store:
-    """Runs transactions off the event loop: writes in order on one thread, reads beside them.
+    """A service's SQL database, with migrations and its position in the event stream.
+
+    Transactions run off the event loop: writes in order on one thread, reads beside them.
 
     Attributes:
         positions: up to where each shard's results are stored, by its number.

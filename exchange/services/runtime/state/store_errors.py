@@ -12,7 +12,7 @@ BEHIND = "behind"
 
 
 class CannotOpenStore(OperatorFault):
-    """The database is down, full, damaged or stale at start. Other services keep running."""
+    """A service's database is down, full, damaged or stale at start. Other services run on."""
 
 
 class StoreUnavailable(NotServing):
@@ -23,7 +23,7 @@ class StoreUnavailable(NotServing):
 
 
 class StoreWentBack(StoreUnavailable):
-    """A store is not as its writer left it."""
+    """A service's database lacks commits that its writer made: it was rolled back."""
 
     def __init__(self, name: str) -> None:
         super().__init__(f"the {name} database has lost commits, or another copy writes to it")

@@ -18,7 +18,10 @@ _ASIDE = re.compile(r"_before_[0-9]+(_again)*$")
 
 
 class Rewound(NamedTuple):
-    """What was set aside and where, and the new positions of the shards that have one."""
+    """The result of rolling back a service's SQL store: what was set aside, and new positions.
+
+    Only the shards that have a position are listed.
+    """
 
     outcome: str
     positions: dict[int, Position]

@@ -46,7 +46,7 @@ class _Dealings:
 
 
 class Inquiry(msgspec.Struct, frozen=True):
-    """An announcement, the side that gains from it, and when each account was an insider."""
+    """An insider trading inquiry: a news item, the side that gains, and who knew it when."""
 
     symbol: str
     ts_ns: int

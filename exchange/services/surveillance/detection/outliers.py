@@ -40,7 +40,10 @@ Positive = Annotated[float, msgspec.Meta(ge=1e-30, le=1e6)]
 
 
 class Style(msgspec.Struct, forbid_unknown_fields=True):
-    """One usual way to trade: its share of all minutes, and a normal distribution per feature."""
+    """One component of the outlier model's Gaussian mixture: a usual way to trade.
+
+    It has its share of all minutes, and a normal distribution per feature.
+    """
 
     weight: Positive
     means: Annotated[list[Number], _LENGTH]
@@ -58,7 +61,10 @@ class Style(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Model(msgspec.Struct, forbid_unknown_fields=True):
-    """The styles found in so many minutes. Scores above `threshold` raise an alert."""
+    """A Gaussian mixture that scores a trader's minute as an outlier, for surveillance.
+
+    It was fitted to so many `minutes`. Scores above `threshold` raise an alert.
+    """
 
     version: Literal[1]
     minutes: int

@@ -21,14 +21,14 @@ PAYING_NS = 60 * NS_PER_S
 
 
 class Push(msgspec.Struct):
-    """A party's orders, and the premium that they alone caused, in bp times nanoseconds."""
+    """A party's orders that pushed a perpetual's premium, and by how much (bp times ns)."""
 
     weight: float = 0.0
     orders: dict[int, Act] = {}
 
 
 class Perpetual(msgspec.Struct):
-    """A future without expiry.
+    """Surveillance's state of one perpetual: its index, premium and suspects of manipulation.
 
     Attributes:
         scale: the instrument's `cash_scale`.

@@ -27,7 +27,10 @@ def underlying_of(symbol: str, underlyings: Mapping[str, str]) -> str:
 
 
 class Relative(NamedTuple):
-    """The same party in another account or instrument. `is_inverse`: a put against the rest."""
+    """A trader's own party in another account or a related instrument, for surveillance.
+
+    `is_inverse`: a put against the rest.
+    """
 
     market: Market
     trader: Trader
@@ -44,7 +47,10 @@ def foreign(act: Act, source: Market, alerted: Market) -> Act:
 
 
 class Relatives:
-    """Looks relatives up in the markets' `desks`."""
+    """Finds a party's trading in its other accounts and in related instruments.
+
+    It looks them up in the markets' `desks`.
+    """
 
     def __init__(self, markets: dict[int, Market], underlyings: Mapping[str, str]) -> None:
         self._markets, self._underlyings = markets, underlyings

@@ -23,7 +23,7 @@ MOST = 0.8
 
 
 class Act(msgspec.Struct, array_like=True, gc=False):
-    """An order, cancel or fill.
+    """An order, cancel or fill, as surveillance keeps it for evidence.
 
     `other` is a fill's counterparty, as an owner. `instrument_id` is set in evidence from another
     instrument than the alert's.
@@ -45,7 +45,7 @@ class Act(msgspec.Struct, array_like=True, gc=False):
 
 
 class Order(msgspec.Struct, array_like=True, gc=False):
-    """An open order, with the typical size and its owner's recent volume at entry."""
+    """An open order as surveillance tracks it, with typical size and recent volume at entry."""
 
     entry: Act
     leaves: int
@@ -56,7 +56,7 @@ class Order(msgspec.Struct, array_like=True, gc=False):
 
 
 class Bait(msgspec.Struct):
-    """Orders that stood opposite a fill of their owner.
+    """Suspected spoof orders: those that stood opposite a fill of their owner.
 
     If the fill was in another account or instrument, `related_qty` is its size in this one.
     """
@@ -69,7 +69,7 @@ class Bait(msgspec.Struct):
 
 
 class Layers(msgspec.Struct):
-    """Large orders that have stayed behind the best price, and their owner's fills meanwhile."""
+    """Suspected layering: large orders behind the best price, and their owner's fills meanwhile."""
 
     side: int
     start_ns: int
@@ -80,14 +80,17 @@ class Layers(msgspec.Struct):
 
 
 class Run(msgspec.Struct):
-    """Aggressive fills on one side, and the fills that unwind them."""
+    """Suspected momentum ignition: aggressive fills on one side, and those that unwind them."""
 
     fills: list[Act]
     exits: list[Act] = []
 
 
 class Trader(msgspec.Struct, omit_defaults=True):
-    """One owner in one instrument. An owner is named by its lowest account id."""
+    """Surveillance's state of one owner's orders and fills in one instrument.
+
+    An owner is named by its lowest account id.
+    """
 
     owner: int
     active_ns: int = 0
@@ -113,7 +116,7 @@ class Trader(msgspec.Struct, omit_defaults=True):
 
 
 class Market(msgspec.Struct):
-    """One instrument.
+    """Surveillance's state of one instrument: quotes, recent trades and its traders.
 
     Attributes:
         principal: members' own-account fills.
@@ -153,7 +156,10 @@ class Market(msgspec.Struct):
 
 
 class Finding(msgspec.Struct):
-    """A detector's result. `strength` is the main measure over its threshold."""
+    """A suspicious pattern that a surveillance detector found, with its evidence.
+
+    `strength` is the main measure over its threshold.
+    """
 
     pattern: str
     strength: float
@@ -163,7 +169,7 @@ class Finding(msgspec.Struct):
 
 
 class Alert(msgspec.Struct, omit_defaults=True):
-    """A finding with its place in the log.
+    """A market abuse alert: a detector's finding with its severity and its place in the log.
 
     If a fork took its events back, `lost` is its API message, with the names of that time.
     """

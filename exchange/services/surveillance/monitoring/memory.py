@@ -16,7 +16,7 @@ TAPE_MAX = 2048
 
 
 class State(msgspec.Struct):
-    """Everything that a checkpoint holds.
+    """The surveillance monitor's whole memory, as a checkpoint stores it.
 
     Attributes:
         main_accounts: each member's first account.

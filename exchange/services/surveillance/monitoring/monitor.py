@@ -72,7 +72,10 @@ _CLOSING = {Phase.CLOSING_AUCTION, Phase.POST_CLOSE, Phase.CLOSED}
 
 
 class Monitor(Tracker):
-    """All streaming detectors. `on_minute` gets the time and features of each active minute."""
+    """Runs all streaming market abuse detectors on a shard's events.
+
+    `on_minute` gets the time and features of each active minute.
+    """
 
     def __init__(
         self, limits: Thresholds, saved: bytes = b"{}", model: outliers.Model | None = None

@@ -13,7 +13,10 @@ from exchange.services.surveillance.watch_lists import family, owner_groups
 
 
 class Owners:
-    """Relations between accounts. `joins_members` makes a member's shared accounts one party."""
+    """Groups accounts by their beneficial owner, for surveillance.
+
+    `joins_members` makes a member's shared accounts one party.
+    """
 
     def __init__(self, state: State, *, joins_members: bool) -> None:
         self.state, self._joins_members = state, joins_members

@@ -64,7 +64,7 @@ _BY_OWNER = _ONE_BY_ONE | {
 
 
 class Tracker:
-    """The bookkeeping for each order, trade and quote."""
+    """Tracks each trader's orders and fills for surveillance, and calls the detectors."""
 
     def __init__(self, limits: Thresholds, state: State) -> None:
         self.limits, self.state = limits, state
