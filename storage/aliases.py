@@ -18,7 +18,10 @@ from storage.moved import MEMBERS, MOVED
 
 
 class MemberAlias:
-    """A released name in a class. `target` is another member, or `module:function`."""
+    """A descriptor that keeps a class member's released name working after a rename.
+
+    `target` is another member, or `module:function`.
+    """
 
     def __init__(self, target: str) -> None:
         self.target = target
@@ -40,7 +43,10 @@ class MemberAlias:
 
 
 class Aliases:
-    """An import finder and loader for tables like `MOVED` and `MEMBERS`."""
+    """An import hook that keeps released module paths and names working after they moved.
+
+    It serves tables like `MOVED` and `MEMBERS`.
+    """
 
     def __init__(self, table: Mapping[str, str], members: Mapping[str, str] | None = None) -> None:
         self._modules = {old: new for old, new in table.items() if ":" not in old}
@@ -135,6 +141,8 @@ class Aliases:
 
 
 class _ExtendingLoader(SourceFileLoader):
+    """Loads a module, and then gives it the aliases of names that moved out of it."""
+
     def __init__(self, name: str, path: str, extend: Callable[[ModuleType], None]) -> None:
         super().__init__(name, path)
         self._extend = extend

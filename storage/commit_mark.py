@@ -42,7 +42,7 @@ _ACTION: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Mark:
-    """A transaction id and the CRCs of its meta page and the previous one."""
+    """The content of a commit mark: LMDB's last transaction id and the CRCs of two meta pages."""
 
     txn_id: int
     newest_crc: int
@@ -50,7 +50,10 @@ class Mark:
 
 
 class CommitMark:
-    """Writer of one mark file; threads may write to it, each for its own commit."""
+    """Writes the sidecar file that records LMDB's last commit, to detect a silent rollback.
+
+    Several threads may write to it, each for its own commit.
+    """
 
     def __init__(self, environment: Path) -> None:
         """Open or create the mark in the directory `environment` and mark its newest commit."""

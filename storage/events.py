@@ -44,7 +44,7 @@ _DELETE_BYTES: Final = 1 << 20  # also limits a transaction: one large batch cos
 
 
 class LmdbEventStore:
-    """Event batches in LMDB; see the module docstring."""
+    """The LMDB store of event batches, and of the index by which queries find them."""
 
     def __init__(self, env: LmdbEnv) -> None:
         """Use the index environment. Raises CorruptionError when the last batch is damaged."""

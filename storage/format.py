@@ -118,7 +118,7 @@ def payload_digest(payload: bytes | memoryview) -> bytes:
 
 
 class StreamedDigest:
-    """Computes `payload_digest` incrementally."""
+    """Computes a snapshot's `payload_digest` chunk by chunk."""
 
     def __init__(self) -> None:
         """Start with an empty payload."""

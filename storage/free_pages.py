@@ -57,7 +57,7 @@ def give_back(environment: Path) -> None:
 
 
 class _FreePages:
-    """Reads the tree of free pages."""
+    """Reads an LMDB file's tree of free pages."""
 
     def __init__(self, fd: int, page_bytes: int) -> None:
         self._fd = fd

@@ -60,7 +60,10 @@ Written = tuple[int, int, int, list[bytes], bytes, int]
 
 
 class WalLoan(NamedTuple):
-    """What another writer needs to continue the WAL. The key is empty without encryption."""
+    """What the native loop needs to take over writing the journal's write-ahead log.
+
+    The key is empty without encryption.
+    """
 
     fd: int
     lap: int

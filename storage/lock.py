@@ -21,7 +21,7 @@ _ATTEMPT_S: Final = 0.01
 
 
 class DirectoryLock:
-    """A held lock; made by `acquire`, given up by `release`."""
+    """The exclusive lock on a node's data directory; made by `acquire`, ended by `release`."""
 
     def __init__(self, fd: int) -> None:
         self._fd = fd

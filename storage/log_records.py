@@ -28,7 +28,7 @@ _RANGE_ENTRIES: Final = 256
 
 
 class LogRecord(NamedTuple):
-    """An entry in plain text, and the chain digest up to it."""
+    """A log entry in plain text, and the chain digest up to it."""
 
     digest: bytes
     entry: bytes
@@ -39,7 +39,7 @@ class LogRecord(NamedTuple):
 
 
 class RecordSource(Protocol):
-    """A log that may have damaged records."""
+    """A log that can supply its undamaged entries, for the repair of another copy."""
 
     def sound_record(self, index: int) -> LogRecord | None:
         """The record at `index`; None if it is damaged or not in the log."""

@@ -62,7 +62,7 @@ Records = list[tuple[int, bytes]]
 
 
 class LogTable:
-    """The log in LMDB; see the module docstring.
+    """The LMDB table of a node's log entries, with its base record and commit index.
 
     Attributes:
         damaged: the entries that a read found damaged, until they are patched.

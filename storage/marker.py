@@ -36,7 +36,10 @@ _ACTION: Final = (
 
 @dataclass(frozen=True, slots=True)
 class Marker:
-    """What the marker says: format version, and the cluster's id ("" = not bound to one)."""
+    """The marker file of a data directory: its format version and its cluster's id.
+
+    An id of "" means that it is not bound to a cluster.
+    """
 
     format_version: int
     cluster_id: str

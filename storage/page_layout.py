@@ -40,7 +40,7 @@ _SIBLINGS: Final = 2
 
 
 class LayoutError(Exception):
-    """A page is damaged."""
+    """A B-tree page of an LMDB file is damaged."""
 
 
 class KeyRange(NamedTuple):
@@ -58,12 +58,16 @@ class KeyRange(NamedTuple):
 
 
 class _LargeValue(NamedTuple):
+    """A reference from an LMDB leaf to a value on overflow pages."""
+
     key: bytes
     page: int
     size: int
 
 
 class _Page(NamedTuple):
+    """A parsed LMDB B-tree page: its keys and the pages that it refers to."""
+
     keys: list[bytes]
     children: list[int]
     large_values: list[_LargeValue]
@@ -71,7 +75,10 @@ class _Page(NamedTuple):
 
 
 class PageLayout:
-    """A commit of an open data file, whose pages stay in place. Raises LayoutError, OSError."""
+    """Checks the B-tree pages of one commit of an open LMDB file, with plain reads.
+
+    The pages must stay in place meanwhile. It raises LayoutError or OSError.
+    """
 
     def __init__(self, fd: int, page_bytes: int, txn_id: int) -> None:
         self._fd, self._page_bytes = fd, page_bytes

@@ -50,7 +50,7 @@ DERIVED: Final = "index"
 
 @dataclass(frozen=True, slots=True)
 class MetaPage:
-    """One meta page.
+    """One of the two meta pages of an LMDB file, which describes a commit.
 
     place: 0 or 1.
     txn_id: id of the commit that wrote it.

@@ -24,7 +24,7 @@ from storage.errors import CorruptionError, StorageError
 
 
 class RemoteSegment(NamedTuple):
-    """One object; the indexes are inclusive."""
+    """An archived range of log entries as an object on S3; the indexes are inclusive."""
 
     first_index: int
     last_index: int
@@ -33,7 +33,10 @@ class RemoteSegment(NamedTuple):
 
 
 class RemoteArchive:
-    """The segments under `s3://BUCKET/PREFIX`. Credentials come from the usual AWS sources."""
+    """The archive of pruned log segments under `s3://BUCKET/PREFIX`.
+
+    Credentials come from the usual AWS sources.
+    """
 
     def __init__(self, url: str, endpoint: str = "", region: str = "") -> None:
         self._url = url

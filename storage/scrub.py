@@ -32,7 +32,10 @@ NAP_S: Final = 0.5
 
 
 class _WalkTooLong(BaseException):
-    """Not an Exception, which the verifier could take for damage."""
+    """The scrubber has held its read transaction too long, and must give up this walk.
+
+    It is not an Exception, which the verifier could take for damage.
+    """
 
 
 class _Throttle:

@@ -57,7 +57,10 @@ _ACTION: Final = "Refused. Keep the file for inspection; the node does not need 
 
 @dataclass(frozen=True, slots=True)
 class SegmentHeader:
-    """A segment's inclusive index range, preceding chain digest and reason for removal."""
+    """The header of a file of log entries: index range, preceding digest and why they left.
+
+    The range is inclusive.
+    """
 
     first_index: int
     last_index: int
@@ -67,7 +70,7 @@ class SegmentHeader:
 
 @dataclass(frozen=True, slots=True)
 class Segment(SegmentHeader):
-    """A segment with its entries in order, and the chain digest of the last one."""
+    """A file of archived or quarantined log entries, with the chain digest of the last one."""
 
     entries: tuple[tuple[int, bytes], ...]
     last_chain_digest: bytes

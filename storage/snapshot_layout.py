@@ -39,7 +39,7 @@ _MANIFEST = struct.Struct("<QQQI16s16sHH")
 
 @dataclass(frozen=True, slots=True)
 class SnapshotInfo:
-    """A snapshot without its payload.
+    """The metadata of a stored engine snapshot, without its payload.
 
     log_index: the state is the one after this entry; 1 or more.
     chain_digest: chain digest of that entry, 16 bytes.

@@ -62,7 +62,7 @@ def deleted_as_foreign(environment: Path) -> set[int]:
 
 
 class LmdbSnapshotStore:
-    """Snapshots in LMDB; see the module docstring."""
+    """The LMDB store of engine snapshots, with chunked writes and verified reads."""
 
     def __init__(self, env: LmdbEnv, *, sweep: bool = True) -> None:
         """Use the index environment; `sweep` deletes orphan chunks of interrupted writes."""

@@ -17,7 +17,7 @@ DOUBT_KEY: Final = "tail_doubt"
 
 
 class TailDoubt(msgspec.Struct, frozen=True):
-    """What a log may lack.
+    """The durable record that a log may have lost entries at its end, and which.
 
     Attributes:
         after: its last readable entry at that time.

@@ -42,7 +42,7 @@ _DIED_ACTION: Final = "The page structure is damaged in a way that the walk did 
 
 @dataclass(frozen=True, slots=True)
 class VerifyReport:
-    """What the check found.
+    """The result of the integrity check of a data directory.
 
     path: the data directory.
     faults: damage, each named; empty when sound.
@@ -67,6 +67,8 @@ class VerifyReport:
 
 @dataclass(slots=True)
 class _Gathered:
+    """The faults, notes and facts that the integrity check's subprocess has reported so far."""
+
     faults: list[Fault] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     facts: dict[str, int | str] = field(default_factory=dict)

@@ -74,7 +74,7 @@ _BATCHES_PER_READ: Final = 512
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """One fault: where (file or environment, database, key), what differs, what to do."""
+    """A corruption that the integrity check found: where, what differs, and what to do."""
 
     file: str
     database: str
@@ -88,7 +88,7 @@ class Fault:
 
 
 class Findings:
-    """Sink for the faults, notes, statistics and progress that the stages report."""
+    """Receives the faults, notes, statistics and progress of a data directory's check."""
 
     def __init__(self, emit: Callable[[dict[str, object]], None]) -> None:
         """Pass each report on to `emit`, one dictionary with a single key."""

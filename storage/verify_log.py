@@ -25,7 +25,10 @@ _SLICE_ENTRIES: Final = 4096
 
 @dataclass(slots=True)
 class _Walk:
-    """Scan position: the next index and the chain digest before it (None after damage)."""
+    """The position of the log's verification: the next index and the chain digest before it.
+
+    The digest is None after damage.
+    """
 
     next_index: int
     digest: bytes | None

@@ -84,7 +84,7 @@ WAL_ACTION: Final = f"Refused: acknowledged entries would be missing. {RENEW}"
 
 
 class Lap(NamedTuple):
-    """The frames written in one pass over a half of the file.
+    """The frames of the write-ahead log from one pass over a half of its file.
 
     Attributes:
         number: from 1; 0 = none was ever begun.
@@ -102,7 +102,7 @@ class Lap(NamedTuple):
 
 
 class Inspection(NamedTuple):
-    """What is left of a file that may be damaged.
+    """What can still be read from a write-ahead log that may be damaged.
 
     Attributes:
         damage: what `read_wal` raises for it, if anything.
@@ -116,6 +116,8 @@ class Inspection(NamedTuple):
 
 
 class _Frame(NamedTuple):
+    """One frame of the write-ahead log: the body of an append, and its place."""
+
     lap: int
     number: int
     body: bytes

@@ -35,7 +35,9 @@ _NONCE_START: Final = HEADER_BYTES - NONCE_BYTES
 
 
 class Cipher:
-    """Encrypts with the newest data key and decrypts with any. Thread-safe; not across fork.
+    """Encrypts stored data with AES-256-GCM under the newest data key, and decrypts with any.
+
+    It is thread-safe, but not across a fork.
 
     Attributes:
         master: wraps the data keys.

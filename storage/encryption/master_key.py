@@ -30,7 +30,7 @@ _LOGIN: Final = threading.Lock()  # a PKCS#11 login belongs to the whole process
 
 
 class FileKey:
-    """A 256-bit key in a file: hex, base64 or 32 raw bytes."""
+    """A 256-bit master key for encryption at rest, in a file: hex, base64 or 32 raw bytes."""
 
     def __init__(self, source: str) -> None:
         self.source = os.path.abspath(source)  # noqa: PTH100 - mounted secrets are moving links
@@ -78,7 +78,7 @@ class FileKey:
 
 
 class TokenKey:
-    """An AES key that never leaves its token, named by an RFC 7512 URI."""
+    """A master key for encryption at rest that never leaves its PKCS#11 token (RFC 7512 URI)."""
 
     def __init__(self, source: str) -> None:
         path, _, query = source.removeprefix(PKCS11).partition("?")

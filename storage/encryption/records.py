@@ -16,7 +16,7 @@ from storage.format import (
 
 
 class PlainRecords:
-    """The layouts of `storage.format`."""
+    """The codec of unencrypted stored records, which are checksummed as in `storage.format`."""
 
     seal = staticmethod(seal)
     seal_short = staticmethod(seal_short)

@@ -20,7 +20,9 @@ BATCH_RECORDS: Final = 1024
 
 
 class DamagedLog:
-    """A `PatchableLog` in an environment whose pages are sound.
+    """A log under repair, which may have holes. Its LMDB pages are sound.
+
+    It implements `PatchableLog`.
 
     Attributes:
         base: index and chain digest of the entry before the first.

@@ -28,7 +28,7 @@ from storage.segment import read_segment
 
 
 class LogPages:
-    """The damaged file `raw` of a data directory, and the new environment."""
+    """Copies what is readable from a log's damaged LMDB file, `raw`, into a new environment."""
 
     def __init__(self, raw: RawLmdb, env: LmdbEnv, directory: Path) -> None:
         self._raw, self._env, self._directory = raw, env, directory

@@ -31,7 +31,7 @@ _PROBED_PAGES: Final = range(1, 64)
 
 
 class Tree(NamedTuple):
-    """A database as its directory entry describes it."""
+    """The root page and record count of one database in an LMDB file."""
 
     records: int
     root: int
@@ -43,7 +43,7 @@ class Tree(NamedTuple):
 
 
 class Node(NamedTuple):
-    """One key of a page; `rest` is the page from the value on."""
+    """One key of an LMDB page; `rest` is the page from the value on."""
 
     key: bytes
     size: int
@@ -52,7 +52,7 @@ class Node(NamedTuple):
 
 
 class RawLmdb:
-    """The data file of the environment at `path`; a missing one reads as empty."""
+    """Reads a possibly damaged LMDB data file without the library; a missing one is empty."""
 
     def __init__(self, path: Path) -> None:
         file = path / DATA_FILE

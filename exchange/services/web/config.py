@@ -11,7 +11,7 @@ from exchange.config.node_config import Positive
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The web service: REST, WebSocket, the Binance dialect and the console.
+    """Settings of the web service: REST, WebSocket, the Binance dialect and the console.
 
     Attributes:
         listen: HOST:PORT; "" = loopback, on port 8080 or a free one.

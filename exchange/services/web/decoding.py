@@ -44,15 +44,15 @@ _JSON = msgspec.json.Decoder(float_hook=Decimal)
 
 
 class Params(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """The parameters of a route or channel."""
+    """Base class of the request parameters of a REST route or WebSocket channel."""
 
 
 class View(msgspec.Struct, rename="camel", omit_defaults=True):
-    """Data sent to clients. Fields left at their default are omitted."""
+    """Base class of the JSON data sent to web clients. Fields at their default are omitted."""
 
 
 class Upload(Params, frozen=True):
-    """A file, with its content in base64."""
+    """An uploaded file in a REST request, with its content in base64."""
 
     name: Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
     content: bytes

@@ -29,7 +29,7 @@ from exchange.services.web.streaming.hub import Hub
 
 
 class Gateway:
-    """The running web service.
+    """The state of the running web service that all its requests share.
 
     Attributes:
         local_token: the secret of the sign-in link. It exists only while the cluster itself trusts
@@ -83,7 +83,9 @@ GATEWAY = web.AppKey("gateway", Gateway)
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """Who is calling; every route and channel receives one.
+    """The authenticated caller of a web request, with its client and its view of the markets.
+
+    Every route and channel receives one.
 
     Attributes:
         chosen_account: the account to trade if the key has several; "" = its member's first.

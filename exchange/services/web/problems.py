@@ -36,7 +36,10 @@ log = logging.getLogger("lockstep.web")
 
 
 class Problem(Exception):
-    """A failed request. `code` is part of the API; `extra` adds members to the document."""
+    """A failed web request, answered as an RFC 9457 problem document.
+
+    `code` is part of the API; `extra` adds members to the document.
+    """
 
     def __init__(self, status: int, code: str, detail: str, **extra: str) -> None:
         self.detail = detail[:DETAIL_CHARS_MAX].encode(errors="replace").decode()

@@ -20,7 +20,11 @@ def _parsed(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
 
 
 class Proxies:
-    """The networks of `web.trusted_proxies`. The forwarding headers of all others are ignored."""
+    """The trusted reverse proxies, by whose headers a client's address and scheme are found.
+
+    They are the networks of `web.trusted_proxies`. The forwarding headers of all others are
+    ignored.
+    """
 
     def __init__(self, networks: Iterable[str]) -> None:
         self._networks = [ipaddress.ip_network(one.strip(), strict=False) for one in networks]

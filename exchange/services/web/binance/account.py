@@ -25,7 +25,7 @@ ROLES = ("maker", "taker", "buyer", "seller")
 
 
 class Balances(Params, frozen=True, forbid_unknown_fields=False):
-    """Which balances."""
+    """Parameters of Binance's account request, which lists the balances."""
 
     omit_zero_balances: bool = False
 

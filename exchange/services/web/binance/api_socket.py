@@ -41,26 +41,29 @@ SESSION_METHODS = (
 
 
 class Request(Params, frozen=True):
-    """A request, without its id."""
+    """A request on Binance's WebSocket API: method and parameters, without its id."""
 
     method: str
     params: dict[str, Any] | None = None
 
 
 class Options(Params, frozen=True, forbid_unknown_fields=False):
-    """What the URL sets for the connection, and a request for itself."""
+    """Options of Binance's WebSocket API, set in the URL for a connection or in one request."""
 
     return_rate_limits: bool | None = None
 
 
 class Unsubscribe(Params, frozen=True, forbid_unknown_fields=False):
-    """One subscription, or all."""
+    """Parameters that end one user data subscription on Binance's WebSocket API, or all."""
 
     subscription_id: int | None = None
 
 
 class _Subscription(NamedTuple):
-    """`is_of_session`: it ends with the logon."""
+    """A user data subscription on Binance's WebSocket API.
+
+    `is_of_session`: it ends with the logon.
+    """
 
     topic: str
     owner: Principal
@@ -75,7 +78,7 @@ def _endpoints() -> dict[tuple[bool, str], Endpoint]:
 
 
 class ApiSession:
-    """One connection. It answers requests in order."""
+    """One connection to Binance's WebSocket API. It answers requests in order."""
 
     def __init__(self, call: Caller, peer: Peer, *, shows_limits: bool) -> None:
         self._anonymous = self._call = call

@@ -34,7 +34,10 @@ Place = tuple[int, int]
 
 
 class Depth(Params, frozen=True):
-    """Levels per side; at most SPOT_DEPTH are returned, or DEPTH of a perpetual."""
+    """Parameters of Binance's order book request.
+
+    At most SPOT_DEPTH levels per side are returned, or DEPTH of a perpetual.
+    """
 
     symbol: Name
     limit: Annotated[int, msgspec.Meta(ge=1)] = 100
@@ -42,7 +45,10 @@ class Depth(Params, frozen=True):
 
 
 class _Published(NamedTuple):
-    """A book as its stream last reported it; `top` is what a snapshot would show."""
+    """An order book as Binance's diff stream last reported it.
+
+    `top` is what a snapshot would show.
+    """
 
     sizes: dict[Place, int]
     top: set[Place]

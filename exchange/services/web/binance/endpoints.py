@@ -48,7 +48,10 @@ def end_ns(moment: int) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Caller(Call):
-    """A call in the dialect. `signed` is equal for a request and its exact copies."""
+    """The caller of a Binance-dialect request, with its view of instruments and rate limits.
+
+    `signed` is equal for a request and its exact copies.
+    """
 
     gateway: DialectGateway
     pairs: Pairs
@@ -94,21 +97,21 @@ class Caller(Call):
 
 
 class Timing(Params, frozen=True):
-    """The fields that keep a request from being replayed later."""
+    """The timestamp and receive window of a signed Binance request, which prevent replays."""
 
     timestamp: Moment
     recv_window: Annotated[float, msgspec.Meta(gt=0, le=60_000)] = 5000
 
 
 class Signature(Params, frozen=True):
-    """Hex for an HMAC key, base64 for a public key."""
+    """The signature of a Binance request: hex for an HMAC key, base64 for a public key."""
 
     signature: Annotated[str, msgspec.Meta(max_length=1024)]
 
 
 @dataclass(frozen=True)
 class Endpoint:
-    """One operation, on REST and, if it has a `ws_method`, on the WebSocket API.
+    """One operation of the Binance dialect, on REST and, with a `ws_method`, on WebSocket.
 
     Attributes:
         rejected: the error code for a rejection by the market; 0 for a query.

@@ -127,7 +127,7 @@ FIELD_CODES = [
 
 
 class Refusal(Problem):
-    """A problem that names its Binance code itself. `data` goes into the error object.
+    """A failed request with its own Binance error code. `data` goes into the error object.
 
     If its text is Binance's exact message, `cause` says more.
     """

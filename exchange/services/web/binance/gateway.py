@@ -24,7 +24,7 @@ COUNTDOWNS_PER_S = 10
 
 
 class DialectGateway(Gateway):
-    """The running web service, as the dialect's endpoints see it.
+    """The state of the running web service, extended for the Binance dialect's endpoints.
 
     Attributes:
         takes_no_retries: a repeated order is a duplicate or a new order, as on Binance.

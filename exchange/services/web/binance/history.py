@@ -38,20 +38,20 @@ TRADE_NAMES = {
 
 
 class Trades(PublicPeriod, frozen=True):
-    """Trades by time or id."""
+    """Parameters of Binance's request for public trades, by time or id."""
 
     from_id: Annotated[int, msgspec.Meta(ge=0)] | None = None
 
 
 class MyTrades(Period, frozen=True):
-    """Fills by time, id or order."""
+    """Parameters of Binance's request for the caller's own fills, by time, id or order."""
 
     from_id: Annotated[int, msgspec.Meta(ge=0)] | None = None
     order_id: Id | None = None
 
 
 class Orders(Period, frozen=True):
-    """Orders by time, or from an id on."""
+    """Parameters of Binance's request for past spot orders, by time or from an id on."""
 
     order_id: int | None = None
 

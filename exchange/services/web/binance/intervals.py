@@ -32,7 +32,10 @@ def zone_offset_s(zone: str) -> int:
 
 
 class Interval(NamedTuple):
-    """Interval number 0 begins at `origin_s`. A month has the `length_s` of a day."""
+    """A Binance kline interval, such as 1m or 1d, in a time zone.
+
+    Interval number 0 begins at `origin_s`. A month has the `length_s` of a day.
+    """
 
     name: str
     length_s: int

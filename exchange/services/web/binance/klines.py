@@ -28,7 +28,7 @@ CLOSED_AT_ONCE_MAX = 1000
 
 
 class Klines(PublicPeriod, frozen=True):
-    """Candles."""
+    """Parameters of Binance's request for klines (candles)."""
 
     interval: Name
     time_zone: Name | int = "0"

@@ -30,7 +30,7 @@ MISPLACED = {
 
 
 class Common(OneSymbol, frozen=True):
-    """The parameters that belong to no single order."""
+    """The parameters of a Binance order list that belong to none of its single orders."""
 
     list_client_order_id: ClientId = ""
     new_order_resp_type: Name = "FULL"
@@ -38,7 +38,10 @@ class Common(OneSymbol, frozen=True):
 
 
 class Leg(NamedTuple):
-    """An order of a list. `parent` and `other` are the numbers of the legs that it is linked to."""
+    """One order of a Binance order list, such as OCO.
+
+    `parent` and `other` are the numbers of the legs that it is linked to.
+    """
 
     params: Placement
     command: pb.NewOrder
@@ -47,7 +50,7 @@ class Leg(NamedTuple):
 
 
 class ListRequest:
-    """Takes a request's fields apart, by the prefixes of its orders.
+    """Splits the fields of a Binance OCO, OTO or OTOCO request into its orders, by prefix.
 
     The caller checks the static band, which depends on the trading status.
     """

@@ -34,7 +34,10 @@ NAME_CHARS, PROOF_CHARS = 24, 36
 
 
 class Grant(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The record of a listen key. `rights` are those of the API key when it was issued."""
+    """The stored record of a Binance listen key.
+
+    `rights` are those of the API key when it was issued.
+    """
 
     credential: str
     rights: tuple[str, ...]
@@ -44,7 +47,7 @@ class Grant(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class ListenKeys:
-    """Issues listen keys, and closes this process's connections when their key ends."""
+    """Issues the listen keys of Binance's user data streams, and ends their connections."""
 
     def __init__(self, ctx: Context[Any], hub: Hub) -> None:
         self._ctx, self._hub = ctx, hub

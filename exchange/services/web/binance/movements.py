@@ -27,7 +27,10 @@ _TRADES = kinds_of(Trade)
 
 
 class Movement(NamedTuple, Generic[Change]):
-    """`symbol` is that of a position."""
+    """A change of an account that no execution report shows, such as a payment.
+
+    `symbol` is that of a position.
+    """
 
     ts_ns: int
     change: Change
@@ -35,12 +38,17 @@ class Movement(NamedTuple, Generic[Change]):
 
 
 class _Reader(NamedTuple):
+    """One stream's subscription to an account's payments: its start and its queue."""
+
     after: dict[Shard, int]
     queue: deque[Movement[Any]]
 
 
 class Movements(Generic[Change]):
-    """Follows every shard once for the whole process, from its first reader on."""
+    """Feeds accounts' payments to Binance's user data streams.
+
+    It follows every shard once for the whole process, from its first reader on.
+    """
 
     def __init__(self, ctx: Context[Any], *events: type[Any]) -> None:
         self._ctx, self._kinds = ctx, kinds_of(*events)
@@ -82,7 +90,10 @@ class Movements(Generic[Change]):
 
 
 class Liquidations(Movements[tuple[OrderState, int, int]]):
-    """For EVERYONE, each fill of a liquidation: the order, the price and the quantity."""
+    """Feeds all liquidation fills to Binance's public stream: order, price and quantity.
+
+    They are published under EVERYONE.
+    """
 
     def __init__(self, ctx: Context[Any]) -> None:
         super().__init__(ctx, LiquidationOrdered)

@@ -46,7 +46,7 @@ EXECUTIONS: dict[int, str] = {
 
 @dataclass(slots=True)
 class _Open:
-    """What Binance repeats in each event, and the engine reports once.
+    """The facts of an open order that Binance repeats in each event, and the engine sends once.
 
     `working_ns` is 0 while the order waits for its trigger or its entry.
     """
@@ -75,7 +75,7 @@ async def orders_at_start(call: Caller, topic: Topic) -> list[Order]:
 
 
 class OrderEvents:
-    """Follows the account's open orders and lists."""
+    """Turns one account's execution reports into Binance's order and order list events."""
 
     def __init__(self, call: Caller, open_orders: list[Order]) -> None:
         self._call = call

@@ -50,14 +50,14 @@ from exchange.services.web.trading.tags import NO_LIST, Row, list_id, order_id, 
 
 
 class ListQuery(Params, frozen=True):
-    """A list by either id."""
+    """Parameters that name one Binance order list, by either id."""
 
     order_list_id: Id | None = None
     orig_client_order_id: ClientId = ""
 
 
 class ListCancel(OneSymbol, frozen=True):
-    """A list by either id, and the id of the cancel."""
+    """Parameters that cancel a Binance order list: either of its ids, and the cancel's own."""
 
     order_list_id: Id | None = None
     list_client_order_id: ClientId = ""
@@ -65,7 +65,7 @@ class ListCancel(OneSymbol, frozen=True):
 
 
 class Lists(Window, frozen=True):
-    """Lists by time, or from an id on."""
+    """Parameters of Binance's request for past order lists, by time or from an id on."""
 
     from_id: Annotated[int, msgspec.Meta(ge=0, le=(1 << 63) - 1)] | None = None
 

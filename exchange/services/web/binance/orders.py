@@ -36,7 +36,10 @@ Restriction = Literal["ONLY_NEW", "ONLY_PARTIALLY_FILLED"]
 
 
 class OrderRef(OneSymbol, frozen=True):
-    """An order by either id. `newClientOrderId` identifies a cancel request."""
+    """Parameters that name one Binance spot order, by either id.
+
+    `newClientOrderId` identifies a cancel request.
+    """
 
     order_id: Id | None = None
     orig_client_order_id: ClientId = ""

@@ -45,7 +45,10 @@ def _spot_symbol(row: Instrument) -> str:
 
 
 class Style(NamedTuple):
-    """The venue's `binance_strict` setting, the client's unit of time, and which API it uses."""
+    """How the Binance dialect formats times and numbers for one client.
+
+    It has the venue's `binance_strict` setting, the client's unit of time, and which API it uses.
+    """
 
     is_strict: bool
     unit_ns: int
@@ -65,7 +68,7 @@ class Style(NamedTuple):
 
 
 class Pair(Market):
-    """An instrument under its name in the dialect.
+    """An instrument as the Binance dialect shows it, under a name such as BTCUSDT.
 
     On a strict venue all its prices have as many decimals as its tick, and all quantities as many
     as its lot, because clients take the precision from the text.
@@ -134,7 +137,7 @@ class Pair(Market):
 
 
 class _Names:
-    """Symbols without punctuation. Those that would be ambiguous are left out."""
+    """Maps symbols to Binance's names without punctuation, leaving out ambiguous ones."""
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx = ctx
@@ -177,7 +180,10 @@ class _Names:
 
 
 class _PerpetualNames(_Names):
-    """BTCUSDT for BTC-PERP in USDT. A retired perpetual leaves that name to its successor."""
+    """Maps perpetuals to Binance's names, such as BTCUSDT for BTC-PERP in USDT.
+
+    A retired perpetual leaves that name to its successor.
+    """
 
     def symbol(self, name: str) -> str:
         self._refresh(is_due=name not in self._symbols and name not in self._names)
@@ -195,7 +201,7 @@ class _PerpetualNames(_Names):
 
 
 class Pairs(Markets):
-    """Finds instruments, in one style."""
+    """Looks up instruments by their names in Binance's spot API, in one `Style`."""
 
     has_coin_fees = False
 
@@ -244,7 +250,7 @@ class Pairs(Markets):
 
 
 class Perpetuals(Pairs):
-    """Finds the instruments of the futures API."""
+    """Looks up perpetuals by their names in Binance's futures API."""
 
     async def get(self, symbol: str, status: int = 404) -> Pair:
         """A perpetual by either spelling, in any case."""
@@ -262,7 +268,7 @@ class Perpetuals(Pairs):
 
 
 class Spellings:
-    """The instruments in every style."""
+    """Caches the Binance dialect's instrument look-ups for each `Style`."""
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx, names = ctx, _Names(ctx)

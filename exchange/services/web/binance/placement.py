@@ -25,7 +25,10 @@ LIFETIMES = ("GTC", "IOC", "FOK")
 
 
 class Placement(OneSymbol, frozen=True):
-    """A new order. The response is always FULL, which includes the other two."""
+    """Parameters of a new order on Binance's spot API.
+
+    The response is always FULL, which includes the other two.
+    """
 
     side: Name
     type: Name

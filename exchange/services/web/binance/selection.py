@@ -37,19 +37,19 @@ def require_status(call: Caller, pair: Pair, wanted: Status | None) -> Pair:
 
 
 class OneSymbol(Params, frozen=True):
-    """An instrument."""
+    """Parameters of a Binance request about one symbol."""
 
     symbol: Name
 
 
 class AnySymbol(Params, frozen=True):
-    """An instrument, or all."""
+    """Parameters of a Binance request about one symbol, or all."""
 
     symbol: Name = ""
 
 
 class Symbols(Params, frozen=True, forbid_unknown_fields=False):
-    """One symbol, a JSON array of them, or all."""
+    """Parameters of a Binance request about one symbol, a JSON array of them, or all."""
 
     symbol: Name = ""
     symbols: str | list[str] = ""
@@ -70,7 +70,7 @@ class Symbols(Params, frozen=True, forbid_unknown_fields=False):
 
 
 class Window(Params, frozen=True, kw_only=True):
-    """The first rows from a start, or else the newest."""
+    """A Binance request's time range and limit: the first rows from a start, or the newest."""
 
     start_time: Moment | None = None
     end_time: Moment | None = None
@@ -78,13 +78,16 @@ class Window(Params, frozen=True, kw_only=True):
 
 
 class Period(Window, frozen=True, kw_only=True):
-    """The same of one instrument."""
+    """A Binance request's symbol, time range and row limit."""
 
     symbol: Name
 
 
 class PublicPeriod(Period, frozen=True, kw_only=True):
-    """The same of market data, where Binance's two APIs treat a large limit differently."""
+    """A Binance market data request's symbol, time range and row limit.
+
+    Binance's two APIs treat a large limit differently.
+    """
 
     limit: Annotated[int, msgspec.Meta(ge=1)] = 500
 

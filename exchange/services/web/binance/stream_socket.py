@@ -25,14 +25,17 @@ from exchange.services.web.websocket import meter
 
 
 class StreamRequest(Params, frozen=True):
-    """A request on a stream connection."""
+    """A request, such as SUBSCRIBE, on a WebSocket of Binance's streams."""
 
     method: str
     params: Annotated[tuple[Name, ...], msgspec.Meta(max_length=1024)] = ()
 
 
 class StreamSession:
-    """The subscriptions of one connection. On a combined one, each event names its stream."""
+    """The subscriptions of one WebSocket connection to Binance's streams.
+
+    On a combined one, each event names its stream.
+    """
 
     def __init__(self, call: Caller, peer: Peer, *, is_combined: bool) -> None:
         self._call = call

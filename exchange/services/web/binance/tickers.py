@@ -28,7 +28,7 @@ MINI = (
 
 
 class Tickers(Symbols, frozen=True):
-    """Instruments, and whether all fields are wanted."""
+    """Parameters of Binance's ticker requests: the symbols, and whether all fields are wanted."""
 
     type: Name = "FULL"
 
@@ -50,13 +50,13 @@ class Tickers(Symbols, frozen=True):
 
 
 class Rolling(Tickers, frozen=True):
-    """A period that ends now."""
+    """Parameters of Binance's ticker over a rolling window that ends now."""
 
     window_size: Name = "1d"
 
 
 class TradingDay(Tickers, frozen=True):
-    """The present calendar day of a time zone."""
+    """Parameters of Binance's ticker for the present calendar day of a time zone."""
 
     time_zone: Name | int = "0"
 

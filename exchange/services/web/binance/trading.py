@@ -47,13 +47,16 @@ from exchange.services.web.trading.tags import NO_LIST, list_id, order_id
 
 
 class Trial(Placement, frozen=True):
-    """An order that is only checked."""
+    """Parameters of a Binance test order, which is only checked."""
 
     compute_commission_rates: bool = False
 
 
 class Replacement(Placement, frozen=True):
-    """A cancel followed by a new order. No order rate holds up a cancel, in either mode."""
+    """Parameters of Binance's cancel-replace: a cancel followed by a new order.
+
+    No order rate holds up a cancel, in either mode.
+    """
 
     cancel_replace_mode: Literal["STOP_ON_FAILURE", "ALLOW_FAILURE"] = "STOP_ON_FAILURE"
     cancel_order_id: Id | None = None
@@ -64,7 +67,10 @@ class Replacement(Placement, frozen=True):
 
 
 class Reduction(OneSymbol, frozen=True):
-    """A lower total quantity for an order, which then goes by `newClientOrderId`."""
+    """Parameters of Binance's amendment that lowers an order's quantity and keeps priority.
+
+    The order then goes by `newClientOrderId`.
+    """
 
     new_qty: Amount
     order_id: Id | None = None

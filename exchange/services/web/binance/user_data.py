@@ -29,7 +29,7 @@ BALANCE_POLL_S = 2.0
 
 
 class KeyRef(Params, frozen=True):
-    """A listen key."""
+    """Parameters that name the listen key of a Binance user data stream."""
 
     listen_key: Name
 

@@ -47,14 +47,17 @@ NO_MAXIMUM = "9999999999999"
 
 
 class Coin(Params, frozen=True, forbid_unknown_fields=False):
-    """Which address."""
+    """Parameters of Binance's request for a deposit address: the coin and its network."""
 
     coin: str
     network: str = ""
 
 
 class Withdrawal(Params, frozen=True):
-    """`name` and `transactionFeeFlag` are for Binance's address book and internal transfers."""
+    """Parameters of Binance's withdrawal request.
+
+    `name` and `transactionFeeFlag` are for Binance's address book and internal transfers.
+    """
 
     coin: str
     address: str
@@ -68,7 +71,7 @@ class Withdrawal(Params, frozen=True):
 
 
 class History(Params, frozen=True, forbid_unknown_fields=False):
-    """Which payments."""
+    """Parameters of Binance's requests for past deposits or withdrawals."""
 
     coin: str = ""
     status: int | None = None

@@ -28,20 +28,20 @@ Position = Annotated[str, msgspec.Meta(pattern="^[1-9][0-9]{0,999}$")]
 
 
 class Owner(Params, frozen=True):
-    """Whose data; by default all accounts of the caller."""
+    """Parameters of a private WebSocket channel: whose data; by default all of the caller's."""
 
     account: Name = ""
     member: Name = ""
 
 
 class ExecutionParams(Owner, frozen=True):
-    """Where to resume."""
+    """Parameters of the WebSocket channel of executions: whose, and where to resume."""
 
     from_seq: Id | Position | None = None
 
 
 class Execution(View):
-    """What happened to an order. A rejection has a code and detail instead of the order."""
+    """An execution report on the WebSocket. A rejection has a code and detail, and no order."""
 
     seq: str
     exec_type: str

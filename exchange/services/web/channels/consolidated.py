@@ -16,7 +16,7 @@ from exchange.services.web.websocket import Updates, channel
 
 
 class OutsideMarket(Params, frozen=True):
-    """A symbol of the consolidator, which need not be listed here."""
+    """Parameters of a consolidated WebSocket channel. Its symbol need not be listed here."""
 
     market: Name
     depth: Annotated[int, Meta(ge=1, le=50)] = 20

@@ -20,32 +20,35 @@ TICKER_S = 0.25
 
 
 class OneSymbol(Params, frozen=True):
-    """An instrument."""
+    """Parameters of a WebSocket channel about one instrument."""
 
     symbol: Name
 
 
 class AnySymbol(Params, frozen=True):
-    """An instrument, or all of them."""
+    """Parameters of a WebSocket channel about one instrument, or all of them."""
 
     symbol: Name = ""
 
 
 class BookParams(OneSymbol, frozen=True):
-    """Levels per side."""
+    """Parameters of the order book WebSocket channel: the symbol and levels per side."""
 
     depth: int = 50
 
 
 class TradeParams(OneSymbol, frozen=True):
-    """Where to resume, and whether to go on with another shard's sequence numbers."""
+    """Parameters of the trades WebSocket channel: the symbol and where to resume.
+
+    With `follow_moves` it goes on with another shard's sequence numbers.
+    """
 
     from_seq: Id | None = None
     follow_moves: bool = False
 
 
 class CandleParams(OneSymbol, frozen=True):
-    """The length of a candle."""
+    """Parameters of the candles WebSocket channel: the symbol and the length of a candle."""
 
     interval: Name = "1m"
 

@@ -22,7 +22,10 @@ _encode = msgspec.json.Encoder().encode
 
 
 class JsonResponse(web.StreamResponse):
-    """It adds DEFAULT_HEADERS itself. Without other headers, it is written with a cached head."""
+    """An HTTP response with a JSON body, written with little overhead.
+
+    It adds DEFAULT_HEADERS itself. Without other headers, it is written with a cached head.
+    """
 
     _plain_writer: AbstractStreamWriter | None = None
     _general: web.Response

@@ -34,7 +34,10 @@ Function = TypeVar("Function", bound=Callable[..., Awaitable[object]])
 
 @dataclass(frozen=True)
 class Route:
-    """One operation. `takes` and `gives` are Python types or protobuf descriptors."""
+    """One REST operation: method, path, permission and handler.
+
+    `takes` and `gives` are Python types or protobuf descriptors.
+    """
 
     method: str
     path: str

@@ -73,7 +73,7 @@ class Fill(View):
 
 
 class Order(ShownTerms):
-    """An order. `fills` lists the trades that the answered request itself caused."""
+    """An order in a REST or WebSocket answer. `fills` has the trades that the request caused."""
 
     order_id: str
     client_order_id: str
@@ -103,7 +103,7 @@ class Order(ShownTerms):
 
 
 class Balance(View):
-    """An account in one currency or asset."""
+    """An account's cash, buying power and margin in one currency or asset."""
 
     currency: str
     cash: str
@@ -123,7 +123,7 @@ class Balance(View):
 
 
 class Position(View):
-    """An account in one instrument; a short position is negative.
+    """An account's position in one instrument; a short position is negative.
 
     In hedge mode it is the sum of a long and a short, whose sizes are given too.
     """
@@ -161,7 +161,10 @@ class LimitsInForce(View):
 
 
 class Portfolio(View):
-    """One account. Without an accountType its orders are not checked against its funds."""
+    """One account's balances, positions and limits.
+
+    Without an accountType its orders are not checked against its funds.
+    """
 
     member: str
     account: str

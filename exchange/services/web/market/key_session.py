@@ -28,7 +28,9 @@ CANCELS = PlainCancel, pb.CancelOrder
 
 
 class KeySession:
-    """Logs on when needed, and sends unanswered commands again after a failover.
+    """One API key's order session on a shard, kept by the web service.
+
+    It logs on when needed, and sends unanswered commands again after a failover.
 
     `on_idle` is called once it has logged off for good.
     """

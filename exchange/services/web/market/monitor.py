@@ -22,7 +22,10 @@ LATENCIES_KEPT = 10_000
 
 
 class Sample(View):
-    """Load since the previous sample. Order latency covers this web process's own orders."""
+    """A sample of the cluster's load and latency since the previous one.
+
+    Order latency covers this web process's own orders.
+    """
 
     time_ms: int
     events_per_second: float
@@ -34,7 +37,10 @@ class Sample(View):
 
 
 class Monitor:
-    """Asks a shard's nodes for their status, at most once per FRESH_S however many want it."""
+    """Polls a shard's nodes for their status and load, for the console.
+
+    It asks at most once per FRESH_S, however many want it.
+    """
 
     def __init__(self, ctx: Context[Config], shard: Shard) -> None:
         self._shard = shard.name

@@ -43,7 +43,10 @@ Reports = list[AnyReport]
 
 
 class Rejection(Problem):
-    """A rejection by the engine. `is_repeat`: it answered an earlier request with the same id."""
+    """A web request's order was rejected by the engine.
+
+    `is_repeat`: it answered an earlier request with the same id.
+    """
 
     def __init__(self, report: AnyReport | pb.MassCancelReport) -> None:
         reason = RejectReason(report.reject_reason)
@@ -59,7 +62,10 @@ def check_accepted(report: AnyReport | pb.MassCancelReport) -> None:
 
 
 class OrderEntry:
-    """Order commands of all callers. `observe` receives each command's latency in seconds."""
+    """Sends all web callers' order commands to the cluster.
+
+    `observe` receives each command's latency in seconds.
+    """
 
     def __init__(self, ctx: Context[Config], observe: Callable[[Shard, float], None]) -> None:
         self._ctx = ctx

@@ -81,7 +81,7 @@ class Ticker(View):
 
 
 class Status(View):
-    """The trading phase, with the state of a running auction or halt."""
+    """An instrument's trading phase, with the state of a running auction or halt."""
 
     symbol: str
     phase: str
@@ -99,7 +99,10 @@ class Status(View):
 
 
 class TradingSession(View):
-    """The present session. `until` is when its terms next change, if that is scheduled."""
+    """An instrument's present trading session, such as extended hours.
+
+    `until` is when its terms next change, if that is scheduled.
+    """
 
     symbol: str
     extended_hours: bool
@@ -212,7 +215,7 @@ def status_view(market: Market, row: messages.TradingStatus) -> Status:
 
 
 class Statistics(View):
-    """The trading day and a rolling window; null where there were no trades."""
+    """An instrument's statistics for the trading day and a rolling window; null without trades."""
 
     day: Candle | None
     rolling: Candle | None

@@ -11,7 +11,10 @@ RECHECK_S = 1.0
 
 
 class Rules:
-    """A version never falls, except at a restore, after which the directory is loaded again."""
+    """The web service's cache of the rules version that each shard runs.
+
+    A version never falls, except at a restore, after which the directory is loaded again.
+    """
 
     def __init__(self) -> None:
         self._current_at: dict[tuple[Shard, int], int] = {}

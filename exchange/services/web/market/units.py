@@ -64,7 +64,7 @@ def datetime_ns(moment: datetime | None, field: str) -> int:
 
 
 class Market:
-    """An instrument and its units."""
+    """An instrument with its converters between API integers and decimal text."""
 
     def __init__(self, instrument: Instrument) -> None:
         self.instrument = instrument
@@ -131,7 +131,7 @@ class Market:
 
 
 class Markets:
-    """Finds instruments in the service's directory."""
+    """Looks up instruments, with their unit converters, in the web service's directory."""
 
     def __init__(self, ctx: Context[Config]) -> None:
         self._ctx = ctx

@@ -29,31 +29,37 @@ class Identity(View):
 
 
 class OfMember(Params, frozen=True, kw_only=True):
-    """Staff name the member; members leave it out."""
+    """Parameters that select a member. Staff name it; members leave it out."""
 
     member: Name = ""
 
 
 class OnShard(OfMember, frozen=True, kw_only=True):
-    """By default the sum over all shards. An order can spend only what its own shard holds."""
+    """Parameters that select a member's funds on one shard; by default the sum over all.
+
+    An order can spend only what its own shard holds.
+    """
 
     shard: Name = ""
 
 
 class AccountRef(OnShard, frozen=True):
-    """One account."""
+    """Parameters that select one account of a member."""
 
     account: Name
 
 
 class Portfolios(View):
-    """A member's accounts."""
+    """The portfolios of all accounts of a member."""
 
     portfolios: list[Portfolio]
 
 
 class ShardTransfer(Params, frozen=True, kw_only=True):
-    """Withdrawable funds of the caller. The default is the main account."""
+    """A request to move the caller's withdrawable funds between shards.
+
+    The default is the main account.
+    """
 
     asset: Name
     amount: Amount
@@ -64,7 +70,10 @@ class ShardTransfer(Params, frozen=True, kw_only=True):
 
 
 class ShardTransferred(View):
-    """Funds that are not credited yet will arrive. Do not send them again under a new id."""
+    """The result of a transfer of funds between shards.
+
+    Funds that are not credited yet will arrive. Do not send them again under a new id.
+    """
 
     credited: bool
 

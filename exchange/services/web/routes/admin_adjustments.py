@@ -14,14 +14,17 @@ from exchange.services.web.http.routing import route
 
 
 class Reasoned(Params, frozen=True, kw_only=True):
-    """The reason is recorded in the log."""
+    """Base parameters of a staff adjustment: its reason, which is recorded in the log."""
 
     reason: str
     request_id: ClientId = ""
 
 
 class CashAdjustment(Reasoned, frozen=True):
-    """A negative amount is a withdrawal. The defaults are the main account and the home shard."""
+    """A staff request to deposit cash to an account or withdraw it.
+
+    A negative amount is a withdrawal. The defaults are the main account and the home shard.
+    """
 
     member: Name
     currency: Name
@@ -31,7 +34,10 @@ class CashAdjustment(Reasoned, frozen=True):
 
 
 class PositionAdjustment(Reasoned, frozen=True):
-    """A negative quantity is a withdrawal. `price` is the cost of a delivery."""
+    """A staff request to deposit securities to an account or withdraw them.
+
+    A negative quantity is a withdrawal. `price` is the cost of a delivery.
+    """
 
     member: Name
     symbol: Name
@@ -41,21 +47,21 @@ class PositionAdjustment(Reasoned, frozen=True):
 
 
 class TradeBust(Reasoned, frozen=True):
-    """A trade of this trading day."""
+    """A staff request to bust a trade of this trading day."""
 
     trade_id: Id
     validate_only: bool = False
 
 
 class TradeCorrection(TradeBust, frozen=True):
-    """Its new price, its new and smaller quantity, or both."""
+    """A staff request to give a trade a new price, a smaller quantity, or both."""
 
     price: Amount | None = None
     quantity: Amount | None = None
 
 
 class AdjustedTrade(View):
-    """A trade as it stands. The parties are written MEMBER/ACCOUNT."""
+    """The trade that a bust or correction would change. Parties are written MEMBER/ACCOUNT."""
 
     symbol: str
     price: str
@@ -65,7 +71,10 @@ class AdjustedTrade(View):
 
 
 class Adjusted(View):
-    """`possDup` marks a retry, which changed nothing. `trade` answers validateOnly."""
+    """The result of a staff adjustment.
+
+    `possDup` marks a retry, which changed nothing. `trade` answers validateOnly.
+    """
 
     poss_dup: bool
     trade: AdjustedTrade | None = None

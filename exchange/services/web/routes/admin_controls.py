@@ -48,7 +48,10 @@ class VenuePolicies(View):
 
 
 class SanctionsImport(Params, frozen=True):
-    """The files of one list, which they replace. A published list has a default name."""
+    """A request to replace one sanctions list by the content of some files.
+
+    A published list has a default name.
+    """
 
     files: Annotated[tuple[Upload, ...], msgspec.Meta(min_length=1, max_length=4)]
     name: Name = ""
@@ -58,7 +61,10 @@ class SanctionsImport(Params, frozen=True):
 
 
 class SanctionsChanges(View):
-    """How many names the list had, gains and loses. `removedNames` may be cut short."""
+    """The result of a sanctions import: how many names the list had, gains and loses.
+
+    `removedNames` may be cut short.
+    """
 
     name: str
     previous: int

@@ -48,7 +48,10 @@ NEEDED = {
 
 
 class SectionQuery(Params, frozen=True):
-    """A page of the entries whose symbol, member or account contains `search`."""
+    """A request for a page of one section of the venue's settings.
+
+    It has the entries whose symbol, member or account contains `search`.
+    """
 
     section: Section
     search: Name = ""
@@ -57,39 +60,45 @@ class SectionQuery(Params, frozen=True):
 
 
 class ListedSymbol(Params, frozen=True):
-    """An instrument."""
+    """Parameters that select the instrument whose settings are wanted."""
 
     symbol: Name
 
 
 class Previewed(Params, frozen=True, kw_only=True):
-    """`validateOnly` changes nothing. With its `previewId`, only those very changes are made."""
+    """Base parameters of a change of settings that can be previewed first.
+
+    `validateOnly` changes nothing. With its `previewId`, only those very changes are made.
+    """
 
     validate_only: bool = False
     preview_id: Name = ""
 
 
 class EntryChange(Previewed, frozen=True):
-    """One entry of a section. Keys that it omits stay as they are."""
+    """A request to change one entry of the venue's settings. Omitted keys stay as they are."""
 
     section: Section
     entry: dict[str, Any]
 
 
 class VenueChange(Previewed, frozen=True):
-    """The content of a venue file."""
+    """A request to apply the content of a venue file."""
 
     venue: dict[str, Any]
 
 
 class BrandChange(Previewed, frozen=True):
-    """The `[brand]` table of a venue file, with the logo as a data: URL."""
+    """A request to set the `[brand]` table of a venue file, with the logo as a data: URL."""
 
     brand: dict[str, Any]
 
 
 class FileImport(Previewed, frozen=True):
-    """A spreadsheet, venue file or schedule file, with the options of `exctl instrument import`."""
+    """A request to import a spreadsheet, venue file or schedule file.
+
+    It has the options of `exctl instrument import`.
+    """
 
     kind: Literal["instruments", "members", "margins", "venue", "schedule"]
     file: Upload
@@ -102,7 +111,10 @@ class FileImport(Previewed, frozen=True):
 
 
 class CalendarSchedule(Previewed, frozen=True):
-    """A calendar such as XNYS or 24/7, for one symbol, an asset class or else all instruments."""
+    """A request to make a trading schedule from a calendar such as XNYS or 24/7.
+
+    It is for one symbol, an asset class or else all instruments.
+    """
 
     calendar: Name
     first_day: date
@@ -116,7 +128,7 @@ class CalendarSchedule(Previewed, frozen=True):
 
 
 class SectionPage(View):
-    """Entries, how many match in all, and the keys that an entry can have."""
+    """A page of a section of the venue's settings, the number of matches, and its keys."""
 
     entries: list[dict[str, Any]]
     total: int
@@ -134,13 +146,16 @@ class InstrumentSettings(View):
 
 
 class VenueFile(View):
-    """What `exctl export -o json` writes, without the clearing rules."""
+    """The venue's settings as `exctl export -o json` writes them, without the clearing rules."""
 
     venue: dict[str, Any]
 
 
 class SettingChange(View):
-    """`before` is null for something new."""
+    """One change of the venue's settings.
+
+    `before` is null for something new.
+    """
 
     kind: str
     name: str

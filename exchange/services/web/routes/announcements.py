@@ -23,7 +23,10 @@ CURRENT_MAX = 20
 
 
 class NewAnnouncement(Params, frozen=True):
-    """It is public and stays in the log, so it must hold no personal data."""
+    """A request to publish an announcement of the venue.
+
+    It is public and stays in the log, so it must hold no personal data.
+    """
 
     headline: Annotated[str, msgspec.Meta(max_length=120)]
     text: Annotated[str, msgspec.Meta(max_length=2000)] = ""
@@ -33,13 +36,13 @@ class NewAnnouncement(Params, frozen=True):
 
 
 class AnnouncementRef(Params, frozen=True):
-    """One announcement."""
+    """Parameters that select one announcement."""
 
     id: Name
 
 
 class Announcements(View):
-    """Oldest first."""
+    """The venue's announcements, oldest first."""
 
     announcements: list[Announcement]
 

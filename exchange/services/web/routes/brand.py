@@ -23,7 +23,10 @@ LOGO_HEADERS = {
 
 
 class BrandView(View):
-    """What is not set is empty. A customer accepts the terms by their `termsVersion`."""
+    """The operator's name, colours, logo and legal links.
+
+    What is not set is empty. A customer accepts the terms by their `termsVersion`.
+    """
 
     name: str
     issuer: str
@@ -38,7 +41,7 @@ class BrandView(View):
 
 
 class LogoRef(Params, frozen=True):
-    """The last part of `logoUrl`."""
+    """Parameters that select the venue's logo: the last part of `logoUrl`."""
 
     digest: Name
 

@@ -17,7 +17,7 @@ STATEMENT_S = 60.0
 
 
 class StatementQuery(Params, frozen=True):
-    """Which document. Dates are YYYY-MM-DD."""
+    """A request for an account's statement or confirmations. Dates are YYYY-MM-DD."""
 
     member: Name | None = None
     account: Name | None = None

@@ -17,7 +17,7 @@ REPORT_BYTES_MAX = 16 << 20
 
 
 class ReportQuery(Params, frozen=True):
-    """A report on one UTC day; by default today."""
+    """A request for a regulatory report on one UTC day; by default today."""
 
     kind: Name
     day: date | None = None
@@ -29,7 +29,7 @@ class ReportQuery(Params, frozen=True):
 
 
 class RegulatoryReport(View):
-    """A report file."""
+    """The file of a regulatory report, with its number of records and its notes."""
 
     file_name: str
     records: int

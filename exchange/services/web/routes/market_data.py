@@ -21,26 +21,26 @@ Moment = Annotated[datetime, msgspec.Meta(tz=True)]
 
 
 class SymbolRef(Params, frozen=True):
-    """An instrument."""
+    """Parameters that select one instrument by its symbol."""
 
     symbol: Annotated[str, msgspec.Meta(max_length=64, examples=["ABC"])]
 
 
 class BookQuery(SymbolRef, frozen=True):
-    """Levels per side."""
+    """A request for an instrument's order book, with the number of levels per side."""
 
     depth: Limit = 50
 
 
 class TradeQuery(SymbolRef, frozen=True):
-    """A page of trades."""
+    """A request for a page of an instrument's public trades."""
 
     limit: Limit = 100
     page_token: str = ""
 
 
 class CandleQuery(SymbolRef, frozen=True):
-    """An interval from 1s to 1d, and a period; by default the newest candles."""
+    """A request for candles of an interval from 1s to 1d in a period; by default the newest."""
 
     interval: Name = "1m"
     start: Moment | None = None
@@ -49,13 +49,13 @@ class CandleQuery(SymbolRef, frozen=True):
 
 
 class TickerQuery(Params, frozen=True):
-    """Symbols with commas between them; by default all."""
+    """A request for the tickers of symbols with commas between them; by default all."""
 
     symbols: Annotated[str, msgspec.Meta(max_length=4000)] = ""
 
 
 class Instrument(View):
-    """What can be traded, and in which steps. `tickTable` lists [from price, tick size]."""
+    """An instrument's reference data. `tickTable` lists [from price, tick size]."""
 
     symbol: str
     asset_class: str
@@ -75,13 +75,13 @@ class Instrument(View):
 
 
 class Instruments(View):
-    """In listing order."""
+    """All instruments, in listing order."""
 
     instruments: list[Instrument]
 
 
 class OrderBook(View):
-    """Levels as [price, quantity], best first."""
+    """An order book, with levels as [price, quantity], best first."""
 
     symbol: str
     seq: str
@@ -90,14 +90,14 @@ class OrderBook(View):
 
 
 class TradePage(View):
-    """Newest first; the last page has no nextPageToken."""
+    """A page of public trades, newest first. The last page has no nextPageToken."""
 
     trades: list[views.Trade]
     next_page_token: str | None
 
 
 class Candles(View):
-    """Oldest first. An interval without trades has no candle."""
+    """An instrument's candles, oldest first. An interval without trades has no candle."""
 
     symbol: str
     interval: str
@@ -105,7 +105,7 @@ class Candles(View):
 
 
 class Tickers(View):
-    """In listing order."""
+    """The tickers of several instruments, in listing order."""
 
     tickers: list[views.Ticker]
 

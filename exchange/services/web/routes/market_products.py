@@ -13,13 +13,13 @@ from exchange.services.web.routes.market_data import BookQuery, SymbolRef
 
 
 class QueueQuery(Params, frozen=True):
-    """An order of the caller."""
+    """A request for the queue position of one of the caller's orders."""
 
     order_id: Id
 
 
 class StatisticsQuery(SymbolRef, frozen=True):
-    """A rolling window from 1s to 7d."""
+    """A request for an instrument's statistics, with a rolling window from 1s to 7d."""
 
     window: Name = "24h"
 
@@ -35,7 +35,7 @@ class QueuedOrder(View):
 
 
 class BookOrders(View):
-    """Each side in priority order."""
+    """A level 3 order book: the orders of each side in priority order."""
 
     seq: str
     bids: list[QueuedOrder]

@@ -17,7 +17,7 @@ from exchange.services.web.market.monitor import Sample
 
 
 class Node(View):
-    """One node. Nodes with the same appliedIndex have the same digest."""
+    """The status of one node. Nodes with the same appliedIndex have the same digest."""
 
     name: str
     role: str
@@ -33,7 +33,7 @@ class Node(View):
 
 
 class ServiceHealth(View):
-    """One running copy of a service."""
+    """The health of one running copy of a service."""
 
     name: str
     state: str
@@ -43,14 +43,17 @@ class ServiceHealth(View):
 
 
 class Alarm(View):
-    """Something that needs attention."""
+    """An alarm of a node or service that needs an operator's attention."""
 
     source: str
     text: str
 
 
 class Cluster(View):
-    """The nodes and services, with five minutes of load. Unsharded, the only shard is ""."""
+    """The status of all nodes and services, with five minutes of load.
+
+    Unsharded, the only shard is "".
+    """
 
     nodes: list[Node]
     services: list[ServiceHealth]
@@ -60,7 +63,7 @@ class Cluster(View):
 
 
 class ExposureQuery(Params, frozen=True):
-    """A page of the rows whose MEMBER/ACCOUNT contains `search`."""
+    """A request for a page of the exposures whose MEMBER/ACCOUNT contains `search`."""
 
     limit: Limit = 200
     search: str = ""
@@ -68,7 +71,7 @@ class ExposureQuery(Params, frozen=True):
 
 
 class Exposure(View):
-    """One account in one currency."""
+    """One account's balance and margin in one currency, for the risk desk."""
 
     member: str
     account: str
@@ -77,7 +80,7 @@ class Exposure(View):
 
 
 class Exposures(View):
-    """Margin calls first, then by gross value."""
+    """A page of accounts' exposures: margin calls first, then by gross value."""
 
     exposures: list[Exposure]
     margin_calls: int

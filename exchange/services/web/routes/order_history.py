@@ -26,7 +26,10 @@ Moment = Annotated[datetime, msgspec.Meta(tz=True)]
 
 
 class Period(Params, frozen=True, kw_only=True):
-    """From `start` up to, but without, `end`; by default all that is kept, newest first."""
+    """The period and page of a history request; by default all that is kept, newest first.
+
+    It runs from `start` up to, but without, `end`.
+    """
 
     start: Moment | None = None
     end: Moment | None = None
@@ -52,7 +55,10 @@ class Period(Params, frozen=True, kw_only=True):
 
 
 class OwnPeriod(Period, frozen=True, kw_only=True):
-    """Staff name the member; members leave it out."""
+    """The period, owner and symbol of a history request.
+
+    Staff name the member; members leave it out.
+    """
 
     member: Name = ""
     account: Name = ""
@@ -88,7 +94,10 @@ class LostFilter(Params, frozen=True):
 
 
 class OrderHistoryPage(View):
-    """A page may be short. Orders entered before `completeSince` may have been deleted."""
+    """A page of past orders, which may be short.
+
+    Orders entered before `completeSince` may have been deleted.
+    """
 
     orders: list[Order]
     next_page_token: str | None
@@ -106,7 +115,10 @@ class FillPage(View):
 
 
 class TradeHistoryPage(View):
-    """A page may be short. Trades before `completeSince` may have been deleted."""
+    """A page of past trades, which may be short.
+
+    Trades before `completeSince` may have been deleted.
+    """
 
     trades: list[public_views.Trade]
     next_page_token: str | None
@@ -114,7 +126,10 @@ class TradeHistoryPage(View):
 
 
 class Lost(View):
-    """A lost fill, or an order as last reported. `restored` is the state it went back to."""
+    """A fill or order that a restore or DR promotion took back, as it was last reported.
+
+    `restored` is the state that an order went back to.
+    """
 
     fork_time: str | None
     order: Order | None
@@ -123,7 +138,10 @@ class Lost(View):
 
 
 class Fork(View):
-    """Orders and trades with an id above the last one and below firstId do not exist."""
+    """A point at which a restore or DR promotion cut off a shard's log.
+
+    Orders and trades with an id above the last one and below firstId do not exist.
+    """
 
     shard: str | None
     fork_time: str | None
@@ -133,7 +151,10 @@ class Fork(View):
 
 
 class LostPage(View):
-    """Newest first; the last page has no nextPageToken. `forks` also covers what is not listed."""
+    """A page of the orders and fills that a restore took back, newest first.
+
+    The last page has no nextPageToken. `forks` also covers what is not listed.
+    """
 
     lost: list[Lost]
     next_page_token: str | None

@@ -41,7 +41,10 @@ TriggerName = Annotated[str, one_of(StopTrigger)]
 
 
 class Bracket(NewOrder, frozen=True):
-    """An entry and one or both exits, which are good till canceled and grow with its fills."""
+    """A bracket order: an entry with a take-profit, a stop-loss or both.
+
+    The exits are good till canceled and grow with the entry's fills.
+    """
 
     EXAMPLE: ClassVar[object] = {
         "symbol": "ABC",
@@ -59,7 +62,7 @@ class Bracket(NewOrder, frozen=True):
 
 
 class Oco(Params, frozen=True):
-    """A limit order at `price` and a stop at `stopPrice`, on the same side."""
+    """A one-cancels-other pair: a limit order at `price` and a stop at `stopPrice`, same side."""
 
     symbol: Name
     side: SideName
@@ -77,7 +80,10 @@ class Oco(Params, frozen=True):
 
 
 class OrderList(View):
-    """The entry, the stop and the limit. The exits of an entry without a fill end with it."""
+    """The orders of a bracket or OCO list: the entry, the stop and the limit.
+
+    The exits of an entry without a fill end with it.
+    """
 
     orders: list[Order]
 

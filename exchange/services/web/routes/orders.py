@@ -40,13 +40,16 @@ class NewOrder(order_requests.NewOrder, frozen=True):
 
 
 class OrderRef(Params, frozen=True):
-    """An order of the caller."""
+    """Parameters that select one of the caller's orders by its id."""
 
     order_id: Id
 
 
 class CancelRef(OrderRef, frozen=True):
-    """An order of the caller. If it lacks a given symbol, account or client id, it stays."""
+    """A request to cancel one of the caller's orders.
+
+    If the order lacks a given symbol, account or client id, it stays.
+    """
 
     symbol: Name = ""
     account: Name = ""
@@ -75,7 +78,7 @@ class CancelFilter(Params, frozen=True):
 
 
 class OrderPage(View):
-    """A page may be short; the last one has no nextPageToken."""
+    """A page of orders, which may be short. The last one has no nextPageToken."""
 
     orders: list[Order]
     next_page_token: str | None

@@ -20,27 +20,29 @@ BP_DECIMALS = 4
 
 
 class CostQuery(Params, frozen=True):
-    """An instrument, and by default the caller's main account."""
+    """A request for the fee and margin rates in an instrument; by default of the main account."""
 
     symbol: Name
     account: Name = ""
 
 
 class Charge(View):
-    """A fraction of the order's value, plus an amount for each share, coin or contract."""
+    """A fee: a fraction of the order's value, plus an amount for each share, coin or contract."""
 
     rate: str
     per_unit: str
 
 
 class MarginCharge(Charge):
-    """As a fee, but at least the fraction `minRate` of the value."""
+    """A margin requirement, stated like a fee, but at least the fraction `minRate` of the value."""
 
     min_rate: str
 
 
 class TradingCosts(View):
-    """`initialMargin` is that of a position alone, before offsets.
+    """The fee and margin rates that apply to an account's orders in one instrument.
+
+    `initialMargin` is that of a position alone, before offsets.
 
     It is null without a margin account, and where no single rate applies: for options, spot pairs,
     perpetuals and portfolio margin. On a venue with shards, an order spends the funds on `shard`.

@@ -28,7 +28,10 @@ TOPICS_PER_CONNECTION = 100
 
 
 class Hub:
-    """Starts a topic for its first subscriber and stops it after its last."""
+    """All WebSocket connections and topics of the web service, with their limits.
+
+    It starts a topic for its first subscriber and stops it after its last.
+    """
 
     def __init__(self, ctx: Context[Config], monitors: list[Monitor], counts: Counts) -> None:
         self._ctx, self._counts = ctx, counts

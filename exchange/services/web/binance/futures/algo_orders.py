@@ -35,7 +35,7 @@ GROWTH_MAX = 1000
 
 
 class AlgoRef(AnySymbol, frozen=True):
-    """An algo order by either id."""
+    """Parameters that name one Binance futures algo (conditional) order, by either id."""
 
     algo_id: Id | None = None
     client_algo_id: ClientId = ""
@@ -53,7 +53,7 @@ class AlgoRef(AnySymbol, frozen=True):
 
 
 class OpenAlgos(AnySymbol, frozen=True):
-    """Which waiting orders."""
+    """Parameters of the request for open Binance futures algo (conditional) orders."""
 
     algo_type: Literal["CONDITIONAL"] = "CONDITIONAL"
     algo_id: Id | None = None

@@ -32,13 +32,16 @@ AT_ONCE = 20
 
 
 class Countdown(OneSymbol, frozen=True):
-    """Milliseconds from now; 0 stops the countdown."""
+    """Parameters of Binance's countdown to cancel all orders: milliseconds, or 0 to stop it."""
 
     countdown_time: Annotated[int, msgspec.Meta(ge=0, le=COUNTDOWN_MAX_MS)]
 
 
 class Deadline(msgspec.Struct, frozen=True):
-    """The record under the key "MEMBER ACCOUNT INSTRUMENT_ID", which a rename keeps."""
+    """The stored time at which a countdown cancels an account's orders in one perpetual.
+
+    The record under the key "MEMBER ACCOUNT INSTRUMENT_ID", which a rename keeps.
+    """
 
     due_ns: int = 0
 

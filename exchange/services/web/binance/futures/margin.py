@@ -38,19 +38,19 @@ log = logging.getLogger("lockstep.web")
 
 
 class Leverage(OneSymbol, frozen=True):
-    """A new leverage."""
+    """Parameters of Binance's request to change the leverage in a perpetual."""
 
     leverage: int
 
 
 class MarginType(OneSymbol, frozen=True):
-    """A new margin mode."""
+    """Parameters of Binance's request to switch a perpetual to cross or isolated margin."""
 
     margin_type: Name
 
 
 class PositionMargin(OneSymbol, frozen=True):
-    """Type 1 adds margin to an isolated position, and 2 takes it out."""
+    """Parameters of Binance's request to add (type 1) or remove (2) isolated margin."""
 
     amount: Amount
     type: Literal["1", "2"]
@@ -59,7 +59,10 @@ class PositionMargin(OneSymbol, frozen=True):
 
 
 class Transfer(Params, frozen=True):
-    """Either symbol selects the wallet if the asset has one on several shards."""
+    """Parameters of Binance's transfer between the spot and the futures wallet.
+
+    Either symbol selects the wallet if the asset has one on several shards.
+    """
 
     type: Name
     asset: Name
@@ -70,7 +73,7 @@ class Transfer(Params, frozen=True):
 
 
 class Transfers(Params, frozen=True):
-    """A page of past transfers in one direction."""
+    """Parameters of Binance's request for past wallet transfers in one direction."""
 
     type: Name
     start_time: Moment | None = None
@@ -80,7 +83,7 @@ class Transfers(Params, frozen=True):
 
 
 class AssetMode(Params, frozen=True):
-    """True lets other assets count as margin."""
+    """Parameters of Binance's multi-assets mode request: true lets other assets be margin."""
 
     multi_assets_margin: bool
 

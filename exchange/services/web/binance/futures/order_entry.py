@@ -44,7 +44,7 @@ CANCELS_AT_ONCE = 20
 
 
 class OrderRef(OneSymbol, frozen=True):
-    """An order by either id."""
+    """Parameters that name one Binance futures order, by either id."""
 
     order_id: Id | None = None
     orig_client_order_id: ClientId = ""
@@ -59,7 +59,10 @@ class OrderRef(OneSymbol, frozen=True):
 
 
 class Change(OrderRef, frozen=True, kw_only=True):
-    """A new total quantity and price. `modifyId` is only echoed."""
+    """Parameters that modify a Binance futures order's total quantity and price.
+
+    `modifyId` is only echoed.
+    """
 
     side: Name
     quantity: Amount
@@ -70,13 +73,16 @@ class Change(OrderRef, frozen=True, kw_only=True):
 
 
 class Batch(Params, frozen=True):
-    """A JSON array of requests."""
+    """Parameters of a batch of Binance futures orders: a JSON array of requests."""
 
     batch_orders: str
 
 
 class Cancels(Params, frozen=True):
-    """JSON arrays of ids. Clients differ in the case of these names."""
+    """Parameters of a batch cancel of Binance futures orders: JSON arrays of ids.
+
+    Clients differ in the case of these names.
+    """
 
     symbol: Name
     orderidlist: str = ""

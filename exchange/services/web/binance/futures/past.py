@@ -23,7 +23,7 @@ ONBOARD_WAIT_S = 2.0
 
 
 class OpenInterest(Period, frozen=True, kw_only=True):
-    """Open interest at regular times."""
+    """Parameters of Binance's request for a perpetual's open interest at regular times."""
 
     period: Literal["5m", "15m", "30m", "1h", "2h", "4h", "6h", "12h", "1d"]
     limit: Annotated[int, msgspec.Meta(ge=1, le=500)] = 30

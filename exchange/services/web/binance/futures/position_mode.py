@@ -28,7 +28,7 @@ _REFUSALS = {
 
 
 class PositionMode(Params, frozen=True):
-    """True is hedge mode."""
+    """Parameters of Binance's request to change the position mode: true is hedge mode."""
 
     dual_side_position: bool
 

@@ -54,31 +54,31 @@ Profits = dict[tuple[int, int], str]
 
 
 class Search(Window, frozen=True, kw_only=True):
-    """A period of one perpetual, or of all."""
+    """Base parameters of Binance's futures history requests: a period and a symbol, or all."""
 
     symbol: Name = ""
 
 
 class Orders(Search, frozen=True):
-    """Orders by time, or from an id on."""
+    """Parameters of the request for past Binance futures orders, by time or from an id on."""
 
     order_id: Annotated[int, msgspec.Meta(ge=0, le=INT64_MAX)] | None = None
 
 
 class AlgoOrders(Search, frozen=True):
-    """Algo orders by time, or from an id on."""
+    """Parameters of the request for past Binance algo orders, by time or from an id on."""
 
     algo_id: Annotated[int, msgspec.Meta(ge=0, le=INT64_MAX)] | None = None
 
 
 class ForcedOrders(Search, frozen=True):
-    """Liquidations, deleveragings or both."""
+    """Parameters of Binance's request for an account's liquidations and deleveragings."""
 
     auto_close_type: Literal["LIQUIDATION", "ADL"] | None = None
 
 
 class Income(Search, frozen=True):
-    """Income of one type, or all."""
+    """Parameters of Binance's request for futures income of one type, or of all."""
 
     income_type: Name = ""
     limit: Limit = 100

@@ -36,7 +36,10 @@ CALLBACK_BP_MAX = 1000
 
 
 class _Terms(OneSymbol, frozen=True):
-    """What both kinds of order take. The response is always RESULT, which includes ACK."""
+    """The parameters that Binance's plain and conditional futures orders share.
+
+    The response is always RESULT, which includes ACK.
+    """
 
     side: Name
     type: Name
@@ -100,7 +103,7 @@ class _Terms(OneSymbol, frozen=True):
 
 
 class Ticket(_Terms, frozen=True):
-    """A limit or market order."""
+    """Parameters of a new limit or market order on Binance's futures API."""
 
     new_client_order_id: ClientId = ""
 
@@ -127,7 +130,7 @@ class Ticket(_Terms, frozen=True):
 
 
 class AlgoTicket(_Terms, frozen=True):
-    """A stop, take-profit or trailing stop order."""
+    """Parameters of a new stop, take-profit or trailing stop order on Binance's futures API."""
 
     algo_type: Literal["CONDITIONAL"] = "CONDITIONAL"
     client_algo_id: ClientId = ""

@@ -55,7 +55,10 @@ AT_RISK = (
 
 
 class _Cause(NamedTuple):
-    """Why an ACCOUNT_UPDATE is due. `symbol` "" is all; `amount` is without P&L and fees."""
+    """Why Binance's futures user data stream is due an ACCOUNT_UPDATE.
+
+    `symbol` "" is all; `amount` is without P&L and fees.
+    """
 
     reason: str
     symbol: str

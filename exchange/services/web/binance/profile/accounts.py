@@ -26,7 +26,10 @@ COUNTED = frozenset({"OUTCOME_UNKNOWN", "PARTLY_FAILED", "BOTH_FAILED"})
 
 
 class Account:
-    """In the spot or the futures API."""
+    """One account's order rate and amendment counts under the strict Binance profile.
+
+    They are for either the spot or the futures API.
+    """
 
     def __init__(self, limits: Iterable[Limit], *, refuses: bool) -> None:
         self.orders = Windows(limits, "ORDERS")

@@ -27,7 +27,7 @@ _FORMER_OCO = {
 
 
 class Draft(NamedTuple):
-    """An order before its checks. A number that is absent or malformed is None."""
+    """A Binance order as parsed for the filter checks. A missing or malformed number is None."""
 
     side: str
     kind: str

@@ -24,7 +24,7 @@ QUANTITY_ERRORS = (
 
 
 class FuturesFilters:
-    """The filters of one perpetual, for one order."""
+    """Checks one order against Binance's filters of a perpetual."""
 
     def __init__(self, call: Caller, pair: Pair, rules: MarketRules, settings: Settings) -> None:
         self._call, self._pair, self._rules, self._settings = call, pair, rules, settings

@@ -31,7 +31,7 @@ CODES = {"ORDERS": -1015, "CONNECTIONS": -1034}
 
 
 class Span:
-    """A period on the venue's clock."""
+    """A period on the venue's clock, for a Binance rate limit's window or ban."""
 
     def __init__(self, start_ns: int = 0, seconds: int = 0) -> None:
         self.start_ns, self.end_ns = start_ns, start_ns + seconds * NS_PER_S
@@ -54,7 +54,10 @@ class Span:
 
 
 class Window:
-    """The use of one limit. `refusals` counts the requests that it has turned away."""
+    """The current window of one Binance rate limit, with its use so far.
+
+    `refusals` counts the requests that it has turned away.
+    """
 
     def __init__(self, limit: Limit) -> None:
         self.limit, self.span = limit, Span()
@@ -77,7 +80,7 @@ class Window:
 
 
 class Windows:
-    """All limits of one type, for one address or account."""
+    """All Binance rate limits of one type, for one address or account."""
 
     def __init__(self, limits: Iterable[Limit], kind: str) -> None:
         self._windows = [Window(limit) for limit in limits if limit.rate_limit_type == kind]
@@ -118,7 +121,7 @@ def headers(rows: list[Json]) -> dict[str, str]:
 
 
 class Address:
-    """What one IP address has used of the spot or the futures API."""
+    """The request weight and ban of one IP address, on Binance's spot or futures API."""
 
     def __init__(self, limits: Iterable[Limit], *, refuses: bool, bans: bool) -> None:
         self.weight = Windows(limits, "REQUEST_WEIGHT")

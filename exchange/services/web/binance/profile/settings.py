@@ -54,7 +54,7 @@ INTERVALS_S: Final = {"SECOND": 1, "MINUTE": 60, "HOUR": 3600, "DAY": 86_400}
 
 
 class Limit(msgspec.Struct, frozen=True, rename="camel"):
-    """A row of `rateLimits`."""
+    """One Binance rate limit, as a row of `rateLimits` in `exchangeInfo`."""
 
     rate_limit_type: str
     interval: str
@@ -68,14 +68,17 @@ class Limit(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class MarketRules(msgspec.Struct, frozen=True):
-    """`fields` replace those of the market's row in `exchangeInfo`."""
+    """One market's stored Binance filters. `fields` replace those of its `exchangeInfo` row."""
 
     filters: Filters = {}
     fields: dict[str, Any] = {}
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """What holds for all markets. `asset_limits` are the MAX_ASSET filters by asset."""
+    """The stored venue-wide settings of the Binance profile: rate limits and filters.
+
+    `asset_limits` are the MAX_ASSET filters by asset.
+    """
 
     spot_limits: tuple[Limit, ...]
     futures_limits: tuple[Limit, ...]

@@ -53,7 +53,7 @@ def _failure(kind: str, detail: str, number: int = FILTER) -> Refusal:
 
 
 class SpotFilters:
-    """The filters of one market, for one request."""
+    """Checks one request against Binance's spot filters of a market."""
 
     def __init__(self, call: Caller, pair: Pair, rules: MarketRules, settings: Settings) -> None:
         self._call, self._pair, self._fields = call, pair, rules.fields

@@ -26,7 +26,10 @@ from exchange.services.web.trading.account import own_account
 
 
 class Profile:
-    """The counts are those of this process, and end with it."""
+    """The running Binance profile: its settings, and each client's use of its rate limits.
+
+    The counts are those of this process, and end with it.
+    """
 
     def __init__(self, gateway: DialectGateway, settings: Settings) -> None:
         self.settings, self.has, self._ctx = settings, settings.has, gateway.ctx

@@ -45,6 +45,8 @@ async def rest(profile: Profile, endpoint: Endpoint, request: web.Request) -> we
 
 
 class _Session(api_socket.ApiSession):
+    """A connection to Binance's WebSocket API with the profile's limits around each request."""
+
     def __init__(self, profile: Profile, call: Caller, peer: Peer, *, shows_limits: bool) -> None:
         super().__init__(call, peer, shows_limits=shows_limits)
         self._profile, self._visit = profile, Visit(profile, call)

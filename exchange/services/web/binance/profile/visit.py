@@ -55,7 +55,10 @@ def own_endpoints(profile: Profile) -> list[Endpoint]:
 
 
 class Visit:
-    """Call `admit` before the key is checked, and then `answer`."""
+    """Applies the Binance profile's weight, checks and response format to one request.
+
+    Call `admit` before the key is checked, and then `answer`.
+    """
 
     def __init__(self, profile: Profile, call: Caller) -> None:
         self._profile, self._address = profile, profile.address(call)
