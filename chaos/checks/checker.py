@@ -57,14 +57,14 @@ class Violation(NamedTuple):
 
 
 class Effect(NamedTuple):
-    """What one command did, by the replay."""
+    """What one command did in the checker's replay of the log: its execution reports."""
 
     log_index: int
     facts: tuple[Fact, ...]
 
 
 class Checker:
-    """The replay and everything found so far.
+    """Replays a chaos run's log on its own engine, and checks what clients saw against it.
 
     Args:
         engine: at genesis; a fresh reference engine where none is given.

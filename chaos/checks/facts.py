@@ -44,7 +44,10 @@ EXECUTED: dict[type, ExecType] = {
 
 
 class Fact(NamedTuple):
-    """One execution report without its time and names; units as in the API, 0 = not given."""
+    """An execution report reduced to what the chaos checker compares: no time, no names.
+
+    Units are as in the API, and 0 = not given.
+    """
 
     exec_id: int
     log_index: int

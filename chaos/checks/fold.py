@@ -26,21 +26,24 @@ from exchange.model.money.risk_event import PositionAdjusted, TradeBusted, Trade
 
 
 class Tally(NamedTuple):
-    """What the trades of one order add up to: base units; 1e-9 quote units x base units."""
+    """The filled quantity and notional of one order, as the chaos checker sums its trades.
+
+    They are in base units, and in 1e-9 quote units x base units.
+    """
 
     qty: int
     notional: int
 
 
 class Standing(NamedTuple):
-    """What a trade counts for now; qty 0 = it was busted."""
+    """A trade's price and quantity after corrections; a quantity of 0 = it was busted."""
 
     price: int
     qty: int
 
 
 class Level(NamedTuple):
-    """Displayed quantity, base units, and number of orders."""
+    """A price level in the chaos checker's book: displayed base units and number of orders."""
 
     qty: int
     order_count: int
@@ -50,7 +53,10 @@ Side2Levels = dict[int, dict[int, Level]]
 
 
 class MarketFold:
-    """The market as its events tell it. Each `on_event` returns what does not add up."""
+    """Rebuilds orders, positions and books from events, to check that they add up.
+
+    Each `on_event` returns what does not.
+    """
 
     def __init__(self) -> None:
         self._orders: dict[int, OrderState] = {}

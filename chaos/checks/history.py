@@ -24,7 +24,7 @@ class Key(NamedTuple):
 
 
 class State(Enum):
-    """What the client knows of a command."""
+    """What a chaos client knows of a command: sent, unknown, refused or acknowledged."""
 
     SENT = "sent"
     UNKNOWN = "unknown"
@@ -34,7 +34,7 @@ class State(Enum):
 
 @dataclass(slots=True)
 class Sent:
-    """One command and what is known of it.
+    """A command that a chaos client has sent, with its attempts and answers.
 
     Attributes:
         key: its name.
@@ -52,7 +52,9 @@ class Sent:
 
 
 class History:
-    """All commands of all clients of one run. One thread.
+    """The record of all commands that the clients of a chaos run sent, and their outcomes.
+
+    One thread only.
 
     Attributes:
         newest_index: newest log index that any answer told.

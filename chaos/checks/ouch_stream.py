@@ -1,4 +1,4 @@
-"""Hold what an OUCH login received against its member's executions in the log."""
+"""Check what an OUCH login received against its member's executions in the log."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Row = tuple[str | int, ...]
 
 @dataclass(slots=True)
 class Received:
-    """The record of one login.
+    """The OUCH messages that one login received during a chaos run.
 
     Attributes:
         runs: of decoded messages. A new run begins where a node said that it cannot resume.

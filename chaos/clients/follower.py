@@ -9,7 +9,9 @@ from chaos.rig.access import OPEN, Access
 
 
 class Follower:
-    """Follows one member; start with `run` as a task, end it by cancelling the task.
+    """A chaos client that subscribes to one member's executions, and resumes through faults.
+
+    Start `run` as a task, and end it by cancelling the task.
 
     Args:
         endpoint: HOST:PORT.

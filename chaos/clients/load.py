@@ -60,7 +60,7 @@ async def open_market(
 
 @dataclass(slots=True)
 class _Book:
-    """What a trader believes to have open: order_id -> (cl_ord_id, order_qty)."""
+    """The orders that a chaos trader believes to be open: order_id -> (cl_ord_id, order_qty)."""
 
     orders: dict[int, tuple[str, int]] = field(default_factory=dict)
 
@@ -72,7 +72,7 @@ class _Book:
 
 
 class Trader:
-    """One member's orders.
+    """A chaos client that enters, cancels and replaces one member's random orders.
 
     Args:
         endpoint: HOST:PORT.

@@ -82,7 +82,9 @@ def decode(message: bytes) -> Any:
 
 
 class Ouch:
-    """`received`: the sequenced messages as bytes. `rejected`: the login's reject code.
+    """A minimal OUCH test client that shares no code with the node's.
+
+    `received`: the sequenced messages as bytes. `rejected`: the login's reject code.
 
     A debug packet counts as the end of the session; with `reads_on` its text goes to `debug`.
     """

@@ -25,7 +25,7 @@ SESSION_GONE = "no such session"
 
 
 class OuchLoad:
-    """Trades in rounds, and sends the unfinished round again after each login.
+    """An OUCH trader for chaos runs, which resends its unfinished round after each login.
 
     A repeated request gets no answer, so a round ends with an order that is always rejected.
 

@@ -22,7 +22,7 @@ TIMEOUT_S = 30.0
 
 
 class Answer(NamedTuple):
-    """When an answer came (time.monotonic), from whom, in which leadership."""
+    """When a failover probe got an answer (time.monotonic), from which node, in which epoch."""
 
     at: float
     epoch: int
@@ -30,7 +30,7 @@ class Answer(NamedTuple):
 
 
 class Probe:
-    """Orders that never rest, one after the other.
+    """A client that sends orders which never rest, one by one, to measure failover time.
 
     Args:
         endpoints: of the cluster.

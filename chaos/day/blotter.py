@@ -1,4 +1,4 @@
-"""What a client has been told, and how it discards what a fork took back. No I/O."""
+"""What has been reported to a client, and how it discards what a fork took back. No I/O."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ DAY_NS = 86_400 * 10**9
 
 
 class Fork(NamedTuple):
-    """A fork as the list of lost activity gives it."""
+    """A fork of the log, as a client reads it from its list of lost activity."""
 
     last_order_id: int
     last_trade_id: int
@@ -26,7 +26,7 @@ class Fork(NamedTuple):
 
 
 class Blotter:
-    """One client's record.
+    """One client's own record of its orders and fills in the simulated trading day.
 
     Attributes:
         orders: the order id of each acknowledged order, by client order id.

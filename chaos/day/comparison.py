@@ -31,7 +31,7 @@ class Row(NamedTuple):
 
 
 class Source(NamedTuple):
-    """What one interface reported, oldest first.
+    """The trades that one interface reported in the simulated trading day, oldest first.
 
     Attributes:
         members: whose sides it must hold; none for a public source, which has one row per trade.

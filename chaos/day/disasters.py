@@ -28,14 +28,14 @@ STRIKE_S = 0.5
 
 
 class Loss(NamedTuple):
-    """What the order store had, and a disaster must have taken: fills, and ids of orders."""
+    """The fills and order ids that a simulated disaster must have taken from the order store."""
 
     fills: set[Row]
     orders: set[int]
 
 
 class Market(ABC):
-    """What the disasters need of the day."""
+    """The interface of the simulated trading day that its disaster drills need."""
 
     venue: Venue
     traders: dict[str, Trader]
@@ -70,7 +70,9 @@ class Market(ABC):
 
 
 class Disasters:
-    """Call `promote`, `fail_back` and `restore` in this order.
+    """The trading day's disaster drills: DR promotion, fail-back and restore from a backup.
+
+    Call `promote`, `fail_back` and `restore` in this order.
 
     Attributes:
         losses: of the promotion and of the restore.

@@ -49,6 +49,8 @@ def run(directory: Path, *, rounds: int, tell: Callable[[str], None]) -> Failove
 
 
 class _Run:
+    """One measurement of how long FIX, REST and OUCH clients wait during failovers."""
+
     def __init__(self, directory: Path, tell: Callable[[str], None]) -> None:
         self._directory, self._tell = directory, tell
         self._summary = FailoverSummary()

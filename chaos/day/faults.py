@@ -24,7 +24,7 @@ OTHERS = (
 
 
 class Round(NamedTuple):
-    """What breaks, and on which shard."""
+    """One round of the trading day's faults: a shard, a node fault and a service fault."""
 
     shard: int
     node_fault: Fault

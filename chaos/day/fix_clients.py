@@ -31,7 +31,7 @@ FORK_TEXT = re.compile(
 
 
 class FixClient:
-    """Logs on again after every disconnection; the session layer recovers what was missed.
+    """A FIX test client that logs on again after each disconnect and recovers what it missed.
 
     Attributes:
         logged_on: set while it is.
@@ -117,7 +117,7 @@ class FixClient:
 
 
 class FixTrader(Trader):
-    """One FIX 4.4 session for all symbols."""
+    """The simulated trading day's FIX 4.4 trader, with one session for all symbols."""
 
     def __init__(self, venue: Venue, key: CreateApiKeyResponse, member: str) -> None:
         super().__init__(venue, key, member)

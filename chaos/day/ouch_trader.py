@@ -26,7 +26,10 @@ KINDS = {b"E": TRADE, b"F": CORRECTION}
 
 
 class OuchTrader(Trader):
-    """Its orders are canceled whenever a connection ends, as is the default."""
+    """The simulated trading day's OUCH trader, with one session per shard.
+
+    Its orders are canceled whenever a connection ends, as is the default.
+    """
 
     silence_s = SILENCE_S
 

@@ -56,7 +56,7 @@ INVARIANT = "I15"
 
 
 class Day(Market):
-    """One run.
+    """One simulated trading day under faults, from opening auction to reconciliation.
 
     Attributes:
         log: the trades of an independent replay of every shard's log, once the day is over.

@@ -43,7 +43,7 @@ T = TypeVar("T")
 
 
 class Order(NamedTuple):
-    """A limit order, for the day or immediate-or-cancel."""
+    """A simulated trader's limit order, for the day or immediate-or-cancel."""
 
     cl_ord_id: str
     symbol: str
@@ -62,7 +62,7 @@ class Lost(NamedTuple):
 
 
 class Trader(ABC):
-    """One member on one protocol.
+    """Base class of the trading day's simulated traders: one member on one protocol.
 
     Attributes:
         prefix: what the gateway puts before a client order id.
@@ -146,7 +146,7 @@ class Trader(ABC):
 
 
 class GrpcTrader(Trader):
-    """Single commands, and the execution stream, on a client that routes."""
+    """The simulated trading day's gRPC trader: single commands and the execution stream."""
 
     _next_seq = 1
 
@@ -195,7 +195,10 @@ class GrpcTrader(Trader):
 
 
 class RestTrader(Trader):
-    """Orders over REST. Fills come live over the WebSocket, and again from `GET /trades`."""
+    """The simulated trading day's REST trader.
+
+    Fills come live over the WebSocket, and again from `GET /trades`.
+    """
 
     KINDS = {"EXECUTED": TRADE, "BUSTED": BUST, "CORRECTED": CORRECTION}  # noqa: RUF012
 

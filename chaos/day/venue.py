@@ -42,7 +42,7 @@ FEEDS = "itch", "history", "audit"
 
 
 class ServiceProcess(NodeProcess):
-    """`exchange service run NAMES`, started again and again on one directory."""
+    """A child process `exchange service run NAMES` that a chaos run restarts on one directory."""
 
     def __init__(self, directory: Path, names: Sequence[str], settings: Settings) -> None:
         command = (sys.executable, "-P", "-m", "cli.exchange", "service", "run", *names, "--config")
@@ -54,7 +54,9 @@ class ServiceProcess(NodeProcess):
 
 
 class Shard:
-    """A cluster whose DR node is far away, with the services that follow its log alone.
+    """One shard of the simulated trading day: a cluster with a remote DR node, and services.
+
+    Those services follow its log alone.
 
     Services reach the nodes through the relay, so they can be partitioned. So does any client
     that follows a redirect or the shard directory.
@@ -175,7 +177,7 @@ class Shard:
 
 
 class Venue:
-    """Everything that runs. `cleanup` kills it.
+    """All node and service processes of the simulated trading day. `cleanup` kills them.
 
     Attributes:
         data: its directory, as `exchange up --data` takes it.

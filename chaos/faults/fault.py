@@ -20,11 +20,11 @@ LOOK_S = 0.02
 
 
 class Broken(Exception):
-    """What a fault itself must see did not hold."""
+    """The cluster did not behave as an injected fault requires."""
 
 
 class Bent(NamedTuple):
-    """What a fault works with.
+    """What an injected fault acts on: the cluster, its view before, and the probes' progress.
 
     Attributes:
         cluster: under load.
@@ -74,7 +74,7 @@ Step = Callable[[Bent], Awaitable[None]]
 
 
 class Fault(NamedTuple):
-    """One fault.
+    """A fault that a chaos run can inject into a cluster, with its undo.
 
     Attributes:
         name: as it is chosen and told.

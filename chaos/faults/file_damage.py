@@ -40,7 +40,7 @@ RECENT_BYTES: Final = 6000
 
 
 class StoredLog(NamedTuple):
-    """What plain reads find of a log.
+    """The records of a stopped node's log, as plain reads find them before they are damaged.
 
     Attributes:
         records: index and stored bytes, which are the same on every node.
@@ -68,7 +68,7 @@ def read_log(data_dir: Path) -> StoredLog:
 
 
 class FileDamage:
-    """The damage after one power cut.
+    """Damages the files of stopped nodes after a power cut, as far as a cluster must repair.
 
     Args:
         stopped: the data directories that may be damaged, by node.

@@ -31,7 +31,10 @@ QUICK_SCRUB: Final = {"scrub.cpu_percent": 100, "scrub.pause_s": 3}
 
 
 class PowerCuts:
-    """The faults of nodes whose data is on these images; `tell` gets a line for each damage."""
+    """Power cut faults for nodes whose data is on disk images.
+
+    `tell` gets a line for each damage.
+    """
 
     def __init__(self, images: Mapping[str, DiskImage], tell: Callable[[str], None]) -> None:
         self._images, self._tell = images, tell

@@ -13,7 +13,10 @@ OPEN_STATES = ("review", "approved", "sending", "unknown")
 
 
 class Bank:
-    """It pays whenever a claim succeeds, and does not recognise a repeated payment id."""
+    """A simulated bank that pays out withdrawals in the outage search.
+
+    It pays whenever a claim succeeds, and does not recognise a repeated payment id.
+    """
 
     def __init__(self, admin: AsyncClient) -> None:
         self._admin = admin

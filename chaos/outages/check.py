@@ -22,7 +22,7 @@ CALL_GRACE = timedelta(hours=2)
 
 
 class Verdict(NamedTuple):
-    """The outcome of one schedule.
+    """The result of comparing one schedule's run with outages against a run without them.
 
     Attributes:
         is_liquidation_late: an outage put off a liquidation, which then meets another market.

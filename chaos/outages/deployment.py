@@ -41,7 +41,10 @@ def services_for(steps: list[Step]) -> list[str]:
 
 
 class Deployment:
-    """`cleanup` stops all that `start` has started. `shards` has a client for each node."""
+    """The nodes, services and clients of one run of the outage search.
+
+    `cleanup` stops all that `start` has started. `shards` has a client for each node.
+    """
 
     admin: AsyncClient
     anonymous: AsyncClient

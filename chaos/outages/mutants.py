@@ -21,7 +21,10 @@ _accrue_interest = interest.accrue
 
 
 class Mutant(NamedTuple):
-    """One fault: what it is, the attribute that it replaces, and the features that show it."""
+    """A bug planted in clearing that the outage search must find.
+
+    It has the attribute that it replaces, and the features that show it.
+    """
 
     what: str
     owner: object

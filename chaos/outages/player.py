@@ -50,6 +50,8 @@ async def play(steps: list[Step], services: list[str], unheld: set[int], venue: 
 
 
 class _Player:
+    """Plays one schedule of requests and outages on a venue, and records the answers."""
+
     def __init__(
         self, venue: Venue, deployment: Deployment, result: Result, unheld: set[int]
     ) -> None:

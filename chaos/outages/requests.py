@@ -26,7 +26,7 @@ SERVED_BY = {
 
 
 class Refused(Exception):
-    """A request had no effect."""
+    """A request in the outage search was refused, and had no effect."""
 
 
 def holder(who: str) -> dict[str, Any]:
@@ -36,7 +36,9 @@ def holder(who: str) -> dict[str, Any]:
 
 
 class Requests:
-    """A verb raises Refused or ClientError unless it takes effect.
+    """The customer and staff requests that a schedule of the outage search can name as verbs.
+
+    A verb raises Refused or ClientError unless it takes effect.
 
     An amount is the last argument. A verb that does only a part of it returns that part.
 

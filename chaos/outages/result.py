@@ -22,14 +22,14 @@ _TRADES = kinds_of(Trade)
 
 
 class Finding(NamedTuple):
-    """One broken promise."""
+    """One violation that the outage search found, with its kind and description."""
 
     kind: str
     text: str
 
 
 class Answer(NamedTuple):
-    """What became of a request.
+    """Whether a request in the outage search was accepted or refused, and when it was retried.
 
     Attributes:
         step: with the amount that took effect.
@@ -44,7 +44,7 @@ class Answer(NamedTuple):
 
 
 class Outage(NamedTuple):
-    """From the step that planned a failure to the service's next start."""
+    """A period in which a service was down: from the planned failure to its next start."""
 
     service: str
     began: datetime
@@ -63,7 +63,10 @@ class ForcedTrade(NamedTuple):
 
 @dataclass
 class Result:
-    """One run of a schedule. `answers` are by step number, and `balances` by account and unit."""
+    """The answers, final balances and findings of one run of the outage search.
+
+    `answers` are by step number, and `balances` by account and unit.
+    """
 
     answers: dict[int, Answer] = field(default_factory=dict)
     balances: dict[tuple[str, str], Decimal] = field(default_factory=dict)

@@ -16,7 +16,10 @@ OUTAGE_VERBS = frozenset({*FAILURES, "backup", "start"})
 
 
 class Step(NamedTuple):
-    """A request, which is a method of `Requests`, or one of the `OUTAGE_VERBS`."""
+    """One timed step of an outage schedule: a request, or the failure or start of a service.
+
+    Its verb is a method of `Requests`, or one of the `OUTAGE_VERBS`.
+    """
 
     at: datetime
     verb: str

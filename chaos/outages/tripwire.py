@@ -19,7 +19,7 @@ TRIPWIRE: ContextVar[Tripwire | None] = ContextVar("tripwire", default=None)
 
 
 class Tripwire:
-    """Counts the commands of one run of a service.
+    """Ends a service after a planned number of its commands, in the outage search.
 
     Args:
         on_trip: ends the service. No command is sent afterwards.

@@ -18,7 +18,10 @@ STORE = "store.sqlite"
 
 
 class Options(NamedTuple):
-    """How schedules are run. `trace` gets every step, and every command of a service."""
+    """How the outage search runs its schedules: rules, engine, processes and tracing.
+
+    `trace` gets every step, and every command of a service.
+    """
 
     rules: int = NEWEST_RULES
     engine: str = "auto"
@@ -27,18 +30,21 @@ class Options(NamedTuple):
 
 
 class Stuck(Exception):
-    """The venue cannot go on with the schedule."""
+    """The venue cannot go on with the outage search's schedule."""
 
 
 class Failure(NamedTuple):
-    """A service ends after this many further commands; with 0, at once."""
+    """A planned failure: a service ends after this many further commands; with 0, at once."""
 
     commands: int
     is_kill: bool
 
 
 class ServiceProcess(ABC):
-    """One service with a data directory of its own. `down` is set while it does not run."""
+    """A service that the outage search can start, fail, back up and restore.
+
+    It has a data directory of its own. `down` is set while it does not run.
+    """
 
     def __init__(self, name: str, folder: Path, endpoint: str, options: Options) -> None:
         self.name = name
@@ -81,7 +87,7 @@ class ServiceProcess(ABC):
 
 
 class Venue(ABC):
-    """Starts nodes and services in a folder."""
+    """The outage search's interface for starting nodes and services, virtual or as processes."""
 
     def __init__(self, folder: Path, options: Options) -> None:
         self.folder = folder

@@ -20,7 +20,9 @@ Request = Callable[[datetime], None]
 
 
 class Week:
-    """Features add to it. Their events cluster around one night, where the outage is too.
+    """Builds a random week of listings, prices and requests for the outage search.
+
+    Features add to it. Their events cluster around one night, where the outage is too.
 
     Attributes:
         night: the index of the day that follows that night.

@@ -16,7 +16,7 @@ TOKEN_BYTES = 24
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """The way in.
+    """The TLS settings and tokens with which a chaos run's clients connect.
 
     tls: None = open metadata, without TLS.
     tokens: name of a member or operator -> bearer token; "" of those who have none.

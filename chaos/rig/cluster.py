@@ -30,7 +30,10 @@ CLOSE_ENTRIES = 50
 
 
 class ClusterProcess(NodeProcess):
-    """One node of the cluster. `keys`: more of node.toml, dotted, from the next start on."""
+    """The process of one node in a cluster under test.
+
+    `keys` has more of node.toml, dotted, from the next start on.
+    """
 
     def __init__(self, node: LocalNode, text: str, serve: Sequence[str]) -> None:
         super().__init__(node.directory, port=int(node.api.rpartition(":")[2]), serve=serve)
@@ -87,7 +90,7 @@ class ClusterProcess(NodeProcess):
 
 
 class View(NamedTuple):
-    """What the nodes that answered tell of themselves, by name, and the newest answer's register.
+    """The status of a cluster under test: each answering node's, and the newest register.
 
     primary: who says that it leads and may serve; "" = nobody, or several.
     """
@@ -99,7 +102,7 @@ class View(NamedTuple):
 
 
 class Cluster:
-    """The nodes of a site; a context manager that kills what it started.
+    """A cluster of node processes under test; a context manager that kills what it started.
 
     Args:
         directory: absent or empty.

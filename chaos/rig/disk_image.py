@@ -51,7 +51,10 @@ def keep_mounts_private() -> None:
 
 
 class DiskImage:
-    """Creates the mount point `place` and the image `place`.img. Methods raise ImageError."""
+    """A file system in an image file, on which a power cut can be simulated.
+
+    Creates the mount point `place` and the image `place`.img. Methods raise ImageError.
+    """
 
     def __init__(self, place: Path, file_system: str = FILE_SYSTEMS[0]) -> None:
         self.place = place.resolve()

@@ -68,7 +68,7 @@ def missing() -> str:
 
 
 class NamespaceNetwork(Network):
-    """One namespace for each node.
+    """A test network with one Linux namespace for each node, whose packets can be dropped.
 
     Args:
         names: of the nodes.

@@ -21,7 +21,7 @@ CLIENTS = "clients"
 
 
 class Network(ABC):
-    """What lies between nodes.
+    """The network between the nodes under test, which can be partitioned, delayed and healed.
 
     Args:
         names: of the nodes.
@@ -77,7 +77,9 @@ class Network(ABC):
 
 
 class RelayNetwork(Network):
-    """The links led over a relay process; bytes that are held are late, not lost.
+    """A test network that leads the nodes' links over a TCP relay process.
+
+    Bytes that are held are late, not lost.
 
     Args:
         peers: node name -> HOST:PORT where it listens for the others.

@@ -25,11 +25,11 @@ Settings = Mapping[str, Setting | Mapping[str, Setting]]
 
 
 class NodeDied(Exception):
-    """The process ended where it should serve; says how, and the end of its output."""
+    """A node under test has exited unexpectedly. The text says how, with its last output."""
 
 
 class NodeProcess:
-    """A node that is started again and again on one data directory and one port.
+    """The process of a node under test, restarted on the same data directory and port.
 
     Args:
         directory: holds `node.toml`, `node.log` and the data directory `data`.

@@ -56,7 +56,9 @@ def build(directory: Path) -> Path:
 
 
 class Levers:
-    """What the shim does to one process; every change holds from its next call on.
+    """Controls the disk and clock faults that the LD_PRELOAD shim injects into one process.
+
+    Every change holds from the process's next call on.
 
     Args:
         library: as `build` gave it.

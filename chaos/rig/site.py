@@ -20,7 +20,7 @@ LAYOUTS: Mapping[str, tuple[Sequence[tuple[str, str]], str]] = {
 
 
 class Site(NamedTuple):
-    """One site.
+    """The addresses, certificates and network of a cluster under test.
 
     Attributes:
         nodes: all nodes, laid out in their directories.

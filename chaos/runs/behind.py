@@ -41,7 +41,7 @@ ANSWER_S = 2.0
 
 @dataclass(slots=True)
 class BehindSummary:
-    """What a run found.
+    """The measurements of a chaos run in which a standby catches up from far behind.
 
     Attributes:
         commands: that the standby lacked.

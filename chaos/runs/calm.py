@@ -17,7 +17,7 @@ ROUND_S, LOOK_S = 60.0, 0.5
 
 
 class _RegisterWatch:
-    """Compares the register with the last look, also across rounds."""
+    """Detects any change of primary or in-sync set during a chaos run without faults."""
 
     def __init__(self, round_s: float) -> None:
         self._round_s = round_s

@@ -62,7 +62,7 @@ EXECUTIONS_S = 15.0
 
 @dataclass(slots=True)
 class ClusterSummary:
-    """What a run did.
+    """The result of a chaos run on a cluster: its faults, failover times and violations.
 
     Attributes:
         seed: repeats what was drawn; timing differs.
@@ -105,7 +105,7 @@ class ClusterSummary:
 
 
 class ClusterRun:
-    """One run.
+    """A chaos run that injects one fault a round into a loaded cluster, and checks the log.
 
     Args:
         directory: of the cluster; kept for a post-mortem.

@@ -34,7 +34,7 @@ PROMOTE_S = 30.0
 
 @dataclass(slots=True)
 class DrSummary:
-    """What a run found.
+    """The result of a chaos run that promotes the DR node: what was kept and what was lost.
 
     Attributes:
         acknowledged_before, acknowledged_after: answers of the old and of the new generation.

@@ -60,7 +60,7 @@ LOOK_S = 0.1
 
 @dataclass(slots=True)
 class Summary:
-    """What a run did.
+    """The result of a chaos run that kills one node repeatedly.
 
     Attributes:
         seed: repeats what was drawn; timing differs.
@@ -92,7 +92,7 @@ class Summary:
 
 
 class Kill9:
-    """One run.
+    """A chaos run that repeatedly kills a loaded node with SIGKILL, and checks its recovery.
 
     Args:
         directory: of the node; kept for a post-mortem.

@@ -28,7 +28,9 @@ GOALS_MS = {"kill -9": (600, 1500), "silent partition": (None, 2500), "planned s
 
 @dataclass(slots=True)
 class DaySummary:
-    """What a trading day did. It is defined here because `chaos.day` needs the services' extras.
+    """The result of a simulated trading day under faults.
+
+    It is defined here because `chaos.day` needs the services' extras.
 
     Attributes:
         orders: accepted.

@@ -29,7 +29,7 @@ RUN_S, STAND_S = 0.01, 0.09
 
 
 class Scenario(NamedTuple):
-    """One event.
+    """A chaos scenario: an outage of a real exchange, and the faults that imitate it.
 
     Attributes:
         event: what happened, in one sentence.

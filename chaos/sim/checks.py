@@ -30,7 +30,7 @@ from storage.format import GENESIS_DIGEST, next_chain_digest
 
 
 class Violation(Exception):
-    """An invariant was broken; `invariant` is its number."""
+    """An invariant was broken in the replication simulator; `invariant` is its number."""
 
     def __init__(self, invariant: str, text: str) -> None:
         super().__init__(f"{invariant}: {text}")
@@ -38,7 +38,7 @@ class Violation(Exception):
 
 
 class Copy(Protocol):
-    """A node's directory, which may be replaced by another one."""
+    """A simulated node as the invariant checks see it: its disk, which may be replaced."""
 
     @property
     def disk(self) -> Disk:
@@ -46,7 +46,7 @@ class Copy(Protocol):
 
 
 class Disk(Protocol):
-    """What is flushed on a node."""
+    """A simulated node's flushed log, as the invariant checks read it."""
 
     incarnation: int
     base_index: int
@@ -60,7 +60,7 @@ class Disk(Protocol):
 
 
 class Acknowledged(NamedTuple):
-    """What a client was told: the event of its order, and the entry it is in."""
+    """An order's acknowledgement to a simulated client: its event and its log entry."""
 
     key: tuple[int, str]
     log_index: int
@@ -68,7 +68,7 @@ class Acknowledged(NamedTuple):
 
 
 class Checks:
-    """The observer of one run."""
+    """Checks the replication invariants during and after one simulated run."""
 
     def __init__(self) -> None:
         self.copies: dict[str, Copy] = {}

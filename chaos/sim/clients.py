@@ -17,7 +17,7 @@ BURST_PERCENT = 75
 
 
 class Order(NamedTuple):
-    """One order until its outcome is known."""
+    """A simulated client's order, which it retries until the outcome is known."""
 
     cl_ord_id: str
     body: bytes
@@ -25,7 +25,10 @@ class Order(NamedTuple):
 
 
 class Client:
-    """One trader of one member. With `bursts`, most orders follow the last answer at once."""
+    """A trader of one member in the replication simulator.
+
+    With `bursts`, most orders follow the last answer at once.
+    """
 
     def __init__(
         self, world: World, member_id: int, nodes: list[SimNode], *, bursts: bool = False

@@ -40,7 +40,10 @@ _IN_MEMORY: Final = Path("/dev/shm")  # noqa: S108 - only the parent of a privat
 
 
 class Damage:
-    """Deals damage until `stop`, and runs the nodes' repairs until `close`."""
+    """Damages simulated nodes' files at power cuts, and runs their repairs.
+
+    It deals damage until `stop`, and repairs until `close`.
+    """
 
     def __init__(
         self,

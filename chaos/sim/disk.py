@@ -26,7 +26,7 @@ from storage.tail_doubt import TailDoubt
 
 
 class StoredSnapshot(NamedTuple):
-    """A snapshot as it lies on the disk."""
+    """An engine snapshot on a simulated disk."""
 
     log_index: int
     chain_digest: bytes
@@ -34,14 +34,14 @@ class StoredSnapshot(NamedTuple):
 
 
 class Facts(NamedTuple):
-    """Small durable facts."""
+    """A simulated disk's durable metadata: the promised epoch and the commit index."""
 
     promised: int = 0
     committed: int = 0
 
 
 class Operation(NamedTuple):
-    """One thing for the writer: `perform` when it is flushed, then `done`."""
+    """A queued write to a simulated disk: `perform` when it is flushed, then `done`."""
 
     perform: Callable[[int], None]
     parts: int
@@ -49,7 +49,9 @@ class Operation(NamedTuple):
 
 
 class SimDisk:
-    """One directory. Also the `LogView` of the replica: it shows what is flushed.
+    """A simulated node's disk, which loses unflushed writes in a crash.
+
+    It is also the replica's `LogView`, and shows what is flushed.
 
     Attributes:
         syncs: False = the mutant that reports as flushed what only the page cache has.

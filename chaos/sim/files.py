@@ -47,7 +47,7 @@ _PAGE_BYTES, _SECTOR_BYTES = 4096, 512
 
 
 class Files:
-    """The directory at `path` that `disk` stands for, as a power cut leaves it.
+    """A simulated disk written out as a real data directory, as a power cut leaves it.
 
     Attributes:
         hit: the entries that damage may have touched, counted generously.

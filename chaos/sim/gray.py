@@ -29,7 +29,7 @@ IMPAIRMENTS = ("slow", "full", "unreached", "clock")
 
 
 class Host:
-    """The impairments of one data node, and its shell's measurements of them."""
+    """A simulated machine with gray failures, such as a slow disk, and its health measurements."""
 
     def __init__(self, world: World, node: SimNode) -> None:
         self.node, self.impairment = node, ""
@@ -55,7 +55,10 @@ class Host:
 
 
 class GrayRun(Simulation):
-    """The cluster of one seed. Each scenario raises Violation."""
+    """A simulated cluster with a node that is impaired but not down (a gray failure).
+
+    Each scenario raises Violation.
+    """
 
     def __init__(self, seed: int, *, native: bool = False) -> None:
         super().__init__(seed, NO_MUTANT, native=native)

@@ -23,7 +23,7 @@ FAVOURED = 8
 
 
 class Nemesis:
-    """Injects faults until it is told to stop."""
+    """Injects random faults into the simulated cluster until it is stopped."""
 
     def __init__(
         self,

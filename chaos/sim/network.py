@@ -17,7 +17,7 @@ KEEPALIVE_NS = 1_500 * MS
 
 
 class Endpoint(Protocol):
-    """A node on the network."""
+    """A simulated node as the simulated network sees it."""
 
     name: str
 
@@ -36,7 +36,7 @@ class Endpoint(Protocol):
 
 
 class Connection:
-    """One connection, from its making to its end."""
+    """One simulated TCP connection between two nodes, from its opening to its end."""
 
     def __init__(self, number: int, one: str, other: str) -> None:
         self.number = number
@@ -48,7 +48,10 @@ class Connection:
 
 
 class Network:
-    """All connections. `arbiter` is a place that may be cut off, with no stream of its own."""
+    """The simulated network between nodes, with delays, partitions and broken connections.
+
+    `arbiter` is a place that may be cut off, with no stream of its own.
+    """
 
     def __init__(self, world: World) -> None:
         self._world = world

@@ -41,7 +41,9 @@ DIGEST_EVERY = 10
 
 
 class SimNode:
-    """One node over all its processes. `is_up` is its process; `disk` outlives it.
+    """A simulated node around the production replica, across its crashes and restarts.
+
+    `is_up` is about its process; `disk` outlives it.
 
     Attributes:
         generation: of its directory; raised where it comes back as a new copy, or is promoted.

@@ -32,7 +32,7 @@ SAMPLE_NS = 20 * MS
 
 
 class OwnRegister(RegisterModel):
-    """The register of a promoted node, in its own directory: it always answers, and only there."""
+    """The simulated register of a promoted DR node, which is local and always answers it."""
 
     def __init__(self, world: World, network: Network, node: SimNode, value: RegisterValue) -> None:
         super().__init__(world, network, value.generation)
@@ -88,7 +88,10 @@ def _parts(one: SimDisk, other: SimDisk) -> bool:
 
 
 class Promotion:
-    """The story of one run. `checks` and `register` are those of the newest generation."""
+    """The simulator's scenario of a lost site, a DR promotion and the old nodes' return.
+
+    `checks` and `register` are those of the newest generation.
+    """
 
     def __init__(
         self,

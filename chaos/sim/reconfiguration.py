@@ -22,7 +22,10 @@ from replication.protocol.reconfiguration import why_not_changed
 
 
 class Reconfiguration:
-    """Edits the node list until `stop`, which lists every node again."""
+    """A simulated operator who adds, removes and replaces nodes during other faults.
+
+    `stop` lists every node again.
+    """
 
     def __init__(
         self, world: World, nodes: dict[str, SimNode], network: Network, nemesis: Nemesis

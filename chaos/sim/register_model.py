@@ -20,7 +20,7 @@ POLL_NS = 50 * MS
 
 
 class Voter(Protocol):
-    """A node that uses the register."""
+    """A simulated node as the model of the consensus register sees it."""
 
     name: str
 
@@ -39,7 +39,7 @@ class Voter(Protocol):
 
 
 class RegisterModel:
-    """The value and who can reach it."""
+    """The simulator's model of the Raft register: one linearizable value, not always in reach."""
 
     def __init__(self, world: World, network: Network, generation: int = 1) -> None:
         self._world = world

@@ -42,7 +42,7 @@ NATIVE_PERCENT = 80
 
 
 class Outcome(NamedTuple):
-    """What a run showed.
+    """The result of one run of the replication simulator: any violation, and its statistics.
 
     Attributes:
         seed: repeats it.
@@ -88,7 +88,7 @@ def run_named(mutant: str, seed: int, *, native: bool = False) -> Outcome:
 
 
 class Simulation:
-    """The cluster of one seed."""
+    """One seeded run of the replication simulator: a cluster, its clients and its faults."""
 
     def __init__(self, seed: int, mutant: Mutant, *, native: bool = False) -> None:
         self.world = world = World(seed)

@@ -18,7 +18,10 @@ Input = Callable[[Replica], list[e.Effect]]
 
 
 class Shadow:
-    """A copy of the replica from the start of a grant, which does the machine's work in Python."""
+    """A Python copy of the replica that runs beside the native log machine, to compare them.
+
+    It is taken at the start of a grant.
+    """
 
     def __init__(self, replica: Replica, log: LogView, grant: Grant) -> None:
         state = replica._state  # noqa: SLF001

@@ -19,7 +19,7 @@ DAMAGE_SEEDS = range(70_000_000, 80_000_000)
 
 
 class Shape(NamedTuple):
-    """What a run is made of.
+    """The nodes, settings and fault rate that a seed selects for the replication simulator.
 
     Attributes:
         plan: the nodes; an arbiter is always there beside them.

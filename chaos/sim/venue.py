@@ -44,7 +44,7 @@ LISTING = Instrument(
 
 
 class Applied(NamedTuple):
-    """An entry that was applied, and the draft it came from if this leadership made it."""
+    """A log entry that a simulated node applied, with its draft if this leadership made it."""
 
     log_index: int
     entry: bytes
@@ -53,7 +53,7 @@ class Applied(NamedTuple):
 
 
 class Venue:
-    """Engine and, while leading, sequencer of one process."""
+    """The matching engine of a simulated node and, while that leads, its sequencer."""
 
     def __init__(self, engine: Engine, node: str) -> None:
         self.engine = engine

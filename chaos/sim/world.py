@@ -18,7 +18,10 @@ SECOND = 1_000_000_000
 
 
 class World:
-    """Time in ns from 0. `chance` is the one source of everything that is drawn."""
+    """The simulator's event queue, clock and seeded random generator.
+
+    Time is in ns from 0. `chance` is the one source of everything that is drawn.
+    """
 
     def __init__(self, seed: int) -> None:
         self.seed = seed

@@ -33,7 +33,10 @@ WATCH_S = 0.2
 
 
 class Launch(msgspec.Struct, frozen=True):
-    """What to run in `folder`: the service of that name, or without an `endpoint` a node."""
+    """Tells a child process of the outage search which service or node to run in `folder`.
+
+    Without an `endpoint` it is a node.
+    """
 
     folder: str
     rules: int

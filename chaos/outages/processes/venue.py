@@ -36,7 +36,10 @@ def run_on_processes(options: Options, play: Callable[[Venue], Coroutine[Any, An
 
 
 class _Child:
-    """The parent's end of `child.py`. It sets `ended` when the process has exited."""
+    """The parent's handle of a node or service process in the outage search.
+
+    It sets `ended` when the process has exited.
+    """
 
     _process: Process
     _input: asyncio.StreamWriter
@@ -89,6 +92,8 @@ class _Child:
 
 
 class _ProcessVenue(Venue):
+    """The outage search's venue whose nodes and services are real child processes."""
+
     def __init__(self, folder: Path, options: Options) -> None:
         super().__init__(folder, options)
         self._nodes: list[_Child] = []
@@ -115,6 +120,8 @@ class _ProcessVenue(Venue):
 
 
 class _ChildService(ServiceProcess):
+    """A service of the outage search that runs as a real child process."""
+
     _child: _Child
 
     async def start(self, failure: Failure | None = None) -> None:

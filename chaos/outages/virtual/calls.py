@@ -21,6 +21,8 @@ def status_error(code: StatusCode, details: str, trailing: Metadata = ()) -> aio
 
 
 class _ServicerContext:
+    """A stand-in for gRPC's ServicerContext in an in-process call."""
+
     def __init__(self, metadata: Metadata, timeout_s: float | None) -> None:
         self._metadata = metadata
         self._timeout_s = timeout_s
@@ -49,7 +51,10 @@ class _ServicerContext:
 
 
 class Call:
-    """The client's end: await a unary call, or `read` a stream. The dispatcher keeps deadlines."""
+    """The client's end of an in-process gRPC call: await a unary one, or `read` a stream.
+
+    The dispatcher keeps deadlines.
+    """
 
     def __init__(self, decode: Callable[[bytes], Any] | None) -> None:
         self._decode = decode or bytes

@@ -12,11 +12,14 @@ from exchange.sequencer.workers import Workers
 
 
 class _Idle(Exception):
-    """Leaves the work loop where a thread would block."""
+    """Leaves the committer's work loop where a real worker thread would block."""
 
 
 class _LoopWorkers:
-    """As `Workers`. The engine's timers need no wake-up: wall time moves only before a command."""
+    """A stand-in for the committer's worker threads that runs their work on the event loop.
+
+    The engine's timers need no wake-up: wall time moves only before a command.
+    """
 
     def __init__(self, work: Callable[[], None]) -> None:
         self.join = work
@@ -34,7 +37,7 @@ class _LoopWorkers:
 
 
 class InlineCommitter(Committer):
-    """Writes and applies entries in callbacks of the running loop."""
+    """A committer without threads, which writes and applies entries in event loop callbacks."""
 
     def __init__(self, **parts: Any) -> None:
         super().__init__(**parts)

@@ -10,7 +10,9 @@ from exchange.model.units import NS_PER_S
 
 
 class VirtualClock:
-    """Monotonic time passes while the loop is idle. Wall time moves when the schedule sets it.
+    """The simulated monotonic and wall clocks of the outage search.
+
+    Monotonic time passes while the loop is idle. Wall time moves when the schedule sets it.
 
     The two are independent, so a night costs no heartbeats, and a restart delays no request.
     """
@@ -45,11 +47,14 @@ class VirtualClock:
 
 
 class Task(asyncio.Task[Any]):
-    """Unlike asyncio's own class, it can be given another hash function."""
+    """An asyncio task whose hash can be made deterministic, unlike that of asyncio's own class."""
 
 
 class VirtualLoop(asyncio.BaseEventLoop):
-    """It has no I/O: opening a connection raises NotImplementedError."""
+    """An asyncio event loop on simulated time that skips every wait.
+
+    It has no I/O: opening a connection raises NotImplementedError.
+    """
 
     def __init__(self, clock: VirtualClock) -> None:
         super().__init__()

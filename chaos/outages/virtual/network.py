@@ -17,7 +17,7 @@ RECONNECT_S = 0.05
 
 
 class Network:
-    """The servers that listen, by HOST:PORT."""
+    """An in-process gRPC network: the servers that listen, by HOST:PORT."""
 
     def __init__(self) -> None:
         self.servers: dict[str, _Server] = {}
@@ -33,6 +33,8 @@ class Network:
 
 
 class _Server:
+    """An in-process stand-in for a gRPC server."""
+
     def __init__(self, network: Network) -> None:
         self._network = network
         self._address = ""
@@ -77,6 +79,8 @@ class _Server:
 
 
 class _Channel:
+    """An in-process stand-in for a gRPC channel."""
+
     def __init__(self, network: Network, endpoints: Sequence[str]) -> None:
         self._network = network
         self._endpoints = endpoints
@@ -114,6 +118,8 @@ class _Channel:
 
 
 class _Method:
+    """An in-process stand-in for a gRPC channel's callable of one unary method."""
+
     def __init__(
         self,
         channel: _Channel,
@@ -135,4 +141,4 @@ class _Method:
 
 @aio.UnaryStreamMultiCallable.register
 class _StreamMethod(_Method):
-    """The client recognises a stream by this type."""
+    """An in-process callable of a server-streaming RPC. The client recognises it by this type."""

@@ -40,6 +40,8 @@ def run_virtual(options: Options, play: Callable[[Venue], Coroutine[Any, Any, T]
 
 
 class _VirtualVenue(Venue):
+    """The outage search's venue whose nodes and services are tasks on a simulated event loop."""
+
     def __init__(self, folder: Path, options: Options, clock: VirtualClock) -> None:
         super().__init__(folder, options)
         self._clock = clock
@@ -68,7 +70,10 @@ class _VirtualVenue(Venue):
 
 
 class _VirtualService(ServiceProcess):
-    """A kill is a stop after which the store's files are put back as they were at that moment."""
+    """A service of the outage search that runs as a task on the simulated event loop.
+
+    A kill is a stop after which the store's files are put back as they were at that moment.
+    """
 
     _host: ServiceHost
     _tripwire: Tripwire

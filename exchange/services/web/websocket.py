@@ -25,7 +25,7 @@ Producer = TypeVar("Producer", bound=Callable[[Call, Any, Topic], Updates])
 
 @dataclass(frozen=True)
 class Channel:
-    """A declared channel."""
+    """The declaration of a WebSocket channel: its producer, parameters and permission."""
 
     produce: Callable[[Call, Any, Topic], Updates]
     takes: type[Params]
@@ -65,19 +65,19 @@ def meter(call: Call, peer: Peer | None = None) -> None:
 
 
 class Auth(Params, frozen=True):
-    """Signs the connection in."""
+    """The WebSocket request that signs a connection in with a token."""
 
     token: str
 
 
 class Unsubscribe(Params, frozen=True):
-    """Ends a subscription."""
+    """The WebSocket request that ends a subscription."""
 
     topic: str
 
 
 class Session:
-    """Answers the requests of one connection, in order."""
+    """Answers the requests of one connection to the native WebSocket API, in order."""
 
     def __init__(self, peer: Peer, call: Call) -> None:
         self._peer = peer

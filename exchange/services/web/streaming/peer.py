@@ -30,7 +30,9 @@ def frame(payload: bytes, kind: int = FINAL_TEXT) -> bytes:
 
 
 class Peer:
-    """A client. aiohttp does the handshake, reading and pings; data goes straight to the transport.
+    """One WebSocket client's connection, which is written to without waiting.
+
+    aiohttp does the handshake, reading and pings; data goes straight to the transport.
 
     Attributes:
         is_native: whether it speaks the native protocol, which has heartbeats and error notices.

@@ -27,7 +27,9 @@ BARE: Envelope = (b"", b"")
 
 
 class Update(NamedTuple):
-    """What a producer yields. Its first one holds the initial state and no new events.
+    """One update that a WebSocket topic's producer yields.
+
+    The first one holds the initial state and no new events.
 
     Attributes:
         data: the change, for current subscribers.
@@ -44,7 +46,9 @@ class Update(NamedTuple):
 
 @dataclass(frozen=True)
 class Source:
-    """How to run a topic. Sources with equal `name` and `scope` share one.
+    """The definition of a WebSocket topic: how to produce and render its updates.
+
+    Sources with equal `name` and `scope` share one topic.
 
     Attributes:
         produce: started again after an outage, when `Topic.last` shows where it was.
@@ -65,7 +69,7 @@ class Source:
 
 
 class Topic:
-    """A running source.
+    """A running WebSocket topic: one upstream stream, fanned out to its subscribers.
 
     Attributes:
         client: for upstream streams, with the service's rights.

@@ -22,7 +22,10 @@ OPEN = frozenset({api.ORD_STATUS_NEW, api.ORD_STATUS_PARTIALLY_FILLED, api.ORD_S
 
 
 class Linked(NamedTuple):
-    """An order of a list. `parent` and `other` are the numbers of those that it is linked to."""
+    """One order of an order list, such as OCO, before it is sent.
+
+    `parent` and `other` are the numbers of those that it is linked to.
+    """
 
     command: pb.NewOrder
     parent: int | None = None
@@ -32,20 +35,23 @@ class Linked(NamedTuple):
 
 
 class Found(NamedTuple):
-    """An order that an earlier attempt has placed."""
+    """An order of a list that an earlier attempt of the same request has placed."""
 
     record: OrderRecord
 
 
 class Sent(NamedTuple):
-    """An order that this request has placed."""
+    """An order of a list that this request has placed, with its execution reports."""
 
     command: pb.NewOrder
     reports: Reports
 
 
 class Canceled(NamedTuple):
-    """An order before its cancel. Without a `report` it had ended, and `record` says how."""
+    """The result of cancelling one order of a list, with the order as it was before.
+
+    Without a `report` it had ended, and `record` says how.
+    """
 
     record: OrderRecord
     request_id: str

@@ -18,7 +18,9 @@ Row = Order | AnyReport
 
 
 class Tags(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The names are short because an order has 200 bytes for them.
+    """The order list membership and Binance strategy that are stored in an order's `tags`.
+
+    The names are short because an order has 200 bytes for them.
 
     Attributes:
         sid, stype: `strategyId` and `strategyType`.

@@ -53,7 +53,7 @@ BY_REQUEST = frozenset({api.CANCEL_REASON_REQUESTED, api.CANCEL_REASON_MASS_CANC
 
 
 class Plan(msgspec.Struct, frozen=True):
-    """The record of a list that is being placed.
+    """The replicated record of an order list that is being placed one order at a time.
 
     Attributes:
         rights: of the caller, as in `Principal.rights`.
