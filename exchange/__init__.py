@@ -5,16 +5,16 @@ an event computed from that log, identically, on every node.
 
 ::
 
-    client ──gRPC──▶ gateway ──▶ sequencer ──▶ replicated log ⇄ storage (LMDB journal, fsync)
+    client ──gRPC──▶ node_api ─▶ sequencer ──▶ replicated log ⇄ storage (LMDB journal, fsync)
       ▲   ▲        authenticate,  admit, batch,        │  committed entries, in log order,
       │   │        translate      stamp ts_ns          ▼  on every node
       │   │                                       engine.apply(entry)   pure, deterministic
-      │   └── execution reports ◀── gateway ◀──────────┤ events, gapless seq
+      │   └── execution reports ◀── node_api ◀─────────┤ events, gapless seq
       └────── market data ◀── feeds ◀──────────────────┘
 
 Imports point one way:
 
-    errors ◀ model ◀ engine ◀ {sequencer, feeds, ledger} ◀ rpc ◀ gateway ◀ market ◀ node
+    errors ◀ model ◀ engine ◀ {sequencer, feeds, ledger} ◀ rpc ◀ node_api ◀ market ◀ node
 
 ``storage`` and ``replication`` handle bytes and indexes, never orders. ``exchange.node`` composes
 them. ``importlinter.toml`` enforces the layers.

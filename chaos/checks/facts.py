@@ -1,6 +1,6 @@
 """The immutable facts of an execution report, read from a client's report or from log events.
 
-Shares no code with the gateway, so a translation bug shows as a difference. Times and names are
+Shares no code with the node's API, so a translation bug shows as a difference. Times and names are
 left out.
 """
 

@@ -1,4 +1,4 @@
-"""An OUCH client that shares no layout with the gateway."""
+"""An OUCH client that shares no layout with the node."""
 
 from __future__ import annotations
 

@@ -11,11 +11,11 @@ SnapshotBytes = bytes | memoryview
 
 
 class CaptureLost(ExchangeError):
-    """A snapshot that was begun came to nothing, the message says why; the state is unharmed."""
+    """An engine snapshot that was begun has failed. The message says why; the state is unharmed."""
 
 
 class Capture(Protocol):
-    """A snapshot that was begun; what the engine does after that is not in it."""
+    """The handle of an engine snapshot in progress. Later changes of the engine are not in it."""
 
     @property
     def log_index(self) -> int:
@@ -36,7 +36,7 @@ class Capture(Protocol):
 
 
 class HeldCapture(NamedTuple):
-    """A snapshot for which the engine stood still: its bytes are here."""
+    """An engine snapshot that was taken while the engine was paused, so its bytes are ready."""
 
     log_index: int
     next_event_seq: int
@@ -51,7 +51,10 @@ class HeldCapture(NamedTuple):
 
 
 class Captured(NamedTuple):
-    """The state after an entry, and where its events end; `release` it when it was read."""
+    """A finished engine snapshot: the state after one entry, and where its events end.
+
+    Call `release` once it has been read.
+    """
 
     log_index: int
     next_event_seq: int

@@ -13,7 +13,7 @@ from exchange.model.units import PRICE_MAX
 
 
 class PerpetualView(msgspec.Struct, frozen=True, gc=False):
-    """One perpetual.
+    """The engine's view of one perpetual future: terms, mark, index, funding and insurance.
 
     Attributes:
         mark, index_price: the last ones, also while the index is stale; 0 before the first.
@@ -36,7 +36,7 @@ class PerpetualView(msgspec.Struct, frozen=True, gc=False):
 
 
 class WalletView(msgspec.Struct, frozen=True, gc=False):
-    """An account's wallet in one currency, with its cross positions.
+    """An account's perpetuals wallet in one currency, with the margin of its cross positions.
 
     Attributes:
         balance: without `isolated_margin`.
@@ -57,7 +57,7 @@ class WalletView(msgspec.Struct, frozen=True, gc=False):
 
 
 class PerpetualPositionView(msgspec.Struct, frozen=True, gc=False):
-    """An account in one perpetual; `qty` and `cost` are signed and may be 0.
+    """An account's position in one perpetual; `qty` and `cost` are signed and may be 0.
 
     Attributes:
         surplus: its margin pool's equity less maintenance margin.
@@ -123,7 +123,10 @@ def _lines(terms: PerpetualTerms) -> Iterator[tuple[int, int]]:
 
 
 class PerpetualAccountView(NamedTuple):
-    """Wallets by currency, and the perpetuals that the account has used, by instrument id."""
+    """An account's perpetuals wallets by currency, and its positions by instrument id.
+
+    It lists every perpetual that the account has used.
+    """
 
     wallets: list[WalletView]
     positions: list[PerpetualPositionView]

@@ -60,7 +60,7 @@ class DepthView(NamedTuple):
 
 
 class InstrumentView(NamedTuple):
-    """An instrument with what moves: its phase and its last trade (0 = none yet)."""
+    """An instrument's reference data with its phase and its last trade (0 = none yet)."""
 
     instrument: Instrument
     phase: int
@@ -69,7 +69,7 @@ class InstrumentView(NamedTuple):
 
 
 class AuctionView(NamedTuple):
-    """An instrument's call: phase, timed end (0 = none), and what it would uncross to now.
+    """The state of an instrument's auction: phase, end (0 = none), indicative price and volume.
 
     `price` 0 = nothing executes, or no call runs. `end_ts_ns` is the end before its random
     extension; 0 too while that passes. `reopen_ts_ns`: when a breaker's halt ends. `holds`: what
@@ -89,7 +89,9 @@ class AuctionView(NamedTuple):
 
 
 class OrderView(NamedTuple):
-    """An order with its place in time; `reject_reason` is 0 unless it was refused.
+    """An order as the engine reports it, with its times.
+
+    `reject_reason` is 0 unless it was refused.
 
     `is_waiting`: it is a stop that was not triggered yet (R4.7).
     """
@@ -121,7 +123,7 @@ class KillSwitchView(NamedTuple):
 
 
 class Foresight(NamedTuple):
-    """What would come of an operator's command if it were applied now.
+    """The result of a dry run of an operator's command: whether it would be accepted.
 
     Attributes:
         reason: its `RejectReason`; 0 = it would be accepted.

@@ -36,7 +36,7 @@ class RetiredId(msgspec.Struct, frozen=True, gc=False):
 
 
 class Usage(msgspec.Struct, frozen=True, gc=False):
-    """Rows in the engine's tables.
+    """How many rows the engine's tables hold, for capacity monitoring.
 
     Attributes:
         full_ids: client order ids kept in full.

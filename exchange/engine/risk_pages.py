@@ -21,7 +21,10 @@ _LAST_ID = 2**32 - 1
 
 
 class RiskPlace(NamedTuple):
-    """Behind a row: the name of its list in `RiskView`, and its ids."""
+    """A paging position in the list of risk settings: the last row's list and its ids.
+
+    The list is one of `RiskView`.
+    """
 
     part: str = RiskView._fields[0]
     ids: Ids = NO_IDS

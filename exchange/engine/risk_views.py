@@ -23,7 +23,9 @@ from exchange.model.money.valuation import ValuationChanged
 
 
 class BalanceView(NamedTuple):
-    """An account in one currency; requirements are 0 unless it is a margin account.
+    """An account's cash, buying power and margin in one currency.
+
+    Requirements are 0 unless it is a margin account.
 
     `call_deadline_ts_ns` is 0 unless it is in a margin call. `in_perpetuals` is part of `cash` and
     `reserved`; all other figures leave perpetuals out.
@@ -46,7 +48,7 @@ class BalanceView(NamedTuple):
 
 
 class HoldingView(NamedTuple):
-    """An account in one instrument: position, cost, results, open orders.
+    """An account's holding in one instrument: position, cost, P&L and open orders.
 
     Margins are before offsets between positions. `max_position` is 0 unless a split converted it.
     """
@@ -65,7 +67,7 @@ class HoldingView(NamedTuple):
 
 
 class PortfolioView(NamedTuple):
-    """One account: limits (zeros = none), money by currency, holdings by instrument."""
+    """An account's portfolio: limits (zeros = none), money by currency, and holdings."""
 
     account_id: int
     limits: AccountLimits
@@ -101,7 +103,10 @@ class TradeView(NamedTuple):
 
 
 class RiskView(NamedTuple):
-    """All limits, fees, figures and the restricted list, each in the order of its ids."""
+    """All risk settings of the market: limits, fees, volumes and the restricted list.
+
+    Each list is in the order of its ids.
+    """
 
     account_limits: list[AccountLimits]
     member_limits: list[MemberLimits]

@@ -14,7 +14,7 @@ MOVES_BP = range(-10_000, 100_001)
 
 
 class StressQuery(msgspec.Struct, frozen=True, gc=False):
-    """Supposed prices, and the accounts to value at them.
+    """A stress test request: hypothetical prices, and the accounts to value at them.
 
     Attributes:
         after: an account id; the page begins behind it.
@@ -32,7 +32,7 @@ class StressQuery(msgspec.Struct, frozen=True, gc=False):
 
 
 class PoolRiskView(msgspec.Struct, frozen=True, gc=False):
-    """A margin pool of perpetuals, or a margin account in one currency.
+    """The stress test result of a perpetuals margin pool, or of a margin account's currency.
 
     Attributes:
         distance: equity less maintenance margin, in millionths of `gross`, rounded down.
@@ -51,7 +51,7 @@ class PoolRiskView(msgspec.Struct, frozen=True, gc=False):
 
 
 class StressPage(NamedTuple):
-    """`after` is that of the next query; 0 = this was the last page."""
+    """A page of stress test results. `after` is that of the next query; 0 = the last page."""
 
     pools: list[PoolRiskView]
     after: int

@@ -1,7 +1,7 @@
 """Commands: what the log holds. Everything that changes the market is one of these.
 
 Frozen values, one class a kind; `exchange.model.wire.codec` gives them bytes. Names are already
-resolved to ids by the gateway (0 = the name is unknown; the engine refuses it by name), prices are
+resolved to ids by the node (0 = the name is unknown; the engine refuses it by name), prices are
 in 1e-9 quote units, quantities in base units. The numbers of the kinds are frozen.
 
 Who sent it stands in the record header (`session_id`), not in the content: a command that is

@@ -46,7 +46,10 @@ _REFUSALS = {3: "HISTORY_DIVERGED", 4: "SEQ_NOT_AVAILABLE"}
 
 
 class ArchiveReplays:
-    """Starts the replays of one node, on its own engine: under old rules the two can differ."""
+    """Starts child processes that turn a node's archived log back into events.
+
+    They run the node's own kind of engine: under old rules the two can differ.
+    """
 
     def __init__(self, data_dir: Path, retention: RetentionConfig, engine: str = AUTO) -> None:
         self._engine = engine
@@ -105,7 +108,7 @@ def _read_frame(pipe: IO[bytes] | None) -> bytes:
 
 
 class _Diverged(Exception):
-    """The reader saw other events."""
+    """The replayed archive does not continue the events that the reader has seen."""
 
     status = 3
 
@@ -117,6 +120,8 @@ class _Missing(Exception):
 
 
 class _Source(NamedTuple):
+    """One segment of the archived log: its range of entries, and how to read it."""
+
     first: int
     last: int
     read: Callable[[], Segment]
@@ -146,7 +151,10 @@ def _digest_after(segment: Segment, index: int) -> bytes:
 
 
 class _Archive:
-    """Reads segments from the first place that has them, while the node moves and expires them."""
+    """Reads the archived log's segments from the first place that has them.
+
+    The node may move and expire them meanwhile.
+    """
 
     def __init__(
         self,

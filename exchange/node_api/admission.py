@@ -36,7 +36,7 @@ Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"  # generic for type check
 
 
 class Door(aio.ServerInterceptor):
-    """Asked for the handler of each call.
+    """gRPC interceptor that queues unauthenticated calls behind authenticated ones.
 
     Args:
         is_known: whether the metadata of a call holds valid credentials.

@@ -13,7 +13,7 @@ from typing import NamedTuple, Protocol
 
 
 class RegisterView(NamedTuple):
-    """The register as this node knows it.
+    """The cluster's primary, epoch and in-sync set, as this node knows the Raft register.
 
     Attributes:
         on_single_copy: "spare", "continue" or "pause".
@@ -51,7 +51,7 @@ class DrStatus(NamedTuple):
 
 
 class DrCheck(NamedTuple):
-    """One check of readiness."""
+    """One check of whether the DR node is ready to be promoted, and its result."""
 
     name: str
     passed: bool
@@ -59,7 +59,7 @@ class DrCheck(NamedTuple):
 
 
 class ClusterControl(Protocol):
-    """The cluster as operators see it."""
+    """The interface for operators' cluster commands: transfer, fence, degrade and DR tests."""
 
     def register(self) -> RegisterView:
         """The newest committed value this node knows."""

@@ -80,7 +80,7 @@ STOP_GRACE_S = 5.0
 
 
 class Audience(Enum):
-    """When a service is healthy: where commands are taken, where reads mean something, always."""
+    """On which nodes a gRPC service reports healthy: the primary, readable nodes, or all."""
 
     TRADING = "trading"
     READING = "reading"
@@ -92,7 +92,7 @@ Servicers = dict[Audience, dict[str, object]]
 
 
 class GatewayServer:
-    """The public API of one node. Event loop thread only.
+    """The server of one node's public API. Event loop thread only.
 
     Args:
         core: the node; a `StatusCore` will do with `only_status`.
@@ -342,7 +342,7 @@ def _is_of_concern(record: logging.LogRecord) -> bool:
 
 
 class _NeverAsked:
-    """A service of the market on a node without one: the guard of each call refuses it."""
+    """A placeholder servicer on a node without a market. The guard of each call refuses it."""
 
     def __getattr__(self, name: str) -> Callable[..., None]:
         return lambda *_: None

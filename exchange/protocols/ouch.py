@@ -113,7 +113,7 @@ class Port(NamedTuple):
 
     An id is the prefix and the token. The engine renames an order that it reduces, while OUCH
     keeps the token, so such an id continues with the reply's type and the former quantity. The
-    id of a request that the gateway refuses continues with the reply's type and its details.
+    id of a request that the node refuses continues with the reply's type and its details.
     """
 
     member_id: int

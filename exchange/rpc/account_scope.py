@@ -29,7 +29,9 @@ SCOPED = frozenset(
 
 
 class AccountScope:
-    """A policy. It fills in a request's `account` field, or does what `scope` names.
+    """The request policy that confines an investor to its own account.
+
+    It fills in a request's `account` field, or does what `scope` names.
 
     Only a node, which takes order commands, needs to give it the directory.
     """

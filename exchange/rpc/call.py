@@ -36,7 +36,7 @@ class NestedCalls(Protocol):
 
 
 class Call(NamedTuple):
-    """The caller, and whether the server is stopping.
+    """The context of a gRPC call as a servicer gets it: the caller, and whether we stop.
 
     Attributes:
         routing: see `shards.ROUTING_KEY`.

@@ -17,7 +17,10 @@ from exchange.model.store.namespaces import SHARED_NAMESPACES, SYMBOLS
 
 
 class Rpc:
-    """One RPC. `host` is the service process that serves it; "" = every node."""
+    """The declaration of one RPC: permission, shard rule, approval and REST path.
+
+    `host` is the service process that serves it; "" = every node.
+    """
 
     def __init__(self, method: MethodDescriptor) -> None:
         self.method, self.name, self.service = method, method.name, method.containing_service

@@ -67,7 +67,7 @@ Context = aio.ServicerContext[Any, Any]
 
 
 class Rpc(NamedTuple):
-    """One method, bound."""
+    """One RPC as the dispatcher has bound it: request type, permission, guard and metrics."""
 
     name: str
     request_class: type[Message]
@@ -79,7 +79,7 @@ class Rpc(NamedTuple):
 
 
 class Dispatcher:
-    """Makes gRPC handlers of servicers.
+    """Wraps servicers' methods as gRPC handlers, with authentication, limits and errors.
 
     Args:
         authenticator: tells who calls.
@@ -331,7 +331,7 @@ class Dispatcher:
 
 # ruff: noqa: SLF001
 class _Nested:
-    """`NestedCalls` of one stream, made of the dispatcher's own steps."""
+    """Runs the calls inside one stream through the dispatcher's checks (`NestedCalls`)."""
 
     def __init__(self, dispatcher: Dispatcher, context: Context) -> None:
         self._dispatcher = dispatcher

@@ -18,7 +18,7 @@ from exchange.rpc.dispatch import strangers_call
 
 
 class HealthService:
-    """Answers Health; the process itself (`""`) is healthy from the start.
+    """The servicer of gRPC's health checks. The process itself (`""`) is healthy at once.
 
     Args:
         callers: watchers are counted there, by their host.

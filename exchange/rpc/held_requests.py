@@ -37,7 +37,7 @@ FIRST_KINDS = ["busts", "cash", "roles"]
 
 
 class Held(msgspec.Struct, frozen=True):
-    """A request that waits for, or has had, a decision.
+    """A sensitive request that waits for a second approver, or has had that decision.
 
     `summary` is set if the sentence for the approver needs more than the request and the directory.
     """

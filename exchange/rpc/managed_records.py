@@ -24,7 +24,7 @@ Row = TypeVar("Row")
 
 
 class Paged(Protocol):
-    """A list request."""
+    """Any list request with a page size and a page token."""
 
     page_size: int
     page_token: str

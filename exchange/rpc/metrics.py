@@ -34,7 +34,7 @@ CODE_NAMES = {
 
 
 class CallMetrics(Collector):
-    """Counts the calls of all methods into one registry.
+    """The Prometheus collector that counts the calls of all gRPC methods.
 
     Calls are counted on one event loop, in plain numbers. The library's own metrics would build
     two thousand objects and locks for each server, and take three locks for each call.
@@ -71,7 +71,7 @@ class CallMetrics(Collector):
 
 
 class MethodMetrics:
-    """Counts the calls of one method."""
+    """The call counters of one gRPC method."""
 
     def __init__(self) -> None:
         self.created = time.time()

@@ -34,7 +34,7 @@ Stage = tuple[str, int, int]
 
 
 class _Ids(IdGenerator):
-    """Gives the next span the ids that were set for it."""
+    """An OpenTelemetry id generator that gives the next span the ids that were set for it."""
 
     trace_id = span_id = 0
 
@@ -47,7 +47,9 @@ class _Ids(IdGenerator):
 
 
 class OrderTraces:
-    """Records finished spans and exports them from a thread. Times are Unix nanoseconds.
+    """Records OpenTelemetry spans of sampled orders, and exports them from a thread.
+
+    Times are Unix nanoseconds.
 
     Event loop thread only, except for `close`.
     """

@@ -1,4 +1,4 @@
-"""The `Core` protocol: what the gateway needs from the node, on the event loop thread."""
+"""The `Core` protocol: what the node's API needs from its market, on the event loop thread."""
 
 from __future__ import annotations
 
@@ -169,7 +169,7 @@ class StatusCore(Protocol):
 
 
 class Orders(NamedTuple):
-    """Members' commands from several callers, in columns; `arrived_ns` is monotonic."""
+    """A batch of order commands from several callers, in columns; `arrived_ns` is monotonic."""
 
     bodies: list[bytes]
     counts: list[int]
@@ -234,7 +234,10 @@ class Borrower(Protocol):
 
 
 class Core(StatusCore, Protocol):
-    """The node as the gateway sees it. All calls are made on the event loop thread."""
+    """A node's market as its API uses it: submit commands, query, and read feeds.
+
+    All calls are made on the event loop thread.
+    """
 
     on_batch: Callable[[EventBatch], None] | None
 

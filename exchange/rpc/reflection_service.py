@@ -14,7 +14,7 @@ from exchange.rpc.request_stream import RequestStream
 
 
 class ReflectionService:
-    """Answers ServerReflection.
+    """The servicer of gRPC server reflection, by which tools list the API.
 
     Args:
         services: full names of those that are told.

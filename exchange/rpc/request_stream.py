@@ -18,7 +18,7 @@ HEAR_S = 1.0
 
 
 class RequestStream(Generic[Message]):
-    """Iterates over `messages`."""
+    """Iterates over a gRPC client stream, so that a refusal reaches the client with its reason."""
 
     def __init__(self, messages: AsyncIterator[Message]) -> None:
         self._messages = aiter(messages)

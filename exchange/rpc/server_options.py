@@ -23,7 +23,7 @@ SEND_BYTES_MAX = 16 << 20
 
 TRANSPORT_FACTOR = 2
 """The transport refuses messages this many times `limits.message_bytes`, and calls that wait beyond
-this many times `limits.calls`, without a reason; up to there the gateway refuses them by name
+this many times `limits.calls`, without a reason; up to there the node refuses them by name
 (MESSAGE_TOO_LARGE, TOO_MANY_CALLS)."""
 
 

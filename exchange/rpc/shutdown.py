@@ -8,7 +8,10 @@ from typing import Any
 
 
 class Shutdown:
-    """Set once, when the server begins to stop. Event loop thread only."""
+    """Tracks a gRPC server's running calls and tasks, for a graceful shutdown.
+
+    It is set once, when the server begins to stop. Event loop thread only.
+    """
 
     def __init__(self) -> None:
         self._event = asyncio.Event()

@@ -28,7 +28,10 @@ Options: TypeAlias = Sequence[tuple[str, int]]
 
 
 class _Calls(AioServer):  # type: ignore[misc]  # the stubs do not know it
-    """Takes the calls of methods that are registered; answers UNIMPLEMENTED to others."""
+    """gRPC's low-level server, changed to run one accept loop for each registered method.
+
+    It answers UNIMPLEMENTED to other methods.
+    """
 
     def __init__(
         self,
@@ -65,7 +68,7 @@ class _Calls(AioServer):  # type: ignore[misc]  # the stubs do not know it
 
 
 class _Server(_server.Server):
-    """As gRPC makes it, with other calls."""
+    """gRPC's asyncio server, built on the low-level server with one accept loop per method."""
 
     def __init__(self, options: Options, interceptors: Sequence[aio.ServerInterceptor]) -> None:
         self._loop = get_working_loop()

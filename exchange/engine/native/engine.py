@@ -87,7 +87,7 @@ FORK_FROM_ORDERS = 10_000
 
 
 class NativeEngine:
-    """The engine port (`exchange.engine.port.Engine`), begun at genesis.
+    """The C++ matching engine behind the `Engine` protocol. It starts with an empty market.
 
     Args:
         fork_from_orders: used cl_ord_ids from which on a snapshot is written by a child process.

@@ -7,7 +7,10 @@ from exchange.engine.native import _core
 
 
 class ForkedCapture:
-    """`exchange.engine.capture.Capture`; the engine stands still for the fork alone."""
+    """An engine snapshot that a forked child writes; the engine pauses for the fork alone.
+
+    It implements `Capture`.
+    """
 
     def __init__(self, capture: _core.Capture, log_index: int, next_event_seq: int) -> None:
         self._capture = capture

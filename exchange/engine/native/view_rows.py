@@ -22,7 +22,7 @@ from exchange.model.wire.records import INSTRUMENT, ORDER_STATE
 
 
 class ForesightRow(msgspec.Struct, frozen=True, gc=False):
-    """`port.Foresight`."""
+    """The native engine's encoded result of a dry run of an admin command (`Foresight`)."""
 
     reason: int
     ended_count: int
@@ -30,7 +30,7 @@ class ForesightRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class InstrumentViewRow(msgspec.Struct, frozen=True, gc=False):
-    """`port.InstrumentView`."""
+    """The native engine's encoded query result for an instrument (`InstrumentView`)."""
 
     instrument: Instrument
     phase: int
@@ -39,7 +39,7 @@ class InstrumentViewRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class OrderViewRow(msgspec.Struct, frozen=True, gc=False):
-    """`port.OrderView`."""
+    """The native engine's encoded query result for an order (`OrderView`)."""
 
     order: OrderState
     reject_reason: int
@@ -50,7 +50,7 @@ class OrderViewRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class LevelViewRow(msgspec.Struct, frozen=True, gc=False):
-    """`port.LevelView` with its side."""
+    """The native engine's encoded query result for a price level, with its side (`LevelView`)."""
 
     side: int
     price: int
@@ -59,7 +59,7 @@ class LevelViewRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class AuctionViewRow(msgspec.Struct, frozen=True, gc=False):
-    """`port.AuctionView`."""
+    """The native engine's encoded query result for an auction (`AuctionView`)."""
 
     phase: int
     end_ts_ns: int
@@ -74,7 +74,7 @@ class AuctionViewRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class PositionViewRow(msgspec.Struct, frozen=True, gc=False):
-    """`port.PositionView`."""
+    """The native engine's encoded query result for a position (`PositionView`)."""
 
     account_id: int
     instrument_id: int
@@ -82,7 +82,7 @@ class PositionViewRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class BalanceViewRow(msgspec.Struct, frozen=True, gc=False):
-    """`risk_views.BalanceView`."""
+    """The native engine's encoded query result for an account's balance (`BalanceView`)."""
 
     cash: int
     reserved: int
@@ -101,7 +101,7 @@ class BalanceViewRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class HoldingViewRow(msgspec.Struct, frozen=True, gc=False):
-    """`risk_views.HoldingView`."""
+    """The native engine's encoded query result for an account's holding (`HoldingView`)."""
 
     instrument_id: int
     qty: int
@@ -117,7 +117,7 @@ class HoldingViewRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class TradeViewRow(msgspec.Struct, frozen=True, gc=False):
-    """`risk_views.TradeView`."""
+    """The native engine's encoded query result for a trade (`TradeView`)."""
 
     trade_id: int
     instrument_id: int
@@ -132,14 +132,17 @@ class TradeViewRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class VenueCashRow(msgspec.Struct, frozen=True, gc=False):
-    """One currency of `Engine.venue_cash`."""
+    """The native engine's encoded query result for the venue's own cash in one currency."""
 
     amount: int
     currency: str
 
 
 class InstrumentRiskRow(msgspec.Struct, frozen=True, gc=False):
-    """`risk_views.InstrumentRiskView`, then the lending price."""
+    """The native engine's encoded query result for an instrument's margin terms and prices.
+
+    It has the fields of `InstrumentRiskView`, then the lending price.
+    """
 
     margin: MarginTerms
     mark: int
@@ -156,7 +159,7 @@ class InstrumentRiskRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class RunawayRow(msgspec.Struct, frozen=True, gc=False):
-    """`risk_views.RunawayView`."""
+    """The native engine's encoded query result for a set of runaway limits (`RunawayView`)."""
 
     limits: RunawayLimits
     window_end_ns: int

@@ -20,7 +20,10 @@ _CONTINUOUS = Phase.CONTINUOUS.value
 
 
 class Emitter:
-    """Collects event records; the position in `records` fixes the event's sequence number."""
+    """Collects and encodes the events that the engine emits for one log entry.
+
+    The position in `records` fixes an event's sequence number.
+    """
 
     __slots__ = ("_phases", "_state", "command_no", "records")
 

@@ -203,7 +203,10 @@ _ADMIN_RULES = {kind: behind_fences(rule) for kind, rule in _UNFENCED_RULES.item
 
 
 class ReferenceEngine:
-    """The engine port (`exchange.engine.port.Engine`), begun at genesis."""
+    """The Python matching engine, which is the specification. It starts with an empty market.
+
+    It implements the `Engine` protocol.
+    """
 
     def __init__(self) -> None:
         self._state = State()

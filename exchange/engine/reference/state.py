@@ -88,7 +88,9 @@ class Session(NamedTuple):
 
 
 class Listing:
-    """An instrument with what moves: phase, last trade (0 = none yet), book and special orders.
+    """The engine's live state of one instrument: phase, last trade, book and special orders.
+
+    A last trade of 0 = none yet.
 
     Attributes:
         dark: the dark midpoint book beside the lit one.
@@ -267,7 +269,7 @@ def is_parked(listing: Listing, order: Order) -> bool:
 
 
 class State:
-    """Everything needed to accept the next order.
+    """The matching engine's whole mutable state: books, accounts, sessions and timers.
 
     Counters hold the last id given (R1.4); `next_event_seq` the next one. `dirty`, `dark_touched`,
     `halts_touched` and `moved` (positions that have reduce-only orders) are empty between commands;

@@ -57,6 +57,8 @@ _IDENTITY: Final = {
 
 
 class _Stores(NamedTuple):
+    """Read-only handles of a running node's stores, from which a backup is made."""
+
     events: LmdbEventStore
     snapshots: LmdbSnapshotStore
     journal: LmdbJournal

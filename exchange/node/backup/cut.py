@@ -45,6 +45,8 @@ _KINDS: Final = kinds_of(RecordChanged, AccountChanged)
 
 
 class _Change(NamedTuple):
+    """A change of a replicated record in a shard's log, which a backup's cut may undo."""
+
     log_index: int
     previous_seq: int
     namespace: str
@@ -54,7 +56,10 @@ class _Change(NamedTuple):
 
 
 class Timeline:
-    """What one shard knows of the others after entry `last`, which can be undone to `floor`."""
+    """One shard's records about other shards, which can be rolled back to find a backup's cut.
+
+    They are as of entry `last`, and can be undone to `floor`.
+    """
 
     def __init__(self, backup: Backup, floor: int, last: int) -> None:
         floor = max(min(floor, last), earliest_index(backup))
@@ -125,6 +130,8 @@ def consistent_cut(shards: Mapping[str, Timeline]) -> dict[str, int]:
 
 
 class _Causes:
+    """Checks that each cross-shard effect in a backup's cut has its cause in that cut."""
+
     def __init__(self, shards: Mapping[str, Timeline]) -> None:
         self._shards, self._home = shards, next(iter(shards.values()))
 

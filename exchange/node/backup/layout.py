@@ -42,7 +42,7 @@ class BackupError(StorageError):
 
 
 class Manifest(msgspec.Struct, frozen=True):
-    """What a backup holds.
+    """The manifest of a node's backup: its range of the log, its snapshot and its files.
 
     Attributes:
         first_index, last_index: of the log that was in the database; archived entries precede it.
@@ -70,7 +70,7 @@ class Manifest(msgspec.Struct, frozen=True):
 
 
 class Envelope(msgspec.Struct):
-    """A manifest with its checksum and, if it is encrypted, its signature."""
+    """A backup's manifest with its checksum and, if the backup is encrypted, its signature."""
 
     sha256: str
     signature: bytes

@@ -37,7 +37,7 @@ _WRITE_BYTES: Final = 4 << 20
 
 
 class Restored(NamedTuple):
-    """Where a restored market stands."""
+    """The result of restoring a backup: the log position, time and digest of the market."""
 
     log_index: int
     seq: int

@@ -31,14 +31,20 @@ SKEW_NS: Final = 60 * NS_PER_S
 
 
 class ShardPart(msgspec.Struct, frozen=True):
-    """A shard, named "" if the venue has none, and its last entry in the consistent cut."""
+    """A shard in a venue backup, with its last entry in the consistent cut.
+
+    It is named "" if the venue has no shards.
+    """
 
     name: str
     cut_index: int
 
 
 class StorePart(msgspec.Struct, frozen=True):
-    """An item of a service, as in `exchange.services.backup.stores`, and its file in the backup."""
+    """A service's file or database in a venue backup.
+
+    It is an item as in `exchange.services.backup.stores`.
+    """
 
     shard: str
     kind: str

@@ -14,7 +14,9 @@ T = TypeVar("T")
 
 
 class ArbiterCore:
-    """Fulfils `exchange.rpc.ports.StatusCore`.
+    """What an arbiter's API serves from: it reports status, and has no market.
+
+    It implements `exchange.rpc.ports.StatusCore`.
 
     Args:
         cluster_id: identity of the cluster.

@@ -45,7 +45,9 @@ DISK_CHECK_PERIOD_S = 1.0
 
 
 class ArbiterNode:
-    """An arbiter: `await start()`, then `await stop()`.
+    """A node that votes on leadership and stores no order log.
+
+    Call `await start()`, then `await stop()`.
 
     Args:
         config: with a `[cluster]` section of kind arbiter.

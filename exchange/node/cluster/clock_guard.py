@@ -17,7 +17,10 @@ AGAIN_S = REST_NS / NS_PER_S
 
 
 class ClockGuard:
-    """Passes changed verdicts to the protocol. That chooses a successor, so `others` is unused."""
+    """Reports to the replication protocol whether this node's clock allows it to lead.
+
+    Passes changed verdicts to the protocol. That chooses a successor, so `others` is unused.
+    """
 
     def __init__(self, replicator: Replicator, others: Sequence[str] = ()) -> None:
         self._replicator = replicator

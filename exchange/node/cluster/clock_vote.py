@@ -11,7 +11,9 @@ DRIFT = 2e-4
 
 
 class Reading(NamedTuple):
-    """A clock, relative to this machine's monotonic one, so it outlasts its peer and our steps.
+    """A reading of a voter's wall clock, relative to this machine's monotonic clock.
+
+    So it outlasts its peer, and steps of our own clock.
 
     Attributes:
         base_ns: the time by which it stamps entries, minus the monotonic time here.
@@ -48,7 +50,7 @@ def better(old: Reading | None, new: Reading) -> Reading:
 
 
 class Verdict(NamedTuple):
-    """What a node makes of its own clock.
+    """Whether a node's clock agrees with the other voters', and whether the node may lead.
 
     Attributes:
         difference: in words; "" if it agrees with another voter, or knows of none.

@@ -29,7 +29,9 @@ FRAME = struct.Struct("<Bqqq")
 
 
 class ClockWatch:
-    """Made before the endpoint starts; then `run`. Event loop thread, except for the `on_` calls.
+    """Compares this node's clock with the other voters', and raises an alarm if it is wrong.
+
+    Made before the endpoint starts; then `run`. Event loop thread, except for the `on_` calls.
 
     Args:
         clock: the one that stamps entries.

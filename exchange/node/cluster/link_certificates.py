@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class _UnusableFiles(OperatorFault, LinkError):
-    """A LinkError that a reload survives."""
+    """The replication links' certificate files cannot be used. A reload survives this error."""
 
 
 class LinkCertificates:

@@ -25,7 +25,9 @@ CHECK_PERIOD_S = 0.5
 
 
 class Members:
-    """The node list in force on one node. Event loop thread.
+    """The list of cluster nodes in force on one node, reloaded from its configuration.
+
+    Event loop thread only.
 
     Args:
         register: gives the newest register value that the node knows.

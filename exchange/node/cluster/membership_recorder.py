@@ -27,7 +27,10 @@ WAITING_MAX = 1_000
 
 
 class MembershipRecorder:
-    """Writes the changes of one node's leaderships; `core` gives the running market."""
+    """Writes changes of the primary and the in-sync set into the log, for the audit trail.
+
+    It covers this node's leaderships; `core` gives the running market.
+    """
 
     def __init__(self, core: Callable[[], MarketCore]) -> None:
         self._core = core

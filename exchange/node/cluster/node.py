@@ -82,7 +82,7 @@ OVER = {GENERATION_OLD, GIVEN_UP}
 
 
 class ClusterNode:
-    """A data or DR node: `await start()`, then `await stop()`.
+    """A data or DR node of a replicated cluster: `await start()`, then `await stop()`.
 
     Args:
         config: with a `[cluster]` section; checked again here.

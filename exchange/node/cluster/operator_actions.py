@@ -1,4 +1,4 @@
-"""Implement the gateway's `ClusterControl` on the replicator. Event loop thread."""
+"""Implement the node API's `ClusterControl` on the replicator. Event loop thread."""
 
 from __future__ import annotations
 
@@ -29,7 +29,9 @@ REGISTER_LOOKS = 200
 
 
 class ClusterSteering:
-    """Fulfils `exchange.node_api.cluster_ports.ClusterControl`.
+    """Carries out operators' cluster commands: transfer, fence, degrade and DR tests.
+
+    It implements `exchange.node_api.cluster_ports.ClusterControl`.
 
     Args:
         config: of this node.

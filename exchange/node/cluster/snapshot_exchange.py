@@ -17,7 +17,10 @@ log = logging.getLogger("lockstep.node")
 
 
 class SnapshotExchange:
-    """Fulfils `replication.snapshot_port.SnapshotPort`."""
+    """Reads, receives and installs the snapshots that nodes send each other to catch up.
+
+    It implements `replication.snapshot_port.SnapshotPort`.
+    """
 
     def __init__(self, data: DataDirectory) -> None:
         self._data = data

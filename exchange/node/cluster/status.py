@@ -20,7 +20,7 @@ from storage.platform import resident_bytes
 
 
 class ClusterStatus:
-    """Makes the rows.
+    """Builds the status rows of all cluster nodes, as this node knows them.
 
     Args:
         cluster: the configuration.

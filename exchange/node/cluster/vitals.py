@@ -25,7 +25,7 @@ DIRECT_ORDER_S = 10.0
 
 
 class GatewayContact:
-    """Whether gateways reach this node.
+    """Tracks whether the FIX and web gateways can reach this node.
 
     Time is counted in calls of `look`, so a busy event loop is not taken for their silence.
     """

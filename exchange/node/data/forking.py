@@ -29,7 +29,7 @@ def halt_below(meta: LmdbMeta) -> int:
 
 
 class Forking(NamedTuple):
-    """What a node knows of recoveries.
+    """Decides whether a new leadership must fork the log, after a restore or DR promotion.
 
     Attributes:
         halt_below: see `HALT_KEY`.

@@ -22,7 +22,7 @@ _U64_BYTES: Final = 8
 
 
 class NodeFacts:
-    """The facts of one data directory.
+    """A node's durable identity in its data directory: incarnation, epoch and generation.
 
     Args:
         meta: of the directory.

@@ -29,7 +29,7 @@ from storage.snapshot_layout import SnapshotInfo, describe
 
 
 class Upgrade(NamedTuple):
-    """What became of a directory.
+    """The result of migrating a data directory from an older rules version.
 
     former_version: of the rules that it came with; "" = it had noted none.
     entries: that went to the archive.

@@ -17,7 +17,7 @@ FAIRNESS = "fairness"
 
 
 class Alarms:
-    """Sentences by name. Event loop thread."""
+    """A node's active alarms, as sentences by name. Event loop thread."""
 
     def __init__(self) -> None:
         self._texts: dict[str, str] = {}

@@ -12,7 +12,10 @@ from exchange.sequencer.submission import Submission
 
 
 class Answers:
-    """Answers at once, except for retries about retired orders, which wait for the event index."""
+    """Gives each submission of an applied log entry its outcome.
+
+    Answers at once, except for retries about retired orders, which wait for the event index.
+    """
 
     def __init__(
         self, retired: Callable[[], RetiredWork], on_fault: Callable[[BaseException], None]

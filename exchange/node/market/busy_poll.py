@@ -8,7 +8,10 @@ import time
 
 
 class BusyPoll:
-    """Spins for `duration_us` after the last call of `extend`. Event loop thread only."""
+    """Keeps the event loop spinning after a command, so that the next needs no wake-up.
+
+    It spins for `duration_us` after the last call of `extend`. Event loop thread only.
+    """
 
     def __init__(self, duration_us: int) -> None:
         self._duration_ns = duration_us * 1000

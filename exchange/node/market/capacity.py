@@ -34,7 +34,9 @@ def snapshot_bytes(usage: Usage) -> int:
 
 
 class CapacityWatch:
-    """The watch over one market. Event loop thread.
+    """Watches a node's memory and engine tables, and stops new orders before memory runs out.
+
+    Event loop thread only.
 
     Attributes:
         needed_bytes, limit_bytes: of the tightest memory limit, at the last check.

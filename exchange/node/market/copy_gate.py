@@ -24,7 +24,10 @@ WAITING = "this shard is catching up with limits, keys and halts"
 
 
 class CopyGate:
-    """Any thread."""
+    """Refuses members on a returning shard until the mirror has copied what it missed.
+
+    Any thread may use it.
+    """
 
     def __init__(self, directory: Directory) -> None:
         self._directory = directory

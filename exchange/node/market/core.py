@@ -1,8 +1,8 @@
 """The running market: submit commands, deliver outcomes and update feeds.
 
-Joins sequencer, engine and feeds on two threads, and is what the gateway calls `Core`.
+Joins sequencer, engine and feeds on two threads, and is what the API calls `Core`.
 
-    gateway (event loop thread)            committer thread
+    API (event loop thread)                committer thread
       submit ─────────────────▶ queue ───▶ log.append ─▶ committed ─▶ engine.apply
       Outcome ◀── deliver: directory, books, history, executions, trades ◀──┘
 
@@ -85,7 +85,7 @@ CLOCK_CORRECTION_NS = 5_000_000_000
 
 
 class Identity(NamedTuple):
-    """Who this node is; `endpoint_of` gives HOST:PORT of a node's API by its name."""
+    """A node's cluster id and name; `endpoint_of` gives HOST:PORT of a node's API by its name."""
 
     cluster_id: str
     node_name: str
@@ -93,7 +93,9 @@ class Identity(NamedTuple):
 
 
 class Parts(NamedTuple):
-    """What the composition root has built; the engine stands at what is known to be committed.
+    """The components from which a node's market is built: engine, log, stores and limits.
+
+    The engine stands at what is known to be committed.
 
     `member_rate`: commands a second that one member may send; 0 = any number.
     `why_python_only`: "" = the native path serves whenever it can.
@@ -114,7 +116,7 @@ class Parts(NamedTuple):
 
 
 class MarketCore:
-    """Sequencer, engine and feeds of one node, as the gateway's `Core`.
+    """The running market of one node: sequencer, engine and feeds, as its API's `Core`.
 
     Args:
         store_snapshot: stores (log_index, next_event_seq, payload) and returns the result; runs on

@@ -44,7 +44,9 @@ def _stands_alone(one: Applied) -> bool:
 
 
 class LateFold:
-    """The queue between answers and feeds. Made on the event loop thread.
+    """Queues applied entries for the feeds, so that answers to orders go out first.
+
+    It is made on the event loop thread.
 
     Args:
         fold: takes one run; event loop thread.
@@ -79,7 +81,7 @@ class LateFold:
 
 
 class Totals:
-    """The ledger, statistics and latencies.
+    """Updates the ledger, statistics and latencies from applied entries, in batches.
 
     They fold many small entries at once, which costs little more than one: at the latest after
     LAG_S, or when they are read.

@@ -21,6 +21,8 @@ WAITING_MAX = 1024
 
 
 class _Sampled(NamedTuple):
+    """A submission whose orders were sampled for tracing."""
+
     submission: Submission
     member: str
     gateway: str
@@ -29,7 +31,10 @@ class _Sampled(NamedTuple):
 
 
 class EntryTraces:
-    """Event loop thread only."""
+    """Turns the stage times of log entries into tracing spans for sampled orders.
+
+    Event loop thread only.
+    """
 
     def __init__(self, traces: OrderTraces) -> None:
         self._traces = traces

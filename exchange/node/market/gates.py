@@ -28,7 +28,10 @@ NO_ROOM = (
 
 
 class Gate(NamedTuple):
-    """`check` gets the member, the commands and their count, and raises if it refuses them."""
+    """One admission check that can refuse commands before the log, such as a full disk.
+
+    `check` gets the member, the commands and their count, and raises if it refuses them.
+    """
 
     name: str
     is_closed: Callable[[], object]
@@ -36,7 +39,7 @@ class Gate(NamedTuple):
 
 
 class Gates:
-    """The gates of one market. `closed` may be called on any thread."""
+    """All admission checks of one market. `closed` may be called on any thread."""
 
     def __init__(
         self,

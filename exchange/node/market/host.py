@@ -93,7 +93,7 @@ LEASE_HELD_S = 0.2
 
 
 class Surroundings(NamedTuple):
-    """What is around the market of a node.
+    """What a node's market needs from the rest of the node: cluster control, peers, status.
 
     Attributes:
         cluster: what operators steer; None for a node that runs alone.
@@ -114,7 +114,7 @@ class Surroundings(NamedTuple):
 
 
 class MarketHost:
-    """One market over an open data directory and a log. Event loop thread.
+    """Opens, closes and reopens a node's market and its API. Event loop thread.
 
     Args:
         config: of the node, checked.

@@ -11,7 +11,10 @@ T = TypeVar("T")
 
 
 class Inbox:
-    """Made on the event loop thread."""
+    """Passes callbacks from the committer's threads to the event loop, in order.
+
+    It is made on the event loop thread.
+    """
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()

@@ -1,6 +1,6 @@
 """The event loop's view of whether this node may lead or serve reads.
 
-The log's view as the gateway meets it. The committer tells of every change in log order, so that a
+The log's view as the API meets it. The committer reports every change in log order, so that a
 session is dropped after the last answer of its leadership, never before. No protocol: who leads is
 decided in `replication`. Event loop thread only.
 """
@@ -26,7 +26,7 @@ CUT_OFF_S = 0.25
 
 
 class Leadership:
-    """Role of this node and who waits for it to change.
+    """The event loop's view of whether this node leads and may take commands or reads.
 
     Args:
         log: of this node.

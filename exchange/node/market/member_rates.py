@@ -33,7 +33,7 @@ def metered(body: bytes, count: int) -> int:
 
 
 class Meters:
-    """Until when each meter has paid for what it has sent."""
+    """Rate limit meters: for each, the time up to which its sent commands have used the rate."""
 
     def __init__(self) -> None:
         self._paid_until_s: dict[int, float] = {}
@@ -47,7 +47,7 @@ class Meters:
 
 
 class MemberRates:
-    """Meters of all members. Not thread-safe.
+    """Limits each member's commands per second, before they reach the log. Not thread-safe.
 
     Args:
         rate: commands a second of one member; 0 = any number.

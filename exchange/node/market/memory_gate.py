@@ -16,7 +16,10 @@ _ADMITTED = LOWERS_RISK | {CommandKind.SESSION_OPENED}
 
 
 class MemoryGate:
-    """Open until the capacity watch closes it. Event loop thread."""
+    """Refuses members' commands that need memory while the node is at its memory limit.
+
+    It is open until the capacity watch closes it. Event loop thread.
+    """
 
     def __init__(self, on_change: Callable[[], None] = lambda: None) -> None:
         self._on_change = on_change

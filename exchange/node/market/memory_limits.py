@@ -17,7 +17,10 @@ _CGROUPS = {"": ("memory.max", "anon"), "memory": ("memory.limit_in_bytes", "tot
 
 
 class MemoryLimit(NamedTuple):
-    """One limit, in bytes. File pages, which the system can reclaim, are not in `used`."""
+    """One limit on the process's memory and its use, in bytes.
+
+    File pages, which the system can reclaim, are not in `used`.
+    """
 
     name: str
     used: int

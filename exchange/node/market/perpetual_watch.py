@@ -32,7 +32,10 @@ _EMPTY = (
 
 
 class PerpetualWatch:
-    """The watch over one market. Event loop thread, except for `metrics`."""
+    """Raises alarms and keeps metrics for perpetuals: stale indexes and insurance funds.
+
+    Event loop thread, except for `metrics`.
+    """
 
     def __init__(self, core: MarketCore) -> None:
         self._core = core

@@ -17,7 +17,7 @@ _TOLD = kinds_of(SessionChanged)
 
 
 class SessionEnds:
-    """Open sessions by id, as the events tell them."""
+    """Lets an order session wait until the exchange itself closes it in the log."""
 
     def __init__(self) -> None:
         self._ends: dict[int, asyncio.Future[str]] = {}

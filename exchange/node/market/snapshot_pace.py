@@ -47,7 +47,7 @@ def usual_commands(engine: str) -> int:
 
 
 class SnapshotPace:
-    """Tells when a snapshot is due.
+    """Decides when the next engine snapshot is due.
 
     Args:
         every_commands: one is due after so many commands; 0 = only where it pays.

@@ -43,7 +43,7 @@ class Query(Protocol):
 
 
 class SnapshotTaker:
-    """Takes snapshots; `stop` ends it.
+    """Takes and stores snapshots of a running engine, one at a time; `stop` ends it.
 
     Args:
         query: see `Query`.
@@ -194,6 +194,8 @@ def _digest_and_release(found: Captured) -> bytes:
 
 
 class _Begun(NamedTuple):
+    """An engine snapshot in progress, and how long the engine was paused for it."""
+
     capture: Capture
     events_digest: bytes
     stood_still_s: float

@@ -31,7 +31,7 @@ _DISK_DAYS = "exchange_disk_days_left", "Until the disk is full; Inf = not filli
 
 
 class CoreCollector(Collector):
-    """Reads one core at scrape time. Event loop thread.
+    """The Prometheus collector of a node's market, read at scrape time. Event loop thread.
 
     `since_s` is the earliest time at which this node knows the venue to have existed.
     """
@@ -138,7 +138,7 @@ def _health(own: NodeStatus, peers: list[NodeStatus]) -> Iterator[Metric]:
 
 
 class VoterCollector(Collector):
-    """Tells how a node without a market is.
+    """The Prometheus collector of an arbiter, a node without a market.
 
     Args:
         read: epoch, free bytes of the disk, alarms that are raised.
@@ -159,6 +159,8 @@ class VoterCollector(Collector):
 
 
 class _NodeCollector(Collector):
+    """The Prometheus collector of the metrics that every kind of node has."""
+
     def __init__(self, collector: Collector, alarms: Alarms) -> None:
         self._collector, self._alarms = collector, alarms
 

@@ -69,7 +69,10 @@ def _run(*command: str) -> str:
 
 
 class ClockHealth:
-    """The latest reading. `error_ns` is None while the clock is unsynchronised."""
+    """The system clock's error bound, as last read from chrony or linuxptp.
+
+    `error_ns` is None while the clock is unsynchronised.
+    """
 
     def __init__(self, config: ClockConfig) -> None:
         self._config = config

@@ -27,7 +27,10 @@ log = logging.getLogger("lockstep.node")
 
 
 class Outcome(NamedTuple):
-    """`last_damaged` is an old entry that stays unreadable but that no start needs, or 0."""
+    """The result of giving up log entries that have no good copy.
+
+    `last_damaged` is an old entry that stays unreadable but that no start needs, or 0.
+    """
 
     last_index: int
     forks: bool

@@ -36,7 +36,9 @@ _CRASHES: Final = {-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT}
 
 
 class Scrub:
-    """The known damage of one node. Event loop thread.
+    """Runs the background check of a node's stored data, and tracks the damage that it finds.
+
+    Event loop thread only.
 
     Args:
         alarm: sets an alarm by name.

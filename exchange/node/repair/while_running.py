@@ -38,7 +38,7 @@ SEGMENT_PAUSE_S: Final = 60.0
 
 
 class FetchBackoff:
-    """Doubles the pause between requests, until the damage or the linked peers change."""
+    """Back-off for requests of good copies from peers, until the damage or the peers change."""
 
     def __init__(self) -> None:
         self._asked: tuple[set[int], set[str]] = set(), set()
@@ -56,7 +56,9 @@ class FetchBackoff:
 
 
 class PeerRepair:
-    """Start `link` on `links`, then `run`.
+    """Repairs a running node's damaged data from its peers, and serves their repairs.
+
+    Start `link` on `links`, then `run`.
 
     Args:
         restart: asks for an orderly restart of the node; None if it cannot restart itself.

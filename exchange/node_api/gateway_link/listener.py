@@ -30,7 +30,10 @@ _ANY_HOST = frozenset({"0.0.0.0", "::"})  # noqa: S104
 
 
 class LinkListener:
-    """Listens on every data node with the native path. Event loop thread only."""
+    """The port on which a data node accepts gateway links, if it has the native path.
+
+    Event loop thread only.
+    """
 
     _hub: Hub
 

@@ -28,7 +28,9 @@ from exchange.rpc.translate.risk import describe_limits, restriction_of
 
 
 class SubAccountLimits:
-    """The policy. Repeating a command completes what a failover has interrupted.
+    """Copies a main account's limits and restrictions to its sub-accounts, on older rules.
+
+    Repeating a command completes what a failover has interrupted.
 
     A copy is marked as inherited before it is made, and ends or changes with the original. What the
     identity service sets on a new sub-account is such a copy too.

@@ -27,7 +27,10 @@ _ALREADY_SO = frozenset({"ALREADY_ENGAGED", "NOT_ENGAGED", "NO_CHANGE"})
 
 
 class SubAccountStops:
-    """The policy. Repeating a command completes what a failover has interrupted."""
+    """Extends a main account's kill switch and standing to its sub-accounts, on older rules.
+
+    Repeating a command completes what a failover has interrupted.
+    """
 
     def __init__(self, core: Core) -> None:
         self._core, self._directory = core, core.directory

@@ -19,7 +19,7 @@ _DISPLAY_FLAGS = int(OrderFlag.HIDDEN | OrderFlag.POST_ONLY)
 
 
 class Refusal(NamedTuple):
-    """A reject code, and the explanation for the debug packet."""
+    """The refusal of an OUCH Replace or Modify: its reject code and its debug text."""
 
     code: str
     text: str

@@ -83,7 +83,7 @@ def commands_per_turn(config: NodeConfig) -> int:
 
 
 class Listener(Protocol):
-    """What a connection needs from the port that accepted it."""
+    """What an OUCH connection needs from the port that accepted it."""
 
     core: Core
     config: NodeConfig
@@ -109,7 +109,10 @@ class Listener(Protocol):
 
 
 class Connection(asyncio.Protocol):
-    """From accept to the logged end of the session, when `task` is done."""
+    """One OUCH connection, from accept to the logged end of its session.
+
+    It has ended when `task` is done.
+    """
 
     task: asyncio.Task[None]
     _requests: Requests

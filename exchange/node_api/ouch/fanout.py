@@ -12,7 +12,7 @@ from exchange.node_api.ouch.reports import CANCEL_CODES, DAY_END, Reports
 
 
 class Receiver(Protocol):
-    """A connection that has caught up."""
+    """An OUCH connection that has caught up, and gets its reports live."""
 
     def send(self, packets: bytes, count: int) -> None:
         """Send sequenced packets."""
@@ -23,7 +23,10 @@ Login = tuple[int, Callable[[bytes], bytes], Receiver]
 
 
 class Fanout:
-    """The live connections. Event loop thread only."""
+    """Sends each entry's events to the live OUCH connections that they concern.
+
+    Event loop thread only.
+    """
 
     def __init__(self, directory: Directory, *, native: bool) -> None:
         self._versions = directory.versions

@@ -14,7 +14,7 @@ from exchange.rpc.ports import Core, Orders
 
 
 class Sender(Protocol):
-    """A connection.
+    """An OUCH connection as the intake of orders sees it.
 
     Attributes:
         in_flight: its commands that are not answered; the intake lowers it.
@@ -39,7 +39,9 @@ class Sender(Protocol):
 
 
 class Intake:
-    """Event loop thread only.
+    """Submits the orders that all OUCH connections read in one loop turn together.
+
+    Event loop thread only.
 
     Args:
         commands_max: of one submission.

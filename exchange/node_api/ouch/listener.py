@@ -25,7 +25,10 @@ MEMBER_SESSIONS_MAX = 32
 
 
 class OuchListener:
-    """Listens on every data node; only the primary accepts logins. Event loop thread only."""
+    """The OUCH order entry port of a data node. Only the primary accepts logins.
+
+    Event loop thread only.
+    """
 
     def __init__(
         self,

@@ -30,7 +30,7 @@ def login_of(key: str, secret: str) -> tuple[str, str]:
 
 
 class Proof:
-    """A login as the credentials of a gRPC call, so that the same code judges both.
+    """An OUCH login presented as gRPC credentials, so that the same code authenticates both.
 
     Args:
         is_open: whether a member's name without a password is believed.

@@ -48,7 +48,7 @@ Report = tuple[Any, ...]
 
 
 class Reports:
-    """Writes the packets of one login.
+    """Encodes the engine's events as the sequenced OUCH packets of one login.
 
     Attributes:
         renamed: the present ids of reduced orders that are open, by token.

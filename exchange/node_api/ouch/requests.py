@@ -40,7 +40,7 @@ _UNUSUAL: Shape = (0, 0)
 
 
 class Reduction(NamedTuple):
-    """A partial cancel or a modify, which needs the order's present state."""
+    """An OUCH partial cancel or modify, which needs the order's present state."""
 
     token: bytes
     shares: int
@@ -48,7 +48,7 @@ class Reduction(NamedTuple):
 
 
 class Requests:
-    """Translates for one session.
+    """Translates one session's inbound OUCH messages into engine commands.
 
     Args:
         renamed: the present ids of reduced orders, by token.

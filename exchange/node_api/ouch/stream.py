@@ -39,7 +39,9 @@ SLICE_S = 0.004
 
 
 class Session(msgspec.Struct, omit_defaults=True):
-    """A session ends at a fork of the history, after which its numbers would mean other messages.
+    """The replicated record of an OUCH session: its name, and checkpoints of its numbering.
+
+    A session ends at a fork of the history, after which its numbers would mean other messages.
 
     Attributes:
         checkpoints: a message number, and the event from which that message is the first.
@@ -62,7 +64,9 @@ class Session(msgspec.Struct, omit_defaults=True):
 
 
 class Stream:
-    """A position in a session. Raises ClientFault if the login names one that is gone.
+    """An OUCH login's position in its sequenced messages, which it replays from the events.
+
+    It raises ClientFault if the login names a position that is gone.
 
     Attributes:
         number: of the next message.

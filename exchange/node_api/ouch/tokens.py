@@ -14,7 +14,7 @@ Adoption = tuple[int, int, str]
 
 
 class Replaced:
-    """Which tokens of a connection may have been replaced.
+    """The order tokens of an OUCH connection that may have been replaced.
 
     OUCH ignores a request under such a token, while the engine takes an order's earlier ids. Only
     these tokens need a look at the order first.
@@ -58,7 +58,7 @@ class Replaced:
 
 
 class Adopted:
-    """Orders that another interface has replaced. They are still reported under their tokens.
+    """The OUCH orders that another interface has replaced. They keep their tokens in reports.
 
     Attributes:
         rows: oldest first. They are stored with the session, so that every replay is the same.

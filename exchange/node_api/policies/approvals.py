@@ -63,7 +63,10 @@ def _issues_secret(action: str) -> bool:
 
 
 class Approvals:
-    """The policy, and the servicer of ApprovalService."""
+    """Four-eyes approval: holds sensitive requests until a second person decides on them.
+
+    It is both the policy and the servicer of ApprovalService.
+    """
 
     def __init__(self, core: Core) -> None:
         self._core = core

@@ -48,7 +48,10 @@ from exchange.rpc.translate.money import cash_amount
 
 
 class KycGate:
-    """The policy, and the servicer of AccountGateService."""
+    """Enforces customers' KYC status on their accounts' trading and withdrawals.
+
+    It is both the policy and the servicer of AccountGateService.
+    """
 
     _update_account: Handler
 

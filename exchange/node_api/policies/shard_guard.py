@@ -46,7 +46,9 @@ from exchange.rpc.translate.admin_outcome import raise_if_refused
 
 
 class ShardGuard:
-    """The policy. On a venue without shards it passes everything through.
+    """Refuses requests that belong to another shard, and records market-wide controls.
+
+    On a venue without shards it passes everything through.
 
     Attributes:
         controlling: held from a control until its record, so that no symbol arrives in between.

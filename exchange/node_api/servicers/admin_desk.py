@@ -36,7 +36,7 @@ from exchange.rpc.translate.wrong_phase import explained_refusal
 
 
 class Acknowledgement(Protocol):
-    """A response message of an administrative command, of any RPC."""
+    """The fields that the response of every admin RPC has."""
 
     poss_dup: bool
 
@@ -49,7 +49,7 @@ A = TypeVar("A", bound=Acknowledgement)
 
 
 class Signature(TypedDict):
-    """What stands in every administrative command: its idempotency key, and who gave it."""
+    """The fields that every admin command has: its idempotency key, and its operator."""
 
     request_id: str
     operator: str
@@ -75,7 +75,7 @@ def admin_rpc(
 
 
 class AdminDesk:
-    """Submits admin commands, answers them, and asks what would come of them."""
+    """Submits admin commands to the log and answers them, or runs them dry."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

@@ -33,7 +33,10 @@ _SYMBOL_MOVED = ExecType.REJECTED.value, RejectReason.SYMBOL_MOVED.value
 
 
 class CallLane(Lane):
-    """Errors name the commands that they concern, and the lane stays open."""
+    """An order channel's lane for unary-style submits, cancels and replaces.
+
+    Errors name the commands that they concern, and the lane stays open.
+    """
 
     rpc = "SubmitOrder"
 

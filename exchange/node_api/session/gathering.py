@@ -15,7 +15,10 @@ COMMANDS_MAX = 256
 
 
 class Gathering:
-    """Event loop thread only."""
+    """Submits the commands of all order sessions together, once per event loop turn.
+
+    It also shares one response header per entry. Event loop thread only.
+    """
 
     def __init__(self, core: Core) -> None:
         self._core = core

@@ -32,7 +32,10 @@ BYTES_PER_NUMBER = 8
 
 
 class NativeOrderCodec:
-    """As OrderCodec; beside names and the newest batches it keeps nothing between calls."""
+    """The C++ codec of order sessions and report streams.
+
+    Besides names and the newest batches, it keeps nothing between calls.
+    """
 
     name = NATIVE
     events_per_message = REPORTS_MAX // 2  # a trade with oneself has two reports

@@ -30,7 +30,7 @@ from exchange.rpc.translate.order_codec import OrderCodec, SessionMessage
 
 
 class OrderSession:
-    """One session of one member; iterate `run` once.
+    """The node's side of one member's gRPC order session; iterate `run` once.
 
     Args:
         core: the market.

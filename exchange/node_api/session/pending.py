@@ -37,7 +37,9 @@ class HeldEvents:
 
 
 class Pending:
-    """A submitted message. It uses a callback, because a future costs three more loop turns.
+    """A session's message of order commands that is submitted and awaits its outcome.
+
+    It uses a callback, because a future costs three more loop turns.
 
     Attributes:
         is_done: whether it can be answered.

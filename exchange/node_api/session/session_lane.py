@@ -18,7 +18,10 @@ from exchange.rpc.translate.order_codec import SessionMessage
 
 
 class SessionLane(Lane):
-    """Results go out in the order of the commands. The session's end is logged behind them."""
+    """An order session that runs as one lane of an order channel.
+
+    Results go out in the order of the commands. The session's end is logged behind them.
+    """
 
     rpc = "OrderSession"
 

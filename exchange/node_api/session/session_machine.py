@@ -24,7 +24,7 @@ IN_FLIGHT_MESSAGES = 4
 
 
 class SessionState(Enum):
-    """Where a session stands."""
+    """The state of an order session: awaiting its logon, active or ended."""
 
     AWAIT_LOGON = "await_logon"
     ACTIVE = "active"
@@ -32,7 +32,7 @@ class SessionState(Enum):
 
 
 class SessionMachine:
-    """One order session.
+    """The state machine of one gRPC order session on the node, without I/O.
 
     Args:
         commands_max: commands in one message.

@@ -14,7 +14,10 @@ UNWRITTEN_BYTES_MAX = 1 << 16
 
 
 class StreamLane(Lane):
-    """Without credit the stream is not read, so its feed treats it as any slow reader."""
+    """A server stream that runs as one lane of an order channel, with flow control.
+
+    Without credit the stream is not read, so its feed treats it as any slow reader.
+    """
 
     def __init__(self, trunk: Trunk, number: int, terms: pb.LaneOpen) -> None:
         super().__init__(trunk, number, terms)

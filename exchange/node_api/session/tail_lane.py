@@ -27,7 +27,10 @@ def followed_member_id(request: pb.SubscribeExecutionsRequest, call: Call, core:
 
 
 class TailLane(Lane):
-    """It ends with SLOW_READER at whatever only SubscribeExecutions can report."""
+    """The lane in which a gateway link carries a member's live execution reports.
+
+    It ends with SLOW_READER at whatever only SubscribeExecutions can report.
+    """
 
     rpc = "SubscribeExecutions"
 

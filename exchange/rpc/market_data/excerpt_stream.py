@@ -27,7 +27,7 @@ SHARED_MAX = 64
 
 @dataclass(frozen=True, slots=True)
 class ExcerptStream:
-    """Tells the streams of one kind.
+    """Serves streams of executions or trades from a sequence number: history, then live.
 
     Attributes:
         response: the class of their messages.

@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class Idle(NamedTuple):
-    """Nothing came; everything up to `seq` is told."""
+    """A stream's heartbeat: nothing came, and everything up to `seq` has been sent."""
 
     seq: int
 

@@ -37,7 +37,7 @@ NO_UPDATE = None
 
 
 class MarketDataServicer(TradingStatusQueries):
-    """Answers MarketDataService."""
+    """The gRPC servicer for order books and the trade tape, as snapshots and streams."""
 
     def __init__(self, core: Core, codec: OrderCodec, *, heartbeat_s: float) -> None:
         super().__init__(core, heartbeat_s=heartbeat_s)

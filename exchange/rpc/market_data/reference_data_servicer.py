@@ -16,7 +16,7 @@ FILTER = "instruments"
 
 
 class ReferenceDataServicer:
-    """Answers ReferenceDataService."""
+    """The gRPC servicer that lists instruments, with their phase and last trade."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

@@ -42,7 +42,7 @@ STATUSES_A_MESSAGE = 1000
 
 
 class TradingStatusQueries:
-    """Answers GetTradingStatus, GetTradingSession and SubscribeTradingStatus."""
+    """The gRPC methods of MarketDataService for trading status and sessions."""
 
     def __init__(self, core: Core, *, heartbeat_s: float) -> None:
         self._core = core

@@ -55,7 +55,7 @@ API_FIELDS = {
 
 
 class AdminOutcome(NamedTuple):
-    """An accepted command.
+    """What an accepted admin command did, as read from its events.
 
     Attributes:
         target_id: id of what was created or changed; 0 where there is none.

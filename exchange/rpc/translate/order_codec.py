@@ -49,7 +49,7 @@ class RefusedCommand(NamedTuple):
 
 
 class SessionMessage(NamedTuple):
-    """A decoded message of a client.
+    """A client's message on an order session, decoded into command records.
 
     Attributes:
         logon: None, or whether it asks for cancel-on-disconnect.
@@ -69,7 +69,10 @@ class SessionMessage(NamedTuple):
 
 
 class OrderCodec(Protocol):
-    """Bytes in, bytes out; no state. Event loop thread only."""
+    """The interface of codecs between order session bytes and commands or events.
+
+    It has no state. Event loop thread only.
+    """
 
     @property
     def name(self) -> str:
@@ -129,7 +132,7 @@ class OrderCodec(Protocol):
 
 
 class PythonOrderCodec:
-    """The codec on the generated protobuf classes."""
+    """The Python codec of order sessions and report streams, on the protobuf classes."""
 
     name = PYTHON
     events_per_message = EXCERPT_EVENTS
@@ -233,6 +236,8 @@ class PythonOrderCodec:
 
 
 class _ResultWriter:
+    """Builds the protobuf results of a session message's commands from their events."""
+
     def __init__(
         self, outcome: Outcome | None, member_id: int, reporter: Reporter, reports_max: int
     ) -> None:

@@ -54,7 +54,7 @@ _EXEC_TYPE_OF_OUTCOME = {
 
 
 class Reporter:
-    """Writes reports with the names of the directory."""
+    """Turns order events into the API's execution reports, with names from the directory."""
 
     def __init__(self, directory: Directory) -> None:
         self._directory = directory

@@ -110,7 +110,7 @@ REASONS: dict[str, StatusCode] = {
     "OUTCOME_UNKNOWN": StatusCode.UNAVAILABLE,
     "INTERNAL": StatusCode.INTERNAL,
 }
-"""Reasons of the gateway, the queues and the feeds."""
+"""Reasons of the API, the queues and the feeds."""
 
 _NOT_FOUND = {
     RejectReason.UNKNOWN_MEMBER,
@@ -153,7 +153,7 @@ def code_of_refusal(reason: RejectReason) -> StatusCode:
 
 
 class Answer(NamedTuple):
-    """A gRPC status: code, message and the details as the trailer wants them."""
+    """The gRPC status of a failed call: code, reason, message and encoded details."""
 
     code: StatusCode
     reason: str

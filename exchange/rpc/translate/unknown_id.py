@@ -23,14 +23,17 @@ _FIELDS = {"instrument": "symbol", "session": "session_id"}
 
 
 class UnknownId(int):
-    """An id in a command, and what was named: a session, account, member or instrument."""
+    """A placeholder id for a name that does not exist; it keeps the name for the error.
+
+    The name is that of a session, account, member or instrument.
+    """
 
     kind: str
     name: str
 
 
 def unknown_id(kind: str, name: str, number: int = UNKNOWN_ID) -> UnknownId:
-    """The id of what is not known, or (a session) not known to the gateway."""
+    """The id of what is not known, or (a session) not known to the node."""
     made = UnknownId(number)
     made.kind, made.name = kind, name
     return made

@@ -57,7 +57,7 @@ def _judge(state: State, command: ApplyExDate) -> Verdict:
 
 
 class Adjusted(NamedTuple):
-    """An order's price, open quantity, terms and filled quantity after the ex-date."""
+    """An open order's price, quantities and terms after a split or dividend has adjusted it."""
 
     price: int
     qty: int

@@ -54,7 +54,9 @@ _WHAT = "the exercise"
 
 
 class _Delivery(NamedTuple):
-    """What one base unit brings its holder: `size` of the underlying at `strike`, or `payoff`.
+    """What exercising one base unit of an option delivers to its holder.
+
+    That is `size` of the underlying at `strike`, or `payoff`.
 
     Further shares come with the underlying, at no cost of their own.
     """

@@ -13,7 +13,7 @@ from exchange.model.versions.rules_version import RULES_12
 
 
 class Assignment(NamedTuple):
-    """Contracts that have been settled in cash, and what their writer has paid."""
+    """Option contracts that were assigned and settled in cash, and what their writer has paid."""
 
     holder_id: int
     writer_id: int
@@ -22,7 +22,10 @@ class Assignment(NamedTuple):
 
 
 class Sale(NamedTuple):
-    """Base units of the underlying, their price, and what the holder pays for them."""
+    """A covered call writer's sale of shares to the holder, in place of cash that it lacks.
+
+    It has base units of the underlying, their price, and what the holder pays for them.
+    """
 
     qty: int
     price: int

@@ -43,7 +43,7 @@ _FUTURE = AssetClass.FUTURE.value
 
 
 class Execution(NamedTuple):
-    """A trade as matching made it; `aggressor` 0 = in an uncross."""
+    """A matched trade that is about to be booked; `aggressor` 0 = in an uncross."""
 
     trade_id: int
     price: int

@@ -47,7 +47,7 @@ _SELL = Side.SELL.value
 
 
 class Uncross(NamedTuple):
-    """What an uncross at `price` executes and leaves; price 0 = nothing executes.
+    """An auction's clearing price, volume and imbalance; price 0 = nothing executes.
 
     Attributes:
         price: in 1e-9 quote units.
@@ -63,6 +63,8 @@ class Uncross(NamedTuple):
 
 
 class _Candidate(NamedTuple):
+    """A possible auction price, with the demand and supply at that price."""
+
     price: int
     demand: int
     supply: int

@@ -16,7 +16,7 @@ from exchange.model.units import PRICE_MAX
 
 
 class AuctionCurve:
-    """Quantity at prices, of one side.
+    """The cumulative quantity by limit price of one side of an auction.
 
     Args:
         tick_size: every price is a multiple of it.

@@ -54,7 +54,10 @@ _CONTINUOUS = Phase.CONTINUOUS.value
 
 
 class Group(NamedTuple):
-    """What decides with whom an order may be paired; `linked_id`: its own id, if in an OCO."""
+    """The self-trade and OCO identity that decides whom an order may meet in an auction.
+
+    `linked_id` is the order's own id, if it is in an OCO.
+    """
 
     owner: tuple[int, int]
     allows: bool
@@ -201,7 +204,7 @@ def _prevents(one: Group, other: Group) -> bool:
 
 
 class _Sellers:
-    """Sell orders in priority, found by who may buy from them."""
+    """An auction's sell orders in priority order, indexed by who may buy from them."""
 
     def __init__(self, orders: list[Order]) -> None:
         self._queues: dict[Group, deque[tuple[int, Order]]] = {}

@@ -23,7 +23,7 @@ from exchange.model.reject import RejectReason
 
 
 class Verdict(NamedTuple):
-    """Whether an admin command may be carried out: `reason` 0, or why not and what is at fault."""
+    """The validation result of an admin command: `reason` 0, or why not and what is at fault."""
 
     reason: int = 0
     detail: str = ""
@@ -35,7 +35,9 @@ def _ends_none(_state: State, _command: Any) -> list[Order]:
 
 
 class AdminRule(NamedTuple):
-    """One admin command: the judgement (pure), the effect, and which orders that ends (pure).
+    """The engine's handler of one admin command: its validation, effect and ended orders.
+
+    `judge` and `ends` change nothing.
 
     `ends` is asked only about a command that the judgement permits; the effect asks it too.
     """

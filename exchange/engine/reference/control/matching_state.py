@@ -12,7 +12,10 @@ from exchange.model.money.valuation import ValuationChanged
 
 
 class TopOrder(msgspec.Struct, gc=False):
-    """The order that set a side's best price (0 = none), and what it may still get first."""
+    """The order that has top priority in pro-rata matching for setting a side's best price.
+
+    `order_id` 0 = none. `allowance` is what it may still get first.
+    """
 
     order_id: int = 0
     allowance: int = 0
@@ -56,7 +59,7 @@ def no_matching_state(instrument_id: int) -> MatchingState:
 
 
 class BandSample(msgspec.Struct, gc=False):
-    """The sum and number of one second's trade prices."""
+    """The sum and number of one second's trade prices, for the limit up-limit down reference."""
 
     instrument_id: int
     second: int
@@ -79,7 +82,7 @@ class OptionState(msgspec.Struct, gc=False):
 
 
 class PriceGuard(msgspec.Struct, gc=False):
-    """What keeps one trade from moving the valuation price (R19).
+    """An instrument's guard price, which keeps one trade from moving its valuation price (R19).
 
     Attributes:
         valuation: as last published.
@@ -99,7 +102,9 @@ class PriceGuard(msgspec.Struct, gc=False):
 
 
 class PriceDiscovery(msgspec.Struct, gc=False):
-    """What an instrument remembers while its market moves, from rules version 12 on; 0 = none.
+    """An instrument's unconfirmed price moves, as valuation tracks them; 0 = none.
+
+    It exists from rules version 12 on.
 
     Attributes:
         low, high: the furthest trades below and above the valuation price that it has not reached.

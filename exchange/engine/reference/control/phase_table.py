@@ -35,7 +35,7 @@ class Replacing(IntEnum):
 
 
 class Permission(NamedTuple):
-    """One row of the table of R2."""
+    """Which kinds of order and replace one trading phase permits (R2)."""
 
     new: bool
     immediate: bool

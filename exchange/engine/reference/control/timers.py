@@ -13,7 +13,10 @@ from sortedcontainers import SortedList
 
 
 class TimerKind(IntEnum):
-    """Kinds of timers; the number is the second key of the firing order and stands in snapshots."""
+    """The kinds of the engine's timers.
+
+    The number is the second key of the firing order, and stands in snapshots.
+    """
 
     EX_DATE = 0  # before an opening at the same time
     GOOD_TILL_DATE = 1
@@ -61,7 +64,10 @@ Timer = tuple[int, int, int]
 
 
 class Timers:
-    """The agenda; insertion and removal O(log n), the next timer O(1) (a sorted list)."""
+    """The engine's pending timers in firing order.
+
+    It is a sorted list: insertion and removal take O(log n), the next timer O(1).
+    """
 
     __slots__ = ("_agenda",)
 

@@ -32,7 +32,10 @@ EITHER_SIDE = 0
 
 
 class DarkSide:
-    """The orders of one side, oldest place first; `open_qty` is the sum of their leaves."""
+    """The orders of one side of a dark book, in time priority.
+
+    `open_qty` is the sum of their leaves.
+    """
 
     __slots__ = ("limits", "open_qty", "orders", "side")
 
@@ -58,7 +61,7 @@ class DarkSide:
 
 
 class DarkBook:
-    """Both sides, the rules, and what was published.
+    """An instrument's dark midpoint book: both sides, its rules and its published interest.
 
     Args:
         instrument_id: whose book it is.

@@ -36,7 +36,7 @@ OWN_PASSED_MAX: Final = 100
 
 
 class Pair(NamedTuple):
-    """Two orders that are to trade with each other."""
+    """A buy and a sell order that a dark crossing session matches, and their quantity."""
 
     buy: Order
     sell: Order
@@ -69,7 +69,10 @@ def allocation(dark: DarkBook, price: int) -> list[Pair]:
 
 
 class _Allocation:
-    """Quantities given out in rank; one that is left out is given out anew from there on."""
+    """Allocates a dark crossing session's quantity to one side's orders by rank.
+
+    When an order is left out, the quantity is allocated again from there on.
+    """
 
     def __init__(self, buys: list[Order], sells: list[Order]) -> None:
         self.pairs: list[Pair] = []

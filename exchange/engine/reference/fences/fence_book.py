@@ -4,7 +4,9 @@ from __future__ import annotations
 
 
 class FenceBook:
-    """A fence is named by its instrument. An account stays behind it after its position has gone.
+    """The instruments and accounts that are frozen until clearing applies a due event (R20).
+
+    A fence is named by its instrument. An account stays behind it after its position has gone.
 
     Attributes:
         accounts: those behind each fence.

@@ -8,7 +8,7 @@ from exchange.engine.reference.book.order import Order
 
 
 class BracketExit(msgspec.Struct, gc=False):
-    """An exit, the earlier exit that it is to be linked to, and the fills it does not cover.
+    """An exit order of a bracket, with its sibling and the entry's fills that it must cover.
 
     `limit_qty` is the most that it grows to; 0 = it follows every fill.
     """
@@ -21,7 +21,10 @@ class BracketExit(msgspec.Struct, gc=False):
 
 
 class BracketBook:
-    """Exits by entry. `touched` maps the entries to revisit to whether an exit has executed."""
+    """The exit orders of all open brackets, by their entry order.
+
+    `touched` maps the entries to revisit to whether an exit has executed.
+    """
 
     def __init__(self) -> None:
         self.exits: dict[int, list[BracketExit]] = {}

@@ -14,7 +14,7 @@ from exchange.model.enums import Side
 
 
 class FurtherReach:
-    """The check for the orders of one instrument at one price."""
+    """Checks whether accounts can fund their resting orders in an instrument at a worse price."""
 
     def __init__(self, state: State, listing: Listing, price: int) -> None:
         self._state, self._listing, self._price = state, listing, price

@@ -37,7 +37,7 @@ OPERATORS = 0
 
 
 class RememberedOrder(msgspec.Struct, frozen=True, gc=False):
-    """The original outcome of a member's command.
+    """The original outcome of a member's command, kept so that a retry gets the same answer.
 
     Attributes:
         fingerprint: of its content, 128 bits.

@@ -34,7 +34,7 @@ _AT_AUCTION = frozenset({TimeInForce.AT_THE_OPENING, TimeInForce.AT_THE_CLOSE})
 
 
 class MarketCost(NamedTuple):
-    """The quantity found, the sum of price times quantity, and the last price reached."""
+    """What a market order would fill against the present book: quantity, value and last price."""
 
     qty: int
     value: int

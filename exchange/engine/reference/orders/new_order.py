@@ -88,7 +88,10 @@ def _new_order(
 
 
 class Verdict(NamedTuple):
-    """Why an order is rejected, or else its size, and its cost if it can afford only that."""
+    """The validation result of a new order: why it is rejected, or else its size.
+
+    It also has the order's cost if the account can afford only that.
+    """
 
     reason: int
     detail: str

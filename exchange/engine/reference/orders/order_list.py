@@ -30,7 +30,7 @@ from exchange.model.reject import RejectReason as R
 
 
 class _Leg(NamedTuple):
-    """An order in its id scope, with the fingerprint that it would have alone."""
+    """One order of an order list in its id scope, with the fingerprint it would have alone."""
 
     order: NewOrder
     terms: OrderTerms
@@ -39,6 +39,8 @@ class _Leg(NamedTuple):
 
 
 class _Fault(NamedTuple):
+    """Which order of an order list fails validation, and why."""
+
     number: int
     reason: int
     detail: str = ""

@@ -7,7 +7,7 @@ from exchange.model.orders.identity import EARLIER_IDS_MAX
 
 
 class OrderNames:
-    """Indexes beside the id window.
+    """Finds orders by other ids: across id scopes, moves between shards and trading days.
 
     Attributes:
         scopes: by member and text, the scopes other than 0 whose recent id of that text was

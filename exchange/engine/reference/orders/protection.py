@@ -33,7 +33,10 @@ _SOURCES = (
 
 
 class Offer(NamedTuple):
-    """The open quantity and limit of an order as it would be, and what it has open now."""
+    """An order's new open quantity and limit, for the price protection check.
+
+    `former_qty` is what it has open now.
+    """
 
     qty: int
     price: int

@@ -11,7 +11,7 @@ from exchange.model.orders.quote_protection import QuoteProtection
 
 
 class QuoteGuard(msgspec.Struct, gc=False):
-    """An account's protection, and what its quotes executed in the current window."""
+    """An account's market-maker protection, and what its quotes executed in this window."""
 
     protection: QuoteProtection
     window_end_ns: int = 0
@@ -22,7 +22,7 @@ class QuoteGuard(msgspec.Struct, gc=False):
 
 
 class QuoteBook:
-    """Quotes by (account, instrument, side), and guards by account."""
+    """Market makers' open quotes by (account, instrument, side), and their protections."""
 
     def __init__(self) -> None:
         self.open: dict[tuple[int, int, int], Order] = {}

@@ -89,7 +89,7 @@ _POST_ONLY = OrderFlag.POST_ONLY.value | _REPRICE
 
 
 class Change(NamedTuple):
-    """A replace and what the order would be after it."""
+    """A replace request with its order, and the quantity, price and terms that it would give."""
 
     command: ReplaceOrder
     changed: ChangedTerms

@@ -59,7 +59,7 @@ _PLAIN_FLAGS = frozenset({0, OrderFlag.POST_ONLY.value, OrderFlag.POST_ONLY_REPR
 
 
 class Ticket(NamedTuple):
-    """A new order with its terms and where it goes."""
+    """A new order with its terms and its instrument, as the validation of terms takes it."""
 
     state: State
     listing: Listing

@@ -88,7 +88,7 @@ _LISTED = InstrumentStatus.ACTIVE.value
 
 
 class Sender(NamedTuple):
-    """Who sends an order: step 1 of R8."""
+    """The member, account, session and instrument of an order, for the first checks of R8."""
 
     member_id: int
     account_id: int

@@ -28,7 +28,7 @@ from exchange.model.orders.trade_record import TradeRecord
 
 
 class Fill(NamedTuple):
-    """One side of an execution; `qty` is signed."""
+    """One side of an execution in a perpetual, with its realised P&L and fee; `qty` is signed."""
 
     qty: int
     price: int

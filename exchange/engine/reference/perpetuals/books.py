@@ -20,7 +20,7 @@ HEDGED = (PositionSide.LONG.value, PositionSide.SHORT.value)
 
 
 class Contract(msgspec.Struct, gc=False):
-    """One perpetual.
+    """The engine's state of one perpetual future: terms, mark, premium and funding index.
 
     Attributes:
         wallet_id: the first perpetual of its currency, whose id stands for that currency.
@@ -48,7 +48,7 @@ class Contract(msgspec.Struct, gc=False):
 
 
 class Backstop(msgspec.Struct, gc=False):
-    """The insurance fund in one perpetual.
+    """The insurance fund's spending and the wait before deleveraging, in one perpetual.
 
     Attributes:
         spent, spent_until_ns: what counts against the budget, and until when.
@@ -66,7 +66,7 @@ class Backstop(msgspec.Struct, gc=False):
 
 
 class PoolId(NamedTuple):
-    """A margin pool: an isolated position, or with `instrument_id` 0 a wallet."""
+    """The key of a perpetuals margin pool: an isolated position, or (instrument 0) a wallet."""
 
     account_id: int
     wallet_id: int
@@ -98,7 +98,7 @@ def pool_id(account_id: int, wallet_id: int, instrument_id: int, side: int) -> P
 
 
 class PerpetualPosition(msgspec.Struct, gc=False):
-    """An account's settings in a perpetual, and the `funding_index` up to which it has paid.
+    """An account's leverage and margin mode in a perpetual, and up to where it paid funding.
 
     `forced_trade_id` is its last liquidation or deleveraging. In hedge mode there is one for each
     `side`, with the same settings and its own signed `side_qty` and `side_cost`.
@@ -137,7 +137,10 @@ class PerpetualPosition(msgspec.Struct, gc=False):
 
 
 class LiquidationRound(msgspec.Struct, gc=False):
-    """When the next slice runs, how many pools are still to be visited, and from which on."""
+    """The progress of a round of perpetual liquidations, which runs in slices.
+
+    It has when the next slice runs, how many pools are still to be visited, and from which on.
+    """
 
     due_ns: int = 0
     visits: int = 0
@@ -148,7 +151,7 @@ class LiquidationRound(msgspec.Struct, gc=False):
 
 
 class PerpetualBooks:
-    """All of it.
+    """The engine's whole state of perpetual futures: contracts, positions and margin pools.
 
     Attributes:
         balances: the money of pools, by account. It is not in `RiskBooks.cash`; zero is not kept.

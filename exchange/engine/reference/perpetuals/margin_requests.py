@@ -53,7 +53,10 @@ def _judge_target(state: State, command: SetLeverage | MoveMargin) -> Verdict:
 
 
 class _Plan(NamedTuple):
-    """A position's settings before and after, and what moves from the wallet to isolated margin."""
+    """A planned change of a position's leverage or margin mode, and the margin that it moves.
+
+    `amount` goes from the wallet to isolated margin.
+    """
 
     old: PerpetualPosition
     new: PerpetualPosition

@@ -47,7 +47,7 @@ STALE_DETAIL = "positions can only be reduced until the index price is current"
 
 
 class Ticket(NamedTuple):
-    """An order as it would be.
+    """A proposed order in a perpetual, as the margin check takes it.
 
     Attributes:
         price: what its margin is computed at; 0 = the mark.
@@ -62,7 +62,10 @@ class Ticket(NamedTuple):
 
 
 class Allowance(NamedTuple):
-    """Why an order is refused, or else how far through the mark it can execute."""
+    """The margin check's result for an order in a perpetual: a refusal, or its furthest price.
+
+    `reach` is how far through the mark it can execute.
+    """
 
     reason: int
     detail: str

@@ -23,7 +23,9 @@ _AMOUNT_MAX = 1 << 190
 
 
 class PoolWorth(msgspec.Struct, gc=False):
-    """A pool at the marks. `funding_owed` is fixed but not booked, and not in `equity`.
+    """The equity and margin requirements of a perpetuals margin pool at the marks.
+
+    `funding_owed` is fixed but not booked, and not in `equity`.
 
     `doubt` is the value and the maintenance margin of the positions whose index is stale.
     """
@@ -53,7 +55,9 @@ class PoolWorth(msgspec.Struct, gc=False):
 
 
 class SideOrders(msgspec.Struct, gc=False):
-    """A position with the resting orders of one side, counted in that side's direction.
+    """A perpetual position plus the resting orders of one side, for its worst-case margin.
+
+    It is counted in that side's direction.
 
     Reduce-only orders add to `cost`, the fees and open losses, but not to `qty` and `value`.
     """
@@ -69,7 +73,7 @@ class SideOrders(msgspec.Struct, gc=False):
 
 
 class Commitments(NamedTuple):
-    """What resting orders and unbooked funding ask of a pool, beyond its positions."""
+    """The margin that resting orders and unbooked funding need, beyond a pool's positions."""
 
     cost: int
     initial: int

@@ -22,7 +22,7 @@ _MASK: Final = (1 << 64) - 1
 
 
 class Run(msgspec.Struct, eq=False):
-    """Ids of one member that were last active in the same second.
+    """The retired client order ids of one member that were last active in the same second.
 
     `is_released`: its aged ids, which an earlier trading day left behind, are free again.
     """
@@ -46,7 +46,9 @@ def _visible(place: _Place | None, member_id: int) -> RetiredId | None:
 
 
 class RetiredIds:
-    """Records by id and, for the last id of each order, by order id.
+    """The compact records of finished orders' client order ids, kept to detect retries.
+
+    They are found by id and, for the last id of each order, by order id.
 
     Attributes:
         former_keys_before: under rules version 10, runs before this second may have keys of

@@ -41,7 +41,7 @@ _DIGEST_BYTES = 16
 
 
 class MovedSymbol(msgspec.Struct, frozen=True, gc=False):
-    """The instrument, its rules, and the state of its trading day."""
+    """An instrument that moves between shards, with its rules and its trading day's state."""
 
     exported_ns: int
     phase: int
@@ -63,7 +63,7 @@ class MovedSymbol(msgspec.Struct, frozen=True, gc=False):
 
 
 class MovedAccount(msgspec.Struct, frozen=True, gc=False):
-    """An account's holding, with the quote currency and base asset that go with it."""
+    """An account's holding in a symbol that moves between shards, with the funds that follow."""
 
     account_id: int
     member_id: int
@@ -76,7 +76,7 @@ class MovedAccount(msgspec.Struct, frozen=True, gc=False):
 
 
 class MovedOrder(msgspec.Struct, frozen=True, gc=False):
-    """An open order."""
+    """An open order in a symbol that moves between shards."""
 
     entry_ts_ns: int
     order: OrderState
@@ -89,14 +89,17 @@ class MovedOrder(msgspec.Struct, frozen=True, gc=False):
 
 
 class UsedId(msgspec.Struct, frozen=True, gc=False, order=True):
-    """The `id_key` of a client order id under which an order of the symbol was accepted."""
+    """A used client order id that moves with its symbol to another shard, as its `id_key`."""
 
     member_id: int
     key: int
 
 
 class Parcel(NamedTuple):
-    """Everything that moves. `places` has the lit queues in priority order, then the dark one."""
+    """All state of a symbol that moves between shards: terms, orders, positions and funds.
+
+    `places` has the lit queues in priority order, then the dark one.
+    """
 
     head: list[MovedSymbol]
     trail: list[session_sections.TrailRow]
@@ -119,7 +122,9 @@ class Parcel(NamedTuple):
 
 
 class ParcelAnnex(NamedTuple):
-    """What moves with a parcel from rules version 12 on, unless it is all as in a new listing.
+    """Further state of a symbol that moves between shards, from rules version 12 on.
+
+    It is left out if it is all as in a new listing.
 
     `moved_credit.py` describes the rows of `credit`.
     """

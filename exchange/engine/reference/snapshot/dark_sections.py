@@ -23,7 +23,7 @@ _SIDES = (EITHER_SIDE, Side.BUY.value, Side.SELL.value)
 
 
 class DarkBookRow(msgspec.Struct, frozen=True, gc=False):
-    """One dark book without its orders."""
+    """Snapshot row: one dark book without its orders."""
 
     rules: DarkRules
     tried_price: int
@@ -35,7 +35,7 @@ class DarkBookRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class DarkPlaceRow(msgspec.Struct, frozen=True, gc=False):
-    """One place in a dark queue, both sides in one order."""
+    """Snapshot row: one place in a dark queue, both sides in one order."""
 
     order_id: int
 

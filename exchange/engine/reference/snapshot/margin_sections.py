@@ -28,7 +28,7 @@ from exchange.model.wire import margin_records as m
 
 
 class ExercisedRow(msgspec.Struct, frozen=True, gc=False):
-    """The last trade id before an account exercised an option, or of its liquidation."""
+    """Snapshot row: the last trade id before an account's exercise or liquidation."""
 
     account_id: int
     instrument_id: int
@@ -36,7 +36,7 @@ class ExercisedRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class RunawayHeldRow(msgspec.Struct, frozen=True, gc=False):
-    """A quantity that counts in the loss of a set of runaway limits."""
+    """Snapshot row: a quantity that counts in the loss of a set of runaway limits."""
 
     scope: int
     target_id: int

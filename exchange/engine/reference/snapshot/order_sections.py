@@ -45,7 +45,7 @@ ORDER_SECTIONS: tuple[Section, ...] = (
 
 
 class MassCancelRow(msgspec.Struct, frozen=True, gc=False):
-    """When a filter was last used to cancel orders in all instruments."""
+    """Snapshot row: when a filter was last used to cancel orders in all instruments."""
 
     member_id: int
     account_id: int

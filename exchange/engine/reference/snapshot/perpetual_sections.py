@@ -25,7 +25,7 @@ from exchange.model.wire.perpetual_records import PERPETUAL_TERMS
 
 
 class PoolRow(msgspec.Struct, frozen=True, gc=False):
-    """The money of a margin pool."""
+    """Snapshot row: the money of a margin pool."""
 
     account_id: int
     wallet_id: int
@@ -35,7 +35,7 @@ class PoolRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class WarnedRow(msgspec.Struct, frozen=True, gc=False):
-    """When a margin pool can be warned again."""
+    """Snapshot row: when a margin pool can be warned again."""
 
     account_id: int
     wallet_id: int

@@ -17,7 +17,7 @@ from exchange.model.wire.records import ID_WINDOW
 
 
 class WindowRow(msgspec.Struct, frozen=True, gc=False):
-    """The fields of `State` with these names."""
+    """Snapshot row: the window in which client order ids are remembered, as `State` has it."""
 
     id_window: IdWindow
     day_start_ns: int
@@ -27,14 +27,14 @@ class WindowRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class PairRow(msgspec.Struct, frozen=True, gc=False):
-    """One item of a table of numbers."""
+    """Snapshot row: one item of a table of numbers."""
 
     key: int
     value: int
 
 
 class RecentRow(msgspec.Struct, frozen=True, gc=False):
-    """One id of the recent queue."""
+    """Snapshot row: one client order id in the queue of recently finished ones."""
 
     ts_ns: int
     member_id: int
@@ -43,7 +43,7 @@ class RecentRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class RunRow(msgspec.Struct, frozen=True, gc=False):
-    """One run of retired ids."""
+    """Snapshot row: one member's retired client order ids of one second."""
 
     member_id: int
     second: int

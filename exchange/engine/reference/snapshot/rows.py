@@ -16,7 +16,7 @@ from exchange.model.wire.records import INSTRUMENT, ORDER_STATE
 
 
 class HeadRow(msgspec.Struct, frozen=True, gc=False):
-    """Counters, clock and position."""
+    """Snapshot row: the engine's counters, clock and log position."""
 
     applied_index: int
     next_event_seq: int
@@ -34,7 +34,7 @@ class HeadRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class ListingRow(msgspec.Struct, frozen=True, gc=False):
-    """An instrument with its phase and last trade."""
+    """Snapshot row: an instrument with its phase and last trade."""
 
     instrument: Instrument
     phase: int
@@ -43,7 +43,7 @@ class ListingRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class SessionRow(msgspec.Struct, frozen=True, gc=False):
-    """An open client session."""
+    """Snapshot row: an open client session."""
 
     session_id: int
     member_id: int
@@ -51,7 +51,7 @@ class SessionRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class KillSwitchRow(msgspec.Struct, frozen=True, gc=False):
-    """An engaged kill switch."""
+    """Snapshot row: an engaged kill switch."""
 
     scope: int
     target_id: int
@@ -61,7 +61,7 @@ class KillSwitchRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class OrderRow(msgspec.Struct, frozen=True, gc=False):
-    """An order of the day, live or done."""
+    """Snapshot row: an order of the day, live or done."""
 
     order: OrderState
     entry_ts_ns: int
@@ -69,7 +69,10 @@ class OrderRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class TermsRow(msgspec.Struct, frozen=True, gc=False):
-    """What an order has besides the plain: terms, iceberg tranche, OCO partner, waiting stop."""
+    """Snapshot row: what an order has besides the plain.
+
+    Terms, iceberg tranche, OCO partner, waiting stop.
+    """
 
     order_id: int
     shown_qty: int
@@ -79,7 +82,7 @@ class TermsRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class TriggeredRow(msgspec.Struct, frozen=True, gc=False):
-    """A stop that was triggered and not released yet."""
+    """Snapshot row: a stop that was triggered and not released yet."""
 
     order_id: int
     passed: int
@@ -87,7 +90,7 @@ class TriggeredRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class PegReferenceRow(msgspec.Struct, frozen=True, gc=False):
-    """The bid and ask at which the pegs of an instrument were last priced."""
+    """Snapshot row: the bid and ask at which the pegs of an instrument were last priced."""
 
     instrument_id: int
     bid: int
@@ -95,13 +98,13 @@ class PegReferenceRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class QueueRow(msgspec.Struct, frozen=True, gc=False):
-    """One place in a queue."""
+    """Snapshot row: one order's place in the time queue of its price level."""
 
     order_id: int
 
 
 class RememberedOrderRow(msgspec.Struct, frozen=True, gc=False):
-    """A used cl_ord_id; `refused` is all zeros unless `is_refused` is 1."""
+    """Snapshot row: a used cl_ord_id; `refused` is all zeros unless `is_refused` is 1."""
 
     member_id: int
     fingerprint: int
@@ -117,7 +120,7 @@ class RememberedOrderRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class RememberedRequestRow(msgspec.Struct, frozen=True, gc=False):
-    """A used request_id."""
+    """Snapshot row: a used request_id."""
 
     owner: int
     fingerprint: int
@@ -129,7 +132,7 @@ class RememberedRequestRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class TimerRow(msgspec.Struct, frozen=True, gc=False):
-    """A scheduled timer."""
+    """Snapshot row: a scheduled timer."""
 
     ts_ns: int
     kind: int
@@ -137,7 +140,7 @@ class TimerRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class PositionRow(msgspec.Struct, frozen=True, gc=False):
-    """A position other than zero: sign (1 = short) and magnitude."""
+    """Snapshot row: a position other than zero: sign (1 = short) and magnitude."""
 
     account_id: int
     instrument_id: int
@@ -182,14 +185,14 @@ POSITION_ROW = Layout(PositionRow, "account_id u32, instrument_id u32, is_short 
 
 
 class RiskHeadRow(msgspec.Struct, frozen=True, gc=False):
-    """What there is one of."""
+    """Snapshot row: the next margin sweep, and whether the market is in an emergency close."""
 
     sweep_ts_ns: int
     is_emergency: int
 
 
 class CashRow(msgspec.Struct, frozen=True, gc=False):
-    """A balance other than zero; account 0 is the venue."""
+    """Snapshot row: a balance other than zero; account 0 is the venue."""
 
     account_id: int
     amount: int
@@ -197,7 +200,7 @@ class CashRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class HoldingRow(msgspec.Struct, frozen=True, gc=False):
-    """Cost and result of an account in an instrument."""
+    """Snapshot row: the cost and realised P&L of an account in an instrument."""
 
     account_id: int
     instrument_id: int
@@ -207,7 +210,7 @@ class HoldingRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class BucketRow(msgspec.Struct, frozen=True, gc=False):
-    """A token bucket of a member (`of_session` 0) or of a session (1)."""
+    """Snapshot row: the order rate's token bucket of a member (`of_session` 0) or a session (1)."""
 
     of_session: int
     target_id: int
@@ -216,7 +219,7 @@ class BucketRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class DayTradeRow(msgspec.Struct, frozen=True, gc=False):
-    """Day trades of an account on one trading day."""
+    """Snapshot row: day trades of an account on one trading day."""
 
     account_id: int
     trading_day: int
@@ -224,7 +227,7 @@ class DayTradeRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class CallRow(msgspec.Struct, frozen=True, gc=False):
-    """An open margin call."""
+    """Snapshot row: an open margin call."""
 
     account_id: int
     deadline_ts_ns: int
@@ -232,7 +235,7 @@ class CallRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class WorstPriceRow(msgspec.Struct, frozen=True, gc=False):
-    """A live order that has no price of its own: what it is reserved at."""
+    """Snapshot row: a live order that has no price of its own: what it is reserved at."""
 
     order_id: int
     worst_price: int

@@ -11,7 +11,9 @@ from exchange.model.versions.rules_version import RULES_8
 
 
 class Section(NamedTuple):
-    """One section; `rows` come sorted, `load` takes them in that order.
+    """One section of an engine snapshot: its row layout, and how it is written and restored.
+
+    `rows` come sorted, and `load` takes them in that order.
 
     Snapshots have it from rules version `since` on.
     """

@@ -21,7 +21,7 @@ from exchange.model.wire.records import DAY_END, TRADING_RULES
 
 
 class SessionStateRow(msgspec.Struct, frozen=True, gc=False):
-    """One instrument's `SessionState` without its lists."""
+    """Snapshot row: one instrument's `SessionState` without its lists."""
 
     rules: TradingRules
     call_length_ns: int
@@ -44,7 +44,7 @@ class SessionStateRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class TrailRow(msgspec.Struct, frozen=True, gc=False):
-    """One trade that can still become the dynamic reference."""
+    """Snapshot row: one trade that can still become the dynamic reference."""
 
     instrument_id: int
     ts_ns: int
@@ -52,7 +52,7 @@ class TrailRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class LateMinuteRow(msgspec.Struct, frozen=True, gc=False):
-    """The late trades of one minute."""
+    """Snapshot row: the late trades of one minute."""
 
     instrument_id: int
     minute: int
@@ -63,7 +63,7 @@ class LateMinuteRow(msgspec.Struct, frozen=True, gc=False):
 
 
 class ScheduleRow(msgspec.Struct, frozen=True, gc=False):
-    """One step to come."""
+    """Snapshot row: one step to come of an instrument's trading schedule."""
 
     instrument_id: int
     ts_ns: int

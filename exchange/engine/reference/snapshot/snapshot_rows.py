@@ -15,7 +15,7 @@ _LENGTH = struct.Struct("<H")
 
 
 class SnapshotRow(NamedTuple):
-    """One row: its section's number and name, its place there, its bytes and what they mean."""
+    """One row of an engine snapshot, for comparison: its section, place, bytes and value."""
 
     section_no: int
     section: str

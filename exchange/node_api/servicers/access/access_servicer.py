@@ -54,7 +54,7 @@ RETRY_S = 300
 
 
 class AccessServicer(UserServicer):
-    """Answers AccessService."""
+    """The gRPC servicer that creates, rotates, revokes and lists API keys."""
 
     def __init__(self, core: Core, secret_box: SecretBox) -> None:
         super().__init__(core)

@@ -57,7 +57,7 @@ def contains(search: str, *texts: str) -> bool:
 
 
 class UserServicer:
-    """Answers the calls about users."""
+    """The gRPC methods of AccessService that create, update, invite and list users."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

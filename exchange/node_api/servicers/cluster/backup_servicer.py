@@ -23,7 +23,10 @@ PART_BYTES: Final = 1 << 20
 
 
 class BackupServicer:
-    """Answers BackupService. A child makes the backup: a process can open LMDB only once."""
+    """The gRPC servicer that streams a backup of this node to another host.
+
+    A child makes the backup: a process can open LMDB only once.
+    """
 
     def __init__(self, config: NodeConfig, secrets_key: Path) -> None:
         self._staging = Path(config.data_dir) / STAGING

@@ -28,7 +28,7 @@ MODE_NUMBERS = {name: number for number, name in MODES.items()}
 
 
 class ClusterControlServicer:
-    """The steering methods of ClusterService.
+    """The gRPC methods of ClusterService that transfer the lead, fence nodes and test DR.
 
     Args:
         core: for the response headers.

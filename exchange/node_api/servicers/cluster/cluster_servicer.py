@@ -30,7 +30,7 @@ PART_BYTES = 1 << 20
 
 
 class ClusterServicer(MaintenanceServicer):
-    """Answers ClusterService.
+    """The gRPC servicer for the nodes' status, state digests and snapshots.
 
     Args:
         core: the market.

@@ -19,7 +19,7 @@ from exchange.rpc.translate.header import response_header
 
 
 class EditionServicer:
-    """Answers EditionService."""
+    """The gRPC servicer that reads and sets the venue's edition, which selects its defaults."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

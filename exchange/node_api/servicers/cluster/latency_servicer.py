@@ -24,7 +24,7 @@ def fairness_of(records: Records) -> Fairness:
 
 
 class LatencyServicer:
-    """Answers LatencyService."""
+    """The gRPC servicer for order latency histograms and the speed bump's settings."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

@@ -22,7 +22,10 @@ from exchange.rpc.translate.header import response_header
 
 
 class MaintenanceServicer(ClusterControlServicer):
-    """These methods work on a single node too."""
+    """The gRPC methods of ClusterService for rules upgrades and capacity.
+
+    They work on a single node too.
+    """
 
     @property
     def _market(self) -> Core:

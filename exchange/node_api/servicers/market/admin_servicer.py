@@ -42,7 +42,7 @@ BATCH_MAX = 200
 
 
 class AdminServicer(AuctionControl):
-    """Answers AdminService."""
+    """The gRPC servicer with which operators manage instruments, members and accounts."""
 
     @cached_property
     def _updates(self) -> InstrumentUpdates:

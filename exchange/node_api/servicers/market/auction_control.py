@@ -32,7 +32,7 @@ from exchange.rpc.translate.sessions import session_message, session_of
 
 
 class AuctionControl(MarketControl):
-    """Answers the part of AdminService about phases, auctions, schedules and protection."""
+    """The gRPC methods of AdminService for phases, auctions, schedules and price bands."""
 
     @admin_rpc(pb.SetPhaseResponse)
     def SetPhase(self, request: pb.SetPhaseRequest, by: Signature) -> Command:

@@ -21,7 +21,7 @@ from exchange.rpc.translate.orders import instrument_filter
 
 
 class DarkServicer:
-    """Answers DarkService."""
+    """The gRPC servicer for dark books' rules and their indications of interest."""
 
     def __init__(self, core: Core, *, heartbeat_s: float) -> None:
         self._core = core

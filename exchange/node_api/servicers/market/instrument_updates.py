@@ -23,7 +23,10 @@ from exchange.rpc.ports import Core
 
 
 class InstrumentUpdates:
-    """Changes of terms go one at a time, so that each finds its former terms in the directory."""
+    """Logs updates of instruments, each with a record of the former terms.
+
+    Changes of terms go one at a time, so that each finds its former terms in the directory.
+    """
 
     def __init__(self, core: Core, desk: AdminDesk) -> None:
         self._core, self._desk = core, desk

@@ -36,7 +36,7 @@ from exchange.rpc.translate.page_token import (
 
 
 class MarketControl:
-    """Answers the half of AdminService that moves the market."""
+    """The gRPC methods of AdminService for sessions, halts, kill switches and mass cancels."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

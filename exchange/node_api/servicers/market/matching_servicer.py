@@ -17,7 +17,7 @@ from exchange.rpc.translate.header import response_header
 
 
 class MatchingServicer:
-    """Answers MatchingService."""
+    """The gRPC servicer for matching rules, price protection and IPOs."""
 
     def __init__(self, core: Core) -> None:
         self._core, self._directory = core, core.directory

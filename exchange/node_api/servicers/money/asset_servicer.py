@@ -44,7 +44,7 @@ ACCOUNTS_A_PAGE = 1000
 
 
 class AssetServicer:
-    """Answers AssetService."""
+    """The gRPC servicer for transfers, withdrawal holds, amounts owed and option exercises."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

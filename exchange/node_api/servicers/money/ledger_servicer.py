@@ -32,7 +32,7 @@ from exchange.rpc.translate.page_token import (
 
 
 class LedgerServicer:
-    """Answers LedgerService."""
+    """The gRPC servicer for the entries and balances of the node's double-entry ledger."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

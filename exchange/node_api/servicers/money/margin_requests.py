@@ -35,7 +35,7 @@ def account_of(request: Any, call: Call, directory: Directory) -> Account:
 
 
 class AccountRate:
-    """Bounds one kind of request for each account."""
+    """A rate limit per account on one kind of request."""
 
     def __init__(self, what: str, per_s: int) -> None:
         self._what, self._per_s = what, per_s

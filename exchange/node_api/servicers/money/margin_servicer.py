@@ -35,7 +35,7 @@ from exchange.rpc.translate.page_token import PAGE_SIZE_DEFAULT, PAGE_SIZE_MAX
 
 
 class MarginServicer:
-    """Answers MarginService."""
+    """The gRPC servicer for margin terms, supplied marks and the risk report."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

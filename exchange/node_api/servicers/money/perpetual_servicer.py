@@ -47,7 +47,7 @@ RANKINGS_PER_S = 5
 
 
 class PerpetualServicer:
-    """Answers PerpetualService."""
+    """The gRPC servicer for perpetuals: terms, leverage, margin, funding rates and income."""
 
     def __init__(self, core: Core) -> None:
         self._core, self._directory = core, core.directory

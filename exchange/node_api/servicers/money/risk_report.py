@@ -26,7 +26,10 @@ _PERCENT_DECIMALS = 4
 
 @dataclass
 class _Losses:
-    """Of one currency. `deficits` is by perpetual."""
+    """The risk report's totals of liquidations, deficits and margin calls in one currency.
+
+    `deficits` is by perpetual.
+    """
 
     liquidations: int = 0
     value: int = 0

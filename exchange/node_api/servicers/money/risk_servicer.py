@@ -59,7 +59,7 @@ Revision = TypeVar("Revision", pb.BustTradeResponse, pb.CorrectTradeResponse)
 
 
 class RiskServicer:
-    """Answers RiskService."""
+    """The gRPC servicer for limits, fees, cash adjustments, busts and portfolios."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

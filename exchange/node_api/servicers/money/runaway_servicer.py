@@ -29,7 +29,7 @@ from exchange.rpc.translate.page_token import (
 
 
 class RunawayServicer:
-    """Answers RunawayService."""
+    """The gRPC servicer for runaway limits, and for notices of trips and liquidations."""
 
     def __init__(self, core: Core) -> None:
         self._core, self._directory = core, core.directory

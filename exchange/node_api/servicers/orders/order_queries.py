@@ -41,7 +41,7 @@ a full one late."""
 
 
 class OrderQueries:
-    """Answers GetOrder, ListOrders and GetPositions."""
+    """The gRPC methods of OrderService that look up orders and positions."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

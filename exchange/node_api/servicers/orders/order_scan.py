@@ -31,7 +31,7 @@ Listed = dict[int, OrderView | RetiredId]
 
 
 class Scope(NamedTuple):
-    """Of whom and of what; 0 = any."""
+    """The filter of a listing of orders: member, instrument and whether open; 0 = any."""
 
     member_id: int = 0
     instrument_id: int = 0

@@ -43,14 +43,14 @@ QUOTE_REPORTS_MAX = 8192
 
 
 class SessionBounds(NamedTuple):
-    """Bounds of every order session."""
+    """The limits on commands and bytes per message of every order session."""
 
     commands_max: int
     message_bytes_max: int
 
 
 class OrderServicer(OrderQueries):
-    """Answers OrderService."""
+    """The gRPC servicer for order entry: submit, cancel, replace, quotes and sessions."""
 
     def __init__(
         self,

@@ -35,7 +35,7 @@ Replay = Callable[[pb.SubscribeEventsRequest], AsyncGenerator[pb.SubscribeEvents
 
 
 class EventServicer:
-    """Answers EventService."""
+    """The gRPC servicer that streams raw event batches and the access log to services."""
 
     def __init__(
         self, core: Core, access_log: AccessLog, replay: Replay | None = None, *, heartbeat_s: float

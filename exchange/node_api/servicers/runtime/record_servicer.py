@@ -32,7 +32,7 @@ _WRITTEN = kinds_of(RecordChanged)
 
 
 class RecordServicer:
-    """Answers RecordService."""
+    """The gRPC servicer that reads and writes small replicated key-value records."""
 
     def __init__(self, core: Core) -> None:
         self._core = core

@@ -46,7 +46,7 @@ def consumer_positions(records: Records) -> dict[str, int]:
 
 
 class RuntimeServicer:
-    """Answers RuntimeService."""
+    """The gRPC servicer for services' heartbeats, registry and leases."""
 
     def __init__(
         self,

@@ -46,7 +46,7 @@ WAIT_S = 1.0
 
 
 class ShardServicer:
-    """Answers ShardService."""
+    """The gRPC servicer for the shard directory, and for copying shared state between shards."""
 
     def __init__(self, core: Core, guard: ShardGuard) -> None:
         self._core, self._guard = core, guard

@@ -52,7 +52,7 @@ T = TypeVar("T")
 
 
 class ShardTransferServicer:
-    """Answers ShardTransferService."""
+    """The gRPC servicer for one shard's side of funds transfers and symbol moves."""
 
     def __init__(self, core: Core, guard: ShardGuard) -> None:
         self._core, self._desk, self._guard = core, AdminDesk(core), guard
