@@ -17,17 +17,17 @@ from storage.durable import make_directory
 from storage.errors import DataDirectoryAccessError
 
 PATIENCE_S = 10.0
-"""A detached start tells every so often that it still waits: recovery of a long log takes time."""
+"""How often a start reports that it is still waiting, since recovery of a long log takes time."""
 
 
 def detach(data: Path, options: Sequence[str], *, is_new: bool) -> int:
-    """Run `exchange up` with `options` on `data` in the background; the exit status.
+    """Run `exchange up` with `options` on `data` in the background. Returns the exit status.
 
     Args:
-        data: data directory.
-        options: of the command, without --data and --detach.
+        data: the data directory.
+        options: the command's options, without --data and --detach.
         is_new: there is nothing in `data` yet. A directory with a file in it is not taken for a new
-            one, so the log of the very first start begins beside it; who serves moves it in.
+            one, so the log of the very first start begins beside it, and the child moves it in.
     """
     log_path = data.parent / f".{data.name}.{os.getpid()}.log" if is_new else data / LOG_FILE
     command = [sys.executable, "-P", "-m", "cli.exchange", "up", "--data", str(data)]
@@ -39,7 +39,7 @@ def detach(data: Path, options: Sequence[str], *, is_new: bool) -> int:
         click.echo(f"exchange: {DataDirectoryAccessError(data, str(error))}", err=True)
         return exit_codes.REFUSED
     with log_path.open("ab") as log:
-        begin = log.tell()
+        log_offset = log.tell()
         child = subprocess.Popen(
             command,
             stdin=subprocess.DEVNULL,
@@ -48,35 +48,44 @@ def detach(data: Path, options: Sequence[str], *, is_new: bool) -> int:
             start_new_session=True,
             env=environment(),
         )
-    return _wait(child, data, log_path, begin)
+    return _wait_until_ready(child, data, log_path, log_offset)
 
 
 def move_in(log: Path | None, data: Path) -> None:
-    """Put the log of a first start where it belongs."""
+    """Move the log of a first detached start into the data directory."""
     if log is not None and log != data / LOG_FILE:
         log.replace(data / LOG_FILE)
 
 
 def environment() -> dict[str, str]:
-    """Of a process that shall find the packages where this one found them."""
+    """The environment for a child process, so that it imports the same packages as this one."""
     root = Path(__file__).resolve().parents[2]
-    search = os.pathsep.join([str(root), *filter(None, [os.environ.get("PYTHONPATH")])])
-    return {**os.environ, "PYTHONPATH": search}
+    search_path = [str(root)]
+    if inherited := os.environ.get("PYTHONPATH"):
+        search_path.append(inherited)
+    return {**os.environ, "PYTHONPATH": os.pathsep.join(search_path)}
 
 
-def _wait(child: subprocess.Popen[bytes], data: Path, log_path: Path, begin: int) -> int:
-    tell_at = time.monotonic() + PATIENCE_S
+def _wait_until_ready(
+    child: subprocess.Popen[bytes], data: Path, log_path: Path, log_offset: int
+) -> int:
+    """Wait for the child's endpoint file. If the child exits first, print what it has logged."""
+    next_notice_at = time.monotonic() + PATIENCE_S
     while child.poll() is None:
-        told = read_endpoint(data)
-        if told is not None and told.pid == child.pid:
-            click.echo(f"the exchange serves gRPC at {told.endpoint} (data {data}, pid {told.pid})")
+        announced = read_endpoint(data)
+        if announced is not None and announced.pid == child.pid:
+            click.echo(
+                f"the exchange serves gRPC at {announced.endpoint} (data {data}, pid {child.pid})"
+            )
             return exit_codes.OK
-        if time.monotonic() > tell_at:
+        if time.monotonic() > next_notice_at:
             click.echo(f"still starting (pid {child.pid}, log {log_path})", err=True)
-            tell_at += PATIENCE_S
+            next_notice_at += PATIENCE_S
         time.sleep(POLL_S)
-    path = log_path if log_path.exists() else data / LOG_FILE  # moved once it served
-    click.echo(path.read_bytes()[begin:].decode("utf-8", "replace").rstrip(), err=True)
-    if path != data / LOG_FILE:
-        path.unlink()
+    if not log_path.exists():  # The child has moved it in.
+        log_path = data / LOG_FILE
+    output = log_path.read_bytes()[log_offset:]
+    click.echo(output.decode("utf-8", "replace").rstrip(), err=True)
+    if log_path != data / LOG_FILE:
+        log_path.unlink()
     return child.returncode or exit_codes.REFUSED

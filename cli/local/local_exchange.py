@@ -27,24 +27,26 @@ POLL_S = 0.05
 LOOK_S = 0.001
 NAMING_S = 0.5
 """A process that has just taken the lock writes its pid within this. Until then the file names
-nobody, and a signal to process 0 would end the whole group of who sends it."""
+nobody, and a signal to process 0 would end the sender's whole process group."""
 
 
 class Running(NamedTuple):
-    """An exchange that runs: process id, and HOST:PORT ("" = not yet known)."""
+    """The process that runs an exchange on a data directory, and its HOST:PORT ("" until ready)."""
 
     pid: int
     endpoint: str
 
 
 def running(data: Path) -> Running | None:
-    """The exchange that has `data` open; None = there is none, or nobody knows which."""
+    """The process that holds the lock of `data`; None if there is none, or its pid is unknown."""
     deadline = time.monotonic() + NAMING_S
     while is_held(data):
         pid = holder(data)
         if pid:
-            told = read_endpoint(data)
-            return Running(pid, told.endpoint if told is not None and told.pid == pid else "")
+            announced = read_endpoint(data)
+            if announced is not None and announced.pid == pid:
+                return announced
+            return Running(pid, "")
         if time.monotonic() > deadline:
             break
         time.sleep(LOOK_S)
@@ -54,16 +56,17 @@ def running(data: Path) -> Running | None:
 def read_endpoint(data: Path) -> Running | None:
     """What `endpoint.json` says, whether or not that exchange still runs; None = no such file."""
     try:
-        told = json.loads((data / ENDPOINT_FILE).read_text("utf-8"))
-        return Running(int(told["pid"]), str(told["endpoint"]))
+        fields = json.loads((data / ENDPOINT_FILE).read_text("utf-8"))
+        return Running(int(fields["pid"]), str(fields["endpoint"]))
     except (OSError, ValueError, KeyError, TypeError):
-        return None  # absent, or not written by us: then there is no endpoint to know
+        return None  # The file is absent, or another program wrote it.
 
 
 def home_endpoint(data: Path) -> str:
-    """The nodes of a sharded venue's home shard; "" for any other."""
+    """The endpoints of a sharded venue's home shard; "" for a venue without shards."""
     try:
-        return str(next(iter(json.loads((data / ENDPOINT_FILE).read_bytes())["shards"].values())))
+        endpoints_by_shard = json.loads((data / ENDPOINT_FILE).read_bytes())["shards"]
+        return str(next(iter(endpoints_by_shard.values())))
     except (OSError, ValueError, KeyError):
         return ""
 

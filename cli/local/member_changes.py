@@ -138,5 +138,5 @@ def _start(node: LocalNode) -> None:
     process.start()
     while not ((found := running(node.data)) and found.endpoint):
         if not process.is_running():
-            raise OperatorFault(f"{node.name} does not start:\n{process.last_words()}")
+            raise OperatorFault(f"{node.name} does not start:\n{process.log_tail()}")
         time.sleep(POLL_S)

@@ -30,7 +30,13 @@ LOG_TAIL = 2000
 
 
 class Watched:
-    """One node: its process, or one that ran already when we came (`pid` then)."""
+    """The supervised process of one local node: started here, or adopted if it was running.
+
+    Attributes:
+        pid: the id of the present or last process.
+        ended: its exit status, negative for a signal; None while it runs.
+        restart_at: the monotonic time of the restart that is due, if any.
+    """
 
     def __init__(self, node: LocalNode, serve: Sequence[str] = SERVE) -> None:
         self.node = node
@@ -39,112 +45,122 @@ class Watched:
         self.restart_at: float | None = None
         self._serve = serve
         self._process: subprocess.Popen[bytes] | None = None
-        self._log_begin = 0
-        self._asked: set[int] = set()
+        self._log_offset = 0
+        self._terminated_pids: set[int] = set()
 
     def start(self) -> None:
-        """Start the process, unless the node runs already."""
-        already = running(self.node.data)
-        self.ended = self.restart_at = None
-        if already is not None:
-            self.pid, self._process = already.pid, None
+        """Start the process, or adopt the one that already runs the node."""
+        lock_holder = running(self.node.data)
+        self.ended = None
+        self.restart_at = None
+        if lock_holder is not None:
+            self.pid = lock_holder.pid
+            self._process = None
             return
         with self.node.log.open("ab") as log:
-            self._log_begin = log.tell()
+            self._log_offset = log.tell()
             self._process = subprocess.Popen(
                 [*self._serve, str(self.node.config)],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                start_new_session=True,  # Ctrl-C is for us; we stop the nodes in order
+                start_new_session=True,  # Ctrl-C reaches only the supervisor, which stops the node.
                 env=environment(),
             )
         self.pid = self._process.pid
 
     def poll(self, now: float) -> str:
-        """What happened to it since the last time, one line; "" = nothing."""
+        """Restart the node if that is due. Returns what happened since the last poll, or ""."""
         name = self.node.name
         if self.restart_at is not None and now >= self.restart_at:
             self.start()
             return f"{name}: started again (pid {self.pid})"
         if self.ended is not None:
-            return self._taken_over()
+            return self._adopt_successor()
         if self._process is None:
             return self._poll_adopted(now)
-        code = self._process.poll()
-        if code is None:
+        exit_status = self._process.poll()
+        if exit_status is None:
             return ""
-        self.ended = code
-        if code < 0:
+        self.ended = exit_status
+        if exit_status < 0:
             self.restart_at = now + RESTART_S
-            why = signal.Signals(-code).name
-            return f"{name}: pid {self.pid} was ended by {why}; starts again in {RESTART_S:g} s"
-        return f"{name}: pid {self.pid} ended with status {code}:\n{self.last_words()}"
+            cause = signal.Signals(-exit_status).name
+            return f"{name}: pid {self.pid} was ended by {cause}; starts again in {RESTART_S:g} s"
+        return f"{name}: pid {self.pid} ended with status {exit_status}:\n{self.log_tail()}"
 
-    # Only a node that died leaves its endpoint behind. An offline tool holds the same lock.
     def _poll_adopted(self, now: float) -> str:
-        if found := running(self.node.data):
-            self.pid = found.pid
+        if lock_holder := running(self.node.data):
+            self.pid = lock_holder.pid
             return ""
-        left = read_endpoint(self.node.data)
-        if left is None or left.pid != self.pid:
+        # Only a node that died leaves its endpoint file behind. An offline tool holds the same
+        # lock as a node, and its end must not start one.
+        leftover = read_endpoint(self.node.data)
+        if leftover is None or leftover.pid != self.pid:
             self.ended = 0
             return f"{self.node.name}: pid {self.pid} has ended"
-        self.ended, self.restart_at = -signal.SIGKILL, now + RESTART_S
+        self.ended = -signal.SIGKILL
+        self.restart_at = now + RESTART_S
         return f"{self.node.name}: pid {self.pid} has ended; starts again in {RESTART_S:g} s"
 
-    # The lock of a process that ended may be held a moment longer, by a child that it had forked.
-    def _taken_over(self) -> str:
-        found = running(self.node.data) if self.restart_at is None else None
-        if found is None or found.pid == self.pid or not is_alive(found.pid):
+    def _adopt_successor(self) -> str:
+        """Adopt the process that somebody else has started for this stopped node, if any."""
+        if self.restart_at is not None:
             return ""
-        self.pid, self.ended, self._process = found.pid, None, None
+        lock_holder = running(self.node.data)
+        # A child that the ended process had forked may hold its lock a moment longer.
+        if lock_holder is None or lock_holder.pid == self.pid or not is_alive(lock_holder.pid):
+            return ""
+        self.pid = lock_holder.pid
+        self.ended = None
+        self._process = None
         return f"{self.node.name}: runs again (pid {self.pid})"
 
-    def last_words(self) -> str:
-        """The end of what the process wrote; its log may have been rotated meanwhile."""
+    def log_tail(self) -> str:
+        """The end of what the process wrote to its log, which may have been rotated meanwhile."""
         try:
             with self.node.log.open("rb") as log:
                 end = log.seek(0, os.SEEK_END)
-                begin = self._log_begin if self._log_begin <= end else 0
+                begin = self._log_offset if self._log_offset <= end else 0
                 log.seek(max(begin, end - LOG_TAIL))
                 return log.read().decode("utf-8", "replace").rstrip()
         except FileNotFoundError:
             return f"{self.node.log} is not there"
 
     def terminate(self) -> None:
-        """Ask the process to stop (SIGTERM); it answers first what it has admitted.
+        """Send SIGTERM to the node, which first answers the requests that it has admitted.
 
-        Also one that somebody else has started since we looked. Each is asked once.
+        This includes a process that somebody else has started since the last poll. Each process
+        gets the signal once.
         """
         self.restart_at = None
-        found = running(self.node.data)
-        pids = {found.pid} if found is not None else set()
-        if self._is_ours():
+        lock_holder = running(self.node.data)
+        pids = {lock_holder.pid} if lock_holder is not None else set()
+        if self._is_own_child_running():
             pids.add(self.pid)
-        for pid in pids - self._asked:
+        for pid in pids - self._terminated_pids:
             _ask_to_stop(pid)
-        self._asked |= pids
+        self._terminated_pids |= pids
 
     @property
     def has_given_up(self) -> bool:
-        """Whether it ended by itself with an error; it is not started again then."""
+        """Whether the process exited with an error, after which it is not restarted."""
         return bool(self.ended) and self.restart_at is None
 
     def is_running(self) -> bool:
         """Whether the node runs, whoever has started it."""
-        return self._is_ours() or running(self.node.data) is not None
+        return self._is_own_child_running() or running(self.node.data) is not None
 
-    def _is_ours(self) -> bool:
+    def _is_own_child_running(self) -> bool:
         return self._process is not None and self._process.poll() is None
 
 
 class Supervisor:
-    """All nodes of one cluster.
+    """Starts, restarts and stops the node processes of a local cluster, or a venue's shards.
 
     Args:
-        nodes: as `read_nodes` gives them.
-        tell: called with a line for a person.
+        nodes: the nodes, as `read_nodes` gives them.
+        tell: prints a line for the operator, when a process ends or starts again.
         serve: the command that takes the path of `node.toml` as its last argument.
     """
 
@@ -152,85 +168,99 @@ class Supervisor:
         self, nodes: Sequence[LocalNode], tell: Callable[[str], None], serve: Sequence[str] = SERVE
     ) -> None:
         self.watched = [Watched(node, serve) for node in nodes]
-        self._tell = tell
+        self._report = tell
         self._serve = serve
-        self._files = WatchedFiles(*(node.config for node in nodes))
+        self._config_files = WatchedFiles(*(node.config for node in nodes))
 
     def follow(self, data: Path) -> bool:
-        """Pick up nodes that `exctl cluster` added or removed; whether the list changed."""
-        if not self._files.changed():
+        """Pick up nodes that `exctl cluster` added or removed. Returns whether the list changed."""
+        if not self._config_files.changed():
             return False
         try:
             nodes = read_nodes(data)
         except (OperatorFault, OSError) as error:
-            self._tell(f"keeping the known nodes: {error}")
+            self._report(f"keeping the known nodes: {error}")
             return False
-        known = {one.node.name: one for one in self.watched}
-        before = [one.node for one in self.watched]
+        processes = {process.node.name: process for process in self.watched}
+        nodes_before = [process.node for process in self.watched]
         for node in nodes:
-            if node.name not in known:
-                known[node.name] = Watched(node, self._serve)
-                known[node.name].ended = 0  # taken over once it runs
-            known[node.name].node = node
-        self.watched = [one for one in known.values() if one.node in nodes or one.is_running()]
-        return before != [one.node for one in self.watched]
+            if node.name not in processes:
+                processes[node.name] = Watched(node, self._serve)
+                # A new node counts as stopped, so that it is adopted once it runs.
+                processes[node.name].ended = 0
+            processes[node.name].node = node
+        self.watched = [
+            process
+            for process in processes.values()
+            if process.node in nodes or process.is_running()
+        ]
+        return nodes_before != [process.node for process in self.watched]
 
     def start(self) -> None:
         """Start every node that does not run."""
-        for one in self.watched:
-            one.start()
+        for process in self.watched:
+            process.start()
 
     def poll(self) -> None:
-        """Look after the nodes; call it every now and then."""
+        """Report the processes that have ended, and restart those that are due. Call it often."""
         now = time.monotonic()
-        for one in self.watched:
-            line = one.poll(now)
+        for process in self.watched:
+            line = process.poll(now)
             if line:
-                self._tell(line)
+                self._report(line)
 
     def refused(self) -> list[str]:
-        """Names of the nodes that ended by themselves because something is wrong."""
-        return [one.node.name for one in self.watched if one.has_given_up]
+        """The names of the nodes that exited with an error."""
+        return [process.node.name for process in self.watched if process.has_given_up]
 
     def is_settled(self) -> bool:
-        """Whether every node has its data directory, or has ended."""
-        return all(one.ended is not None or running(one.node.data) for one in self.watched)
+        """Whether every node has locked its data directory, or has ended."""
+        return all(
+            process.ended is not None or running(process.node.data) for process in self.watched
+        )
 
     def can_lead(self) -> bool:
         """Whether enough nodes are left for a primary: most voters, and one with the log."""
-        voters = [one for one in self.watched if one.node.kind in VOTER_KINDS]
-        left = [one.node.kind for one in voters if not one.has_given_up]
-        return 2 * len(left) > len(voters) and "data" in left
+        voters = [process for process in self.watched if process.node.kind in VOTER_KINDS]
+        remaining_kinds = [voter.node.kind for voter in voters if not voter.has_given_up]
+        return 2 * len(remaining_kinds) > len(voters) and "data" in remaining_kinds
 
     def stop(self, timeout_s: float = STOP_S) -> list[str]:
-        """Stop all nodes at once and wait; names of those that have not ended in time."""
-        for one in self.watched:
-            one.terminate()
+        """Stop all nodes at once and wait. Returns the names of those that still run."""
+        for process in self.watched:
+            process.terminate()
         deadline = time.monotonic() + timeout_s
         while time.monotonic() < deadline:
-            if not any(one.is_running() for one in self.watched):
+            if not any(process.is_running() for process in self.watched):
                 break
             time.sleep(POLL_S)
-            for one in self.watched:  # a lock that was just taken still names its former holder
-                one.terminate()
-        return [one.node.name for one in self.watched if one.is_running()]
+            # A lock that was just taken still names its former holder, so look again.
+            for process in self.watched:
+                process.terminate()
+        return [process.node.name for process in self.watched if process.is_running()]
 
 
 def stop_orphans(nodes: Sequence[LocalNode], timeout_s: float) -> list[str]:
-    """Stop nodes that outlived their supervisor; names of those that have not ended in time.
+    """Stop nodes that outlived their supervisor. Returns the names of those that still run.
 
     Raises PermissionError if one is another user's.
     """
-    found: list[tuple[LocalNode, Running]] = []
+    orphans: list[tuple[LocalNode, Running]] = []
     for node in nodes:
-        alive = running(node.data)
-        if alive is not None:
-            found.append((node, alive))
-    for _, alive in found:
-        _ask_to_stop(alive.pid)
-    return [node.name for node, alive in found if not stop(node.data, alive, timeout_s)]
+        process = running(node.data)
+        if process is not None:
+            orphans.append((node, process))
+    for _, process in orphans:
+        _ask_to_stop(process.pid)
+    still_running = []
+    for node, process in orphans:
+        has_ended = stop(node.data, process, timeout_s)
+        if not has_ended:
+            still_running.append(node.name)
+    return still_running
 
 
 def _ask_to_stop(pid: int) -> None:
-    with suppress(ProcessLookupError):  # it has just ended, and the others are still to be asked
+    # A process that has just ended must not keep the others from getting their signal.
+    with suppress(ProcessLookupError):
         os.kill(pid, signal.SIGTERM)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import signal
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -28,33 +27,48 @@ from cli.local.cluster_files import (
     lay_out,
     read_nodes,
 )
-from cli.local.detached import PATIENCE_S, environment, move_in
-from cli.local.local_auth import invite_first_admin, local_token
-from cli.local.local_edition import edition_of_demo, not_settled, settle_edition
-from cli.local.local_exchange import forget_endpoint, running, write_endpoint
+from cli.local.detached import PATIENCE_S
+from cli.local.local_auth import local_token
+from cli.local.local_exchange import running, write_endpoint
 from cli.local.paper_venue import PaperVenue
-from cli.local.service_process import ServiceProcess, services_notice
+from cli.local.service_process import ServiceProcess
 from cli.local.supervisor import SERVE, Supervisor, Watched
-from cli.local.up_single import give_demo, run_demo, set_up_logging, tell_failure, try_this
-from exchange.cancellation import cancel_until_done, leaving_no_tasks
+from cli.local.up.sequence import (
+    NodeGroup,
+    ReadyNodes,
+    SetupOptions,
+    default_services,
+    is_announced,
+    open_venue,
+    run_traders,
+    set_up_logging,
+)
+from cli.local.up.supervisor_loop import (
+    PREPARE_ERRORS,
+    WATCH_S,
+    refuse,
+    run_locked,
+    supervise,
+    tell_now,
+)
+from exchange.errors import OperatorFault
 from exchange.node.data.superseded import SUPERSEDED_FILE
-from storage.errors import StorageError
 from storage.lock import DirectoryLock
 
 if TYPE_CHECKING:
     from exchange.client.messages import GetStatusResponse
 
-WATCH_S = 0.1
 SERVING_S = 60.0
 """Longest wait for a primary once all nodes answer; then they are stopped and their logs say why.
-A node that replays its log does not answer yet: that takes as long as it takes."""
+A node that replays its log does not answer yet, and that wait has no limit."""
 
 PAUSED_S = 5.0
-"""So long a start waits for a second copy, where the cluster acknowledges nothing without one."""
+"""How long a start waits for a second copy, if the cluster acknowledges nothing without one."""
 
 PAUSED = "exchange: IT TAKES NO ORDERS YET: {}"
 
 ASK_S = 1.0
+"""The timeout of one status request."""
 
 
 def run_cluster(
@@ -69,149 +83,213 @@ def run_cluster(
     serve: Sequence[str] = SERVE,
     edition: str | None = None,
 ) -> int:
-    """Run the cluster of `data` until SIGINT or SIGTERM; the exit status.
+    """Run the cluster of `data`, new or not, until SIGINT or SIGTERM. Returns the exit status.
 
-    Args:
-        data: made if it is not there.
-        port: of a new cluster's first node; 0 = free ones. An old one keeps its ports.
-        demo_seed: of the demo market; None = no market.
-        bare: leave a new exchange empty.
-        log: where the output goes, of a start in the background.
-        with_services: also run the default services.
-        paper: fills the books.
-        serve: the command that runs a node.
-        edition: for a venue that names none.
+    `SetupOptions` describes `data`, `demo_seed`, `bare`, `paper` and `edition`. `port` is that of
+    a new cluster's first node, where 0 picks free ones; an existing cluster keeps its ports. `log`
+    is the output file of a detached start, and `serve` the command that runs a node.
     """
-    from exchange.errors import OperatorFault
-
     set_up_logging(log)
     try:
         nodes = read_nodes(data) if is_cluster(data) else lay_out(data, port)
         lock = DirectoryLock.acquire(data)
         try:
-            check_start(data, [node for node in nodes if running(node.data) is None])
+            check_start(data, _stopped(nodes))
         except BaseException:
             lock.release()
             raise
-    except (OperatorFault, Misplaced, PortTaken, StorageError, OSError) as error:
-        click.echo(f"exchange: {error}", err=True)
-        return exit_codes.REFUSED
-    move_in(log, data)
-    services = ServiceProcess(
-        data,
-        environment(),
-        enabled=with_services,
-        demo=demo_seed is not None,
-        config=paper.follow if paper else None,
-        free_ports=port == 0,
-    )
-    try:
-        watching = _watch(
-            data,
-            Supervisor(nodes, tell_now, serve),
-            services,
-            demo_seed,
-            bare=bare,
-            paper=paper,
-            edition=edition,
+    except PREPARE_ERRORS as error:
+        return refuse(error)
+    options = SetupOptions(data=data, demo_seed=demo_seed, bare=bare, edition=edition, paper=paper)
+    services = default_services(options, enabled=with_services, free_ports=port == 0)
+    cluster = _LocalCluster(options, Supervisor(nodes, tell_now, serve), services)
+    return run_locked(data, lock, log, cluster.run)
+
+
+class _LocalCluster:
+    """The node processes and the services of a cluster that `exchange up` runs."""
+
+    def __init__(
+        self, options: SetupOptions, supervisor: Supervisor, services: ServiceProcess
+    ) -> None:
+        self._options = options
+        self._data = options.data
+        self._supervisor = supervisor
+        self._services = services
+        self._has_failed_to_start = False
+
+    async def run(self) -> int:
+        exit_status = await supervise(
+            self._supervisor, [self._services], start_up=self._start_up, poll=self._poll
         )
-        return asyncio.run(leaving_no_tasks(watching))
-    finally:
-        forget_endpoint(data)
-        lock.release()
+        return exit_codes.REFUSED if self._has_failed_to_start else exit_status
+
+    def _nodes(self) -> list[LocalNode]:
+        return [process.node for process in self._supervisor.watched]
+
+    def _poll(self, start_up_task: asyncio.Task[None]) -> bool:
+        """Follow changes of the node list and restart killed nodes. False if the start failed."""
+        have_nodes_changed = self._supervisor.follow(self._data)
+        if have_nodes_changed and is_announced(self._data):
+            write_endpoint(self._data, _endpoints_of(self._nodes()))
+        self._supervisor.poll()
+        if not self._is_hopeless(start_up_task):
+            return True
+        if failed_nodes := self._supervisor.refused():
+            click.echo(f"exchange: {', '.join(failed_nodes)} did not start", err=True)
+        self._has_failed_to_start = True
+        return False
+
+    def _is_hopeless(self, start_up_task: asyncio.Task[None]) -> bool:
+        """Whether too few nodes are left for the task, or it failed before the announcement."""
+        if not start_up_task.done():
+            return not self._supervisor.can_lead()
+        has_failed = not start_up_task.cancelled() and start_up_task.exception() is not None
+        return has_failed and not is_announced(self._data)
+
+    async def _start_up(self) -> None:
+        nodes = await self._wait_for_nodes()
+        await open_venue(self._options, nodes)
+        await run_traders(self._options, nodes)
+
+    async def _wait_for_nodes(self) -> ReadyNodes:
+        """Wait for a primary, and then briefly for the other nodes to start or fail."""
+        nodes = self._nodes()
+        endpoints = _endpoints_of(nodes)
+        status, pause_reason = await wait_for_primary(
+            endpoints, PAUSED_S, partial(_names_of_starting, nodes), local_token(self._data)
+        )
+        with suppress(TimeoutError):
+            async with asyncio.timeout(ASK_S + PAUSED_S):
+                while not self._supervisor.is_settled():  # noqa: ASYNC110 - Popen has no event
+                    await asyncio.sleep(WATCH_S)
+        return ReadyNodes(
+            groups=[NodeGroup(endpoints, self._services)],
+            setup_timeout_s=SERVING_S,
+            print_nodes=partial(self._print_nodes, nodes, status.header.node),
+            print_warnings=partial(self._print_warnings, pause_reason),
+            takes_commands=not pause_reason,
+            edition_obstacle="the cluster takes no commands yet" if pause_reason else "",
+        )
+
+    def _print_nodes(self, nodes: Sequence[LocalNode], primary: str) -> None:
+        click.echo(f"the cluster serves (data {self._data}, pid {os.getpid()})")
+        for node in nodes:
+            click.echo(f"  {node.name:<8} {_role_of(node, primary):<8} {node.api}  log {node.log}")
+
+    def _print_warnings(self, pause_reason: str) -> None:
+        tell_stopped(self._data)
+        if pause_reason:
+            click.echo(PAUSED.format(pause_reason), err=True)
 
 
-def tell_now(line: str) -> None:
-    """Print an event with its time."""
-    with suppress(OSError):  # a full disk or a closed pipe here is no reason to stop all nodes
-        click.echo(f"{time.strftime('%Y-%m-%d %H:%M:%S')} {line}")
+def _endpoints_of(nodes: Sequence[LocalNode]) -> str:
+    return ",".join(node.api for node in nodes)
 
 
-async def _watch(
-    data: Path,
-    supervisor: Supervisor,
-    services: ServiceProcess,
-    demo_seed: int | None,
-    *,
-    bare: bool,
-    paper: PaperVenue | None = None,
-    edition: str | None = None,
-) -> int:
-    stopping = asyncio.Event()
+def _role_of(node: LocalNode, primary: str) -> str:
+    if not running(node.data):
+        return "STOPPED"
+    if node.name == primary:
+        return "primary"
+    return "standby" if node.kind == "data" else node.kind
+
+
+def _stopped(nodes: Sequence[LocalNode]) -> list[LocalNode]:
+    return [node for node in nodes if running(node.data) is None]
+
+
+def _is_serving(node: LocalNode) -> bool:
+    process = running(node.data)
+    return process is not None and bool(process.endpoint)
+
+
+def _names_of_starting(nodes: Sequence[LocalNode]) -> list[str]:
+    return [node.name for node in nodes if running(node.data) and not _is_serving(node)]
+
+
+async def wait_for_primary(
+    endpoints: str,
+    paused_s: float,
+    starting: Callable[[], list[str]] = list,
+    token: str | None = None,
+) -> tuple[GetStatusResponse, str]:
+    """Wait until a primary takes orders, or has been paused for `paused_s`.
+
+    Args:
+        endpoints: the API endpoints of the nodes.
+        paused_s: how long to wait for a primary that takes no orders. An operator may have to act.
+        starting: gives the names of the nodes that do not answer yet. No time counts while there
+            are any.
+        token: the operator's token, if authentication is on.
+
+    Returns:
+        The primary's status, and the reason for its pause; "" if it takes orders.
+
+    Raises:
+        ClientError: no node has become primary within `SERVING_S`.
+    """
+    from exchange.client import AsyncClient, ClientError
+
     loop = asyncio.get_running_loop()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        loop.add_signal_handler(number, stopping.set)
-    supervisor.start()
-    ready = loop.create_task(
-        _make_ready(data, supervisor, services, demo_seed, bare=bare, paper=paper, edition=edition),
-        name="up",
-    )
-    code = exit_codes.OK
-    try:
-        while not stopping.is_set():
-            if supervisor.follow(data) and _is_told(data):
-                write_endpoint(data, ",".join(one.node.api for one in supervisor.watched))
-            supervisor.poll()
-            failed = ready.done() and not ready.cancelled() and ready.exception() is not None
-            hopeless = not ready.done() and not supervisor.can_lead()
-            if hopeless or (failed and not _is_told(data)):
-                if supervisor.refused():
-                    click.echo(
-                        f"exchange: {', '.join(supervisor.refused())} did not start", err=True
-                    )
-                code = exit_codes.REFUSED
-                break
-            try:
-                async with asyncio.timeout(WATCH_S):
-                    await stopping.wait()
-            except TimeoutError:
-                continue
-    finally:
-        cancel_until_done(ready)
-        await asyncio.wait([ready])
-        tell_failure(ready)
-        await services.stop()
-        left = await asyncio.to_thread(supervisor.stop)
-        for name in left:
-            click.echo(f"exchange: {name} was asked to stop and has not ended", err=True)
-    return exit_codes.REFUSED if left else code
+    waiting_since = loop.time()
+    next_notice_at = waiting_since + PATIENCE_S
+    while True:
+        if names := starting():
+            waiting_since = loop.time()
+            if waiting_since >= next_notice_at:
+                next_notice_at += PATIENCE_S
+                click.echo(f"still starting, the log is replayed: {', '.join(names)}", err=True)
+        try:
+            async with AsyncClient(
+                endpoints, operator="local", token=token, timeout=ASK_S
+            ) as client:
+                status = await client.status()  # Only a primary answers this.
+        except ClientError:
+            if loop.time() >= waiting_since + SERVING_S:
+                raise
+            continue
+        primary = next(node for node in status.nodes if node.name == status.header.node)
+        if primary.may_serve:
+            return status, ""
+        if loop.time() >= waiting_since + paused_s:
+            return status, "; ".join(primary.alarms)
+        await asyncio.sleep(WATCH_S)
 
 
 def start_stopped(data: Path, serve: Sequence[str] = SERVE) -> int:
-    """Start the nodes of a running cluster that have stopped; the exit status.
+    """Start the stopped nodes of a running cluster. Returns the exit status.
 
-    They stay when this process ends: the one that looks after the cluster takes them over.
+    The nodes outlive this process, and the cluster's supervisor adopts them.
     """
-    from exchange.errors import OperatorFault
-
     try:
-        stopped = [Watched(node, serve) for node in read_nodes(data) if running(node.data) is None]
-        check_start(data, [one.node for one in stopped])
+        stopped_nodes = _stopped(read_nodes(data))
+        check_start(data, stopped_nodes)
     except (OperatorFault, Misplaced, PortTaken) as error:
-        click.echo(f"exchange: {error}", err=True)
-        return exit_codes.REFUSED
-    for one in stopped:
-        one.start()
+        return refuse(error)
+    processes = [Watched(node, serve) for node in stopped_nodes]
+    for process in processes:
+        process.start()
     deadline = time.monotonic() + SERVING_S
-    code = exit_codes.OK
-    for one in stopped:
-        while one.is_running() and not _serves(one.node) and time.monotonic() < deadline:
+    exit_status = exit_codes.OK
+    for process in processes:
+        node = process.node
+        while process.is_running() and not _is_serving(node) and time.monotonic() < deadline:
             time.sleep(WATCH_S)
-        found = running(one.node.data)  # who looks after the cluster may have been quicker
-        if found is not None:
-            click.echo(f"{one.node.name} had stopped and runs again (pid {found.pid})")
+        # The pid comes from the lock, because the supervisor may have started the node first.
+        lock_holder = running(node.data)
+        if lock_holder is not None:
+            click.echo(f"{node.name} had stopped and runs again (pid {lock_holder.pid})")
         else:
-            click.echo(f"{one.node.name} does not start:\n{one.last_words()}", err=True)
-            code = exit_codes.REFUSED
+            click.echo(f"{node.name} does not start:\n{process.log_tail()}", err=True)
+            exit_status = exit_codes.REFUSED
     tell_stopped(data)
-    return code
+    return exit_status
 
 
 def tell_stopped(data: Path) -> None:
-    """Warn of the nodes that do not run, and say how they come back."""
-    for node in read_nodes(data):
-        if running(node.data) is not None:
-            continue
+    """Warn of the nodes that do not run, and say how to bring them back."""
+    for node in _stopped(read_nodes(data)):
         if (node.data / SUPERSEDED_FILE).exists():
             click.echo(
                 f"exchange: {node.name} IS NOT RUNNING: the others went on without it, in another "
@@ -236,7 +314,6 @@ def tell_stopped(data: Path) -> None:
 
 def _config_problem(path: Path) -> str:
     from exchange.config.node_config import load_config
-    from exchange.errors import OperatorFault
 
     try:
         load_config(path)
@@ -246,120 +323,7 @@ def _config_problem(path: Path) -> str:
 
 
 def tell_pause(endpoints: str, token: str | None = None) -> None:
-    """Warn if the cluster that serves there acknowledges nothing, and say what it waits for."""
-    _, pause = asyncio.run(wait_for_primary(endpoints, 0.0, token=token))
-    if pause:
-        click.echo(PAUSED.format(pause), err=True)
-
-
-def _serves(node: LocalNode) -> bool:
-    found = running(node.data)
-    return found is not None and bool(found.endpoint)
-
-
-def _starting(nodes: Sequence[LocalNode]) -> list[str]:
-    return [node.name for node in nodes if running(node.data) and not _serves(node)]
-
-
-def _is_told(data: Path) -> bool:
-    from cli.local.local_exchange import read_endpoint
-
-    told = read_endpoint(data)
-    return told is not None and told.pid == os.getpid()
-
-
-async def _make_ready(
-    data: Path,
-    supervisor: Supervisor,
-    services: ServiceProcess,
-    demo_seed: int | None,
-    *,
-    bare: bool,
-    paper: PaperVenue | None = None,
-    edition: str | None = None,
-) -> None:
-    nodes = [one.node for one in supervisor.watched]
-    endpoints = ",".join(node.api for node in nodes)
-    token = local_token(data)
-    status, pause = await wait_for_primary(endpoints, PAUSED_S, partial(_starting, nodes), token)
-    with suppress(TimeoutError):
-        async with asyncio.timeout(ASK_S + PAUSED_S):
-            while not supervisor.is_settled():  # noqa: ASYNC110 - processes tell nobody
-                await asyncio.sleep(WATCH_S)
-    if not pause:
-        if demo_seed is not None:
-            edition = await edition_of_demo(endpoints, edition)
-        await give_demo(
-            endpoints, bare=bare, full=demo_seed is not None, timeout_s=SERVING_S, token=token
-        )
-    if paper:
-        await paper.set_up(data, endpoints, edition)
-    if pause:
-        notice = not_settled(edition, "the cluster takes no commands yet")
-    else:
-        notice = await settle_edition(endpoints, edition, token)
-    await services.start(endpoints)
-    services.announce([notice], once=True)
-    if not pause:
-        services.announce(await invite_first_admin(data, endpoints))
-    write_endpoint(data, endpoints)
-    click.echo(f"the cluster serves (data {data}, pid {os.getpid()})")
-    primary = status.header.node
-    for node in nodes:
-        follows = "standby" if node.kind == "data" else node.kind
-        role = "primary" if node.name == primary else follows
-        role = role if running(node.data) else "STOPPED"
-        click.echo(f"  {node.name:<8} {role:<8} {node.api}  log {node.log}")
-    click.echo(
-        f"{services_notice(data)}{try_this(endpoints, data, paper)}"
-        f"Ctrl-C or `exchange down --data {data}` stops it; the data stays"
-    )
-    tell_stopped(data)
-    if pause:
-        click.echo(PAUSED.format(pause), err=True)
-    else:
-        await (paper.run(endpoints) if paper else run_demo(endpoints, data, demo_seed, click.echo))
-
-
-async def wait_for_primary(
-    endpoints: str,
-    paused_s: float,
-    starting: Callable[[], list[str]] = list,
-    token: str | None = None,
-) -> tuple[GetStatusResponse, str]:
-    """What the primary tells, and what it waits for: in a pause an operator decides.
-
-    Args:
-        endpoints: of the nodes.
-        paused_s: so long it may take no orders before that is told.
-        starting: names of nodes that do not answer yet; until there are none no time counts.
-        token: of the operator, where authentication is on.
-
-    Raises ClientError when nobody leads.
-    """
-    from exchange.client import AsyncClient, ClientError
-
-    loop = asyncio.get_running_loop()
-    began = loop.time()
-    tell_at = began + PATIENCE_S
-    while True:
-        if names := starting():
-            began = loop.time()
-            if began >= tell_at:
-                tell_at += PATIENCE_S
-                click.echo(f"still starting, the log is replayed: {', '.join(names)}", err=True)
-        try:
-            async with AsyncClient(
-                endpoints, operator="local", token=token, timeout=ASK_S
-            ) as client:
-                status = await client.status()  # the primary answers, or nobody
-        except ClientError:
-            if loop.time() >= began + SERVING_S:
-                raise
-            continue
-        own = next(node for node in status.nodes if node.name == status.header.node)
-        if own.may_serve:
-            return status, ""
-        if loop.time() >= began + paused_s:
-            return status, "; ".join(own.alarms)
-        await asyncio.sleep(WATCH_S)
+    """Warn if the cluster at `endpoints` acknowledges nothing, and say what it waits for."""
+    _, pause_reason = asyncio.run(wait_for_primary(endpoints, 0.0, token=token))
+    if pause_reason:
+        click.echo(PAUSED.format(pause_reason), err=True)

@@ -1,24 +1,22 @@
-"""`exchange up --shards`: supervise one `exchange up` per shard, and run the mirror."""
+"""`exchange up --shards`: supervise one `exchange up` per shard, and run the mirror and courier."""
 
 from __future__ import annotations
 
 import asyncio
 import os
-import signal
 import time
-from contextlib import suppress
+from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from cli.framework import exit_codes
-from cli.local.cluster_files import PortTaken
-from cli.local.detached import environment, move_in
-from cli.local.local_auth import invite_first_admin, local_token
-from cli.local.local_edition import edition_of_demo, not_settled, settle_edition
-from cli.local.local_exchange import forget_endpoint, running, write_endpoint
+from cli.local.cluster_files import is_cluster
+from cli.local.detached import environment
+from cli.local.local_exchange import running
 from cli.local.own_clients import own_client
-from cli.local.service_process import ServiceProcess, services_notice
+from cli.local.service_process import ServiceProcess
 from cli.local.shard_files import (
     RESTORED_FILE,
     SHARDS_DIR,
@@ -31,32 +29,32 @@ from cli.local.shard_files import (
     share_secrets_key,
 )
 from cli.local.supervisor import Supervisor, Watched
-from cli.local.up_cluster import SERVING_S, WATCH_S, tell_now
-from cli.local.up_single import give_demo, run_demo, set_up_logging, tell_failure, try_this
-from exchange.cancellation import cancel_until_done, leaving_no_tasks
-from exchange.errors import OperatorFault
+from cli.local.up.sequence import (
+    NodeGroup,
+    ReadyNodes,
+    SetupOptions,
+    open_venue,
+    run_traders,
+    set_up_logging,
+    tell_failure,
+)
+from cli.local.up.supervisor_loop import (
+    PREPARE_ERRORS,
+    WATCH_S,
+    refuse,
+    run_locked,
+    supervise,
+    tell_now,
+)
+from cli.local.up_cluster import SERVING_S, start_stopped
+from exchange.cancellation import cancel_until_done
 from storage.durable import make_directory, write_durably
-from storage.errors import StorageError
 from storage.lock import DirectoryLock
 
+if TYPE_CHECKING:
+    from exchange.client import AsyncClient
 
-class WatchedShard(Watched):
-    """A shard's process."""
-
-    def __init__(self, shard: LocalShard, data: Path) -> None:
-        super().__init__(shard)
-        self.shard, self._layout = shard, read_layout(data)
-
-    def start(self) -> None:
-        """As Watched.start. The log moves into the directory at the first start."""
-        self._serve = command_of(self.shard, self._layout)
-        super().start()
-
-    @property
-    def endpoints(self) -> str:
-        """Where it serves; "" if it does not."""
-        found = running(self.shard.data)
-        return found.endpoint if found else ""
+_EndpointsByShard = dict[str, str]
 
 
 def run_shards(
@@ -71,245 +69,294 @@ def run_shards(
     with_services: bool = False,
     edition: str | None = None,
 ) -> int:
-    """Run the shards of `data` until SIGINT or SIGTERM; the exit status. See `run_cluster`."""
+    """Run `count` shards on `data` until SIGINT or SIGTERM. Returns the exit status.
+
+    With `single`, each shard of a new venue is one node instead of a cluster. The other arguments
+    are those of `run_cluster`.
+    """
     set_up_logging(log)
     try:
         lay_out_shards(data, count, port, single=single)
         lock = DirectoryLock.acquire(data)
         make_directory(data / SHARDS_DIR)
-    except (OperatorFault, PortTaken, StorageError, OSError) as error:
-        click.echo(f"exchange: {error}", err=True)
-        return exit_codes.REFUSED
-    move_in(log, data)
+    except PREPARE_ERRORS as error:
+        return refuse(error)
     venue = LocalVenue(
         data, with_services=with_services, demo=demo_seed is not None, free_ports=port == 0
     )
-    try:
-        return asyncio.run(leaving_no_tasks(venue.run(demo_seed, bare=bare, edition=edition)))
-    finally:
-        forget_endpoint(data)
-        lock.release()
+    return run_locked(data, lock, log, partial(venue.run, demo_seed, bare=bare, edition=edition))
+
+
+class WatchedShard(Watched):
+    """The supervised `exchange up` process that runs one shard of a local venue."""
+
+    def __init__(self, shard: LocalShard, data: Path) -> None:
+        super().__init__(shard)
+        self.shard = shard
+        self._layout = read_layout(data)
+
+    def start(self) -> None:
+        # The command names the log file, which moves into the directory at the first start.
+        self._serve = command_of(self.shard, self._layout)
+        super().start()
+
+    @property
+    def endpoints(self) -> str:
+        """The API endpoints of the shard; "" while it does not serve."""
+        process = running(self.shard.data)
+        return process.endpoint if process else ""
+
+
+class _StartRefused(Exception):
+    """A sharded venue cannot start; the text tells the operator why."""
 
 
 class LocalVenue:
-    """The shards, the mirror and the services of one data directory."""
+    """The shard processes, mirror, courier and services of a venue that `exchange up` runs."""
 
     def __init__(
         self, data: Path, *, with_services: bool, demo: bool = False, free_ports: bool = False
     ) -> None:
         self._data = data
-        self._shards = [WatchedShard(shard, data) for shard in local_shards(data)]
-        self._services = [
-            ServiceProcess(
-                path,
+        self._processes = [WatchedShard(shard, data) for shard in local_shards(data)]
+        self._home = self._processes[0].shard.name
+        self._services: dict[str, ServiceProcess] = {}
+        for process in self._processes:
+            shard = process.shard
+            is_home = shard.name == self._home
+            # The home shard's services are those of the whole venue.
+            self._services[shard.name] = ServiceProcess(
+                data if is_home else shard.data,
                 environment(),
                 enabled=with_services,
-                per_shard=path is not data,
+                per_shard=not is_home,
                 demo=demo,
                 free_ports=free_ports,
             )
-            for path in (data, *(one.shard.data for one in self._shards[1:]))
-        ]
         self._supervisor = Supervisor([], tell_now)
-        self._supervisor.watched += self._shards
+        self._supervisor.watched += self._processes
         self._alarms: dict[str, str] = {}
-        self._left_out: list[str] = []
+        self._left_out_notices: list[str] = []
 
     async def run(self, demo_seed: int | None, *, bare: bool, edition: str | None = None) -> int:
-        """Serve until a signal; the exit status."""
-        stopping, loop = asyncio.Event(), asyncio.get_running_loop()
-        for number in (signal.SIGINT, signal.SIGTERM):
-            loop.add_signal_handler(number, stopping.set)
-        self._supervisor.start()
-        serving = loop.create_task(self._serve(demo_seed, edition, bare=bare), name="up")
-        try:
-            while not stopping.is_set() and not serving.done():
-                self._supervisor.poll()
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(WATCH_S):
-                        await stopping.wait()
-        finally:
-            cancel_until_done(serving)
-            await asyncio.wait([serving])
-            tell_failure(serving)
-            await asyncio.gather(*(each.stop() for each in self._services))
-            left = await asyncio.to_thread(self._supervisor.stop)
-        for name in left:
-            click.echo(f"exchange: {name} was asked to stop and has not ended", err=True)
-        return exit_codes.OK if stopping.is_set() and not left else exit_codes.REFUSED
+        """Run the venue until SIGINT or SIGTERM. Returns the exit status."""
+        options = SetupOptions(data=self._data, demo_seed=demo_seed, bare=bare, edition=edition)
+        return await supervise(
+            self._supervisor,
+            list(self._services.values()),
+            start_up=partial(self._start_up, options),
+            poll=self._poll,
+        )
 
-    async def _serve(self, demo_seed: int | None, edition: str | None, *, bare: bool) -> None:
-        """Returns only if the venue cannot start."""
-        from exchange.client import ClientError
-        from exchange.client.calls.move_credit import share_problem
+    def _poll(self, start_up_task: asyncio.Task[None]) -> bool:
+        """Restart killed shards. The task also runs the mirror, so the venue ends with it."""
+        if start_up_task.done():
+            return False
+        self._supervisor.poll()
+        return True
+
+    async def _start_up(self, options: SetupOptions) -> None:
+        """Connect the shards to one venue and run it. Returns only if it cannot start."""
+        try:
+            await self._serve(options)
+        except _StartRefused as error:
+            refuse(error)
+
+    async def _serve(self, options: SetupOptions) -> None:
         from exchange.services.mirror.copier import run_mirror
         from exchange.services.shards.courier import run_courier
 
-        while not all(one.endpoints or one.ended is not None for one in self._shards):  # noqa: ASYNC110 - processes tell nobody
-            await asyncio.sleep(WATCH_S)
-        up = {one.shard.name: one.endpoints for one in self._shards if one.endpoints}
-        stopped = [one.shard.name for one in self._shards if one.shard.name not in up]
-        home = self._shards[0].shard.name
-        restored = self._data / RESTORED_FILE
-        if stopped and restored.exists():
-            logs = ", ".join(str(one.shard.log) for one in self._shards if not one.endpoints)
-            click.echo(
-                f"exchange: shard {', '.join(stopped)} did not start. A restored venue needs all "
-                "shards at its first start, since it still has the original's addresses. Remove "
-                f"the cause in {logs}; if a port is taken, restore again with --port 0",
-                err=True,
-            )
-            return
-        if not up:
-            click.echo(f"exchange: shard {', '.join(stopped)} did not start", err=True)
-            return
-        try:
-            has_moved = home in up and await _enter_endpoints(up[home], up)
-        except ClientError as error:
-            click.echo(f"exchange: the shards' ports cannot change: {error.message}", err=True)
-            return
-        first = next(iter(up.values()))
-        async with own_client(first, timeout=SERVING_S) as client:
-            known = {row.name: ",".join(row.endpoints) for row in await client.shards()}
-            if unjoined := [name for name in stopped if name not in known]:
-                click.echo(f"exchange: shard {', '.join(unjoined)} did not start", err=True)
-                return
-            if home in up:
-                share_secrets_key([one.shard for one in self._shards])
-                for name, endpoints in up.items():
-                    if name not in known and name != home:
-                        try:
-                            if problem := await share_problem(client, name):
-                                self._leave_out(name, problem)
-                                continue
-                            await client.add_shard(name, endpoints, home_name=home)
-                        except ClientError as error:
-                            click.echo(f"exchange: shard {name}: {error.message}", err=True)
-                            return
-            for one in self._shards:
-                write_durably(served_mark(one.shard.data), b"")
-            known = {one.shard.name: (known | up)[one.shard.name] for one in self._shards}
-            up = {name: endpoints for name, endpoints in up.items() if name in known}
-            mirror = asyncio.create_task(run_mirror(client, self._alarm), name="mirror")
+        serving = await self._wait_for_shards()
+        stopped = [name for name in self._names() if name not in serving]
+        self._require_enough_shards(serving, stopped)
+        have_ports_changed = False
+        if self._home in serving:
+            have_ports_changed = await _correct_directory(serving[self._home], serving)
+        first_endpoints = next(iter(serving.values()))
+        async with own_client(first_endpoints, timeout=SERVING_S) as client:
+            endpoints = await self._join_shards(client, serving, stopped)
+            mirror = asyncio.create_task(run_mirror(client, self._report_alarm), name="mirror")
             mirror.add_done_callback(tell_failure)
-            courier = asyncio.create_task(run_courier(client, self._alarm), name="courier")
+            courier = asyncio.create_task(run_courier(client, self._report_alarm), name="courier")
             courier.add_done_callback(tell_failure)
             try:
-                # Services read the directory from their own shard.
-                if (has_moved or restored.exists()) and not await client.await_copies(up):
-                    restored.unlink(missing_ok=True)
-                await self._announce(known, stopped, demo_seed, edition, bare=bare)
+                # Services read the directory from their own shard, so its copies must be current.
+                restored_mark = self._data / RESTORED_FILE
+                if have_ports_changed or restored_mark.exists():
+                    joined = {name: serving[name] for name in serving if name in endpoints}
+                    outdated_copies = await client.await_copies(joined)
+                    if not outdated_copies:
+                        restored_mark.unlink(missing_ok=True)
+                nodes = self._ready_nodes(endpoints, stopped)
+                await open_venue(options, nodes)
+                await _run_traders_apart(options, nodes)
                 await mirror
             finally:
                 cancel_until_done(mirror)
                 cancel_until_done(courier)
                 await asyncio.wait([mirror, courier])
 
+    def _names(self) -> list[str]:
+        return [process.shard.name for process in self._processes]
+
+    async def _wait_for_shards(self) -> _EndpointsByShard:
+        """Wait until each shard serves or has ended. Returns those that serve."""
+        while not self._is_settled():  # noqa: ASYNC110 - Popen has no event
+            await asyncio.sleep(WATCH_S)
+        return {
+            process.shard.name: process.endpoints
+            for process in self._processes
+            if process.endpoints
+        }
+
+    def _is_settled(self) -> bool:
+        return all(process.endpoints or process.ended is not None for process in self._processes)
+
+    def _require_enough_shards(self, serving: _EndpointsByShard, stopped: list[str]) -> None:
+        if stopped and (self._data / RESTORED_FILE).exists():
+            logs = [str(process.shard.log) for process in self._processes if not process.endpoints]
+            raise _StartRefused(
+                f"shard {', '.join(stopped)} did not start. A restored venue needs all "
+                "shards at its first start, since it still has the original's addresses. Remove "
+                f"the cause in {', '.join(logs)}; if a port is taken, restore again with --port 0"
+            )
+        if not serving:
+            raise _StartRefused(f"shard {', '.join(stopped)} did not start")
+
+    async def _join_shards(
+        self, client: AsyncClient, serving: _EndpointsByShard, stopped: list[str]
+    ) -> _EndpointsByShard:
+        """Add the new shards to the venue. Returns all of its shards, the stopped ones too."""
+        directory = {shard.name: ",".join(shard.endpoints) for shard in await client.shards()}
+        never_joined = [name for name in stopped if name not in directory]
+        if never_joined:
+            raise _StartRefused(f"shard {', '.join(never_joined)} did not start")
+        if self._home in serving:
+            share_secrets_key([process.shard for process in self._processes])
+            for name, endpoints in serving.items():
+                if name not in directory and name != self._home:
+                    await self._add_shard(client, name, endpoints)
+        for process in self._processes:
+            write_durably(served_mark(process.shard.data), b"")
+        current_endpoints = directory | serving
+        return {name: current_endpoints[name] for name in self._names()}
+
+    async def _add_shard(self, client: AsyncClient, name: str, endpoints: str) -> None:
+        from exchange.client import ClientError
+        from exchange.client.calls.move_credit import share_problem
+
+        try:
+            problem = await share_problem(client, name)
+            if problem:
+                self._leave_out(name, problem)
+            else:
+                await client.add_shard(name, endpoints, home_name=self._home)
+        except ClientError as error:
+            raise _StartRefused(f"shard {name}: {error.message}") from error
+
     def _leave_out(self, name: str, problem: str) -> None:
         """Serve without a new shard, so that staff can raise the limit. It stays empty and idle."""
-        at = [one.shard.name for one in self._shards].index(name)
-        del self._shards[at], self._services[at]
-        self._left_out.append(f"shard {name} is not added: {problem}. The next start tries again")
+        del self._processes[self._names().index(name)]
+        notice = f"shard {name} is not added: {problem}. The next start tries again"
+        self._left_out_notices.append(notice)
 
-    async def _announce(
-        self,
-        shards: dict[str, str],
-        stopped: list[str],
-        demo_seed: int | None,
-        edition: str | None,
-        *,
-        bare: bool,
-    ) -> None:
-        data, everywhere = self._data, ",".join(shards.values())
-        if not stopped:
-            if demo_seed is not None:
-                edition = await edition_of_demo(everywhere, edition)
-            await give_demo(
-                everywhere,
-                bare=bare,
-                full=demo_seed is not None,
-                timeout_s=SERVING_S,
-                token=local_token(data),
-            )
-        if (home := self._shards[0].shard.name) in stopped:
-            notice = not_settled(edition, f"the home shard {home} is not running")
-        else:
-            notice = await settle_edition(shards[home], edition, local_token(data))
-        await asyncio.gather(
-            *(
-                each.start(endpoints, wait=name not in stopped)
-                for each, (name, endpoints) in zip(self._services, shards.items(), strict=True)
-            )
+    def _ready_nodes(self, endpoints: _EndpointsByShard, stopped: list[str]) -> ReadyNodes:
+        edition_obstacle = ""
+        if self._home in stopped:
+            edition_obstacle = f"the home shard {self._home} is not running"
+        return ReadyNodes(
+            groups=[
+                NodeGroup(endpoints[name], self._services[name], is_running=name not in stopped)
+                for name in endpoints
+            ],
+            setup_timeout_s=SERVING_S,
+            print_nodes=partial(self._print_shards, endpoints, stopped),
+            print_warnings=partial(tell_stopped_shards, self._data),
+            takes_commands=not stopped,
+            edition_obstacle=edition_obstacle,
+            notices=self._left_out_notices,
+            endpoint_fields={"shards": endpoints},
         )
-        self._services[0].announce([notice, *self._left_out], once=True)
-        if not stopped:
-            self._services[0].announce(await invite_first_admin(data, shards[home]))
-        write_endpoint(data, everywhere, shards=shards)
-        click.echo(f"{len(shards)} shards serve (data {data}, pid {os.getpid()})")
-        for one in self._shards:
-            name = one.shard.name
-            state = "STOPPED" if name in stopped else "home" if one is self._shards[0] else ""
-            click.echo(f"  {name:<4} {state:<8} {shards[name]}  log {one.shard.log}")
-        click.echo(
-            f"{services_notice(data)}{try_this(everywhere, data)}"
-            f"Ctrl-C or `exchange down --data {data}` stops it; the data stays"
-        )
-        tell_stopped_shards(data)
-        if not stopped:
-            demo = asyncio.create_task(
-                run_demo(everywhere, data, demo_seed, click.echo), name="demo"
-            )
-            demo.add_done_callback(tell_failure)
-            try:
-                await asyncio.wait([demo])
-            finally:
-                cancel_until_done(demo)
 
-    def _alarm(self, name: str, text: str) -> None:
+    def _print_shards(self, endpoints: _EndpointsByShard, stopped: list[str]) -> None:
+        click.echo(f"{len(endpoints)} shards serve (data {self._data}, pid {os.getpid()})")
+        for process in self._processes:
+            name = process.shard.name
+            if name in stopped:
+                state = "STOPPED"
+            elif name == self._home:
+                state = "home"
+            else:
+                state = ""
+            click.echo(f"  {name:<4} {state:<8} {endpoints[name]}  log {process.shard.log}")
+
+    def _report_alarm(self, name: str, text: str) -> None:
+        """Print an alarm of the mirror or courier when it begins, and when "" ends it."""
         if bool(text) != bool(self._alarms.get(name)):
             tell_now(f"mirror: {text or f'{name}: back to normal'}")
         self._alarms[name] = text
 
 
-async def _enter_endpoints(home: str, up: dict[str, str]) -> bool:
-    """Correct the directory where shards now serve elsewhere; whether any does.
+async def _run_traders_apart(options: SetupOptions, nodes: ReadyNodes) -> None:
+    """Run the traders in a task of their own, so that their failure does not end the mirror."""
+    traders = asyncio.create_task(run_traders(options, nodes), name="demo")
+    traders.add_done_callback(tell_failure)
+    try:
+        await asyncio.wait([traders])
+    finally:
+        cancel_until_done(traders)
+
+
+async def _correct_directory(home_endpoints: str, serving: _EndpointsByShard) -> bool:
+    """Enter the shards' present endpoints in the shard directory. Returns whether any changed.
 
     Nothing may follow the old entries first: in a copy of a venue, they lead to the original.
     """
     from exchange.api.v1.shard_service_pb2 import SetShardRequest, Shard
+    from exchange.client import ClientError
 
-    async with own_client(home, timeout=SERVING_S) as client:
-        direct = client.with_routing(routed=False)
-        moved = [
-            Shard(name=row.name, number=row.number, endpoints=up[row.name].split(","))
-            for row in (await direct.shard_status()).shards
-            if row.name in up and up[row.name] != ",".join(row.endpoints)
-        ]
-        for row in moved:
-            await direct.call(SetShardRequest(shard=row))
-    return bool(moved)
+    try:
+        async with own_client(home_endpoints, timeout=SERVING_S) as client:
+            home_client = client.with_routing(routed=False)
+            directory = await home_client.shard_status()
+            corrections = [
+                Shard(name=row.name, number=row.number, endpoints=serving[row.name].split(","))
+                for row in directory.shards
+                if row.name in serving and serving[row.name] != ",".join(row.endpoints)
+            ]
+            for shard in corrections:
+                await home_client.call(SetShardRequest(shard=shard))
+    except ClientError as error:
+        raise _StartRefused(f"the shards' ports cannot change: {error.message}") from error
+    return bool(corrections)
 
 
 def start_stopped_shards(data: Path) -> int:
-    """Start the shards and nodes of a running venue that have stopped; the exit status."""
-    from cli.local.cluster_files import is_cluster
-    from cli.local.up_cluster import start_stopped
-
-    code = exit_codes.OK
+    """Start the stopped shards and nodes of a running venue. Returns the exit status."""
+    exit_status = exit_codes.OK
     for shard in local_shards(data):
-        if running(shard.data) is not None:
-            code = (start_stopped(shard.data) if is_cluster(shard.data) else 0) or code
-            continue
-        one, deadline = WatchedShard(shard, data), time.monotonic() + SERVING_S
-        one.start()
-        while one.is_running() and not one.endpoints and time.monotonic() < deadline:
-            time.sleep(WATCH_S)
-        if one.endpoints:
-            click.echo(f"shard {shard.name} had stopped and runs again at {one.endpoints}")
+        if running(shard.data) is None:
+            shard_status = _start_shard(shard, data)
+        elif is_cluster(shard.data):
+            shard_status = start_stopped(shard.data)
         else:
-            click.echo(f"shard {shard.name} does not start:\n{one.last_words()}", err=True)
-            code = exit_codes.REFUSED
-    return code
+            continue
+        if shard_status != exit_codes.OK:
+            exit_status = shard_status
+    return exit_status
+
+
+def _start_shard(shard: LocalShard, data: Path) -> int:
+    process = WatchedShard(shard, data)
+    deadline = time.monotonic() + SERVING_S
+    process.start()
+    while process.is_running() and not process.endpoints and time.monotonic() < deadline:
+        time.sleep(WATCH_S)
+    if not process.endpoints:
+        click.echo(f"shard {shard.name} does not start:\n{process.log_tail()}", err=True)
+        return exit_codes.REFUSED
+    click.echo(f"shard {shard.name} had stopped and runs again at {process.endpoints}")
+    return exit_codes.OK
 
 
 def tell_stopped_shards(data: Path) -> None:

@@ -19,6 +19,7 @@ PRELOADED = [
     "cli.commands.local.up",
     "cli.local.demo",
     "cli.local.up_shards",
+    "cli.local.up_single",
     "exchange.node.composition",
 ]
 

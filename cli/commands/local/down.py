@@ -40,7 +40,7 @@ def down_command(data: Path, wait: float) -> None:
         return
     if exchange is None:
         if data.is_dir():
-            forget_endpoint(data)  # of one that was killed
+            forget_endpoint(data)  # A killed exchange leaves its endpoint file behind.
         click.echo(f"no exchange runs on {data}")
         if data == DEFAULT_DATA and running(DEMO_DATA):
             click.echo(f"to stop `make demo`: exchange down --data {DEMO_DATA}", err=True)
@@ -61,21 +61,21 @@ def down_command(data: Path, wait: float) -> None:
     click.echo(f"stopped the exchange on {data} (pid {exchange.pid}); the data stays")
 
 
-# Nodes of a cluster whose supervisor was killed run on; whether there were any.
 def _stop_orphans(data: Path, wait: float) -> bool:
+    """Stop the nodes and shards whose supervisor was killed. Returns whether there were any."""
     from cli.local.cluster_files import is_cluster, read_nodes
     from cli.local.shard_files import is_sharded, local_shards
     from cli.local.supervisor import stop_orphans
 
     shards = local_shards(data) if is_sharded(data) else []
-    clusters = [path for path in (data, *(one.data for one in shards)) if is_cluster(path)]
+    clusters = [path for path in (data, *(shard.data for shard in shards)) if is_cluster(path)]
     nodes = [*shards, *(node for path in clusters for node in read_nodes(path))]
     alive = [node for node in nodes if running(node.data) is not None]
     if not alive:
         return False
-    left = stop_orphans(alive, wait)
-    if left:
-        click.echo(f"exchange: {', '.join(left)} has not ended after {wait:g} s", err=True)
+    still_running = stop_orphans(alive, wait)
+    if still_running:
+        click.echo(f"exchange: {', '.join(still_running)} has not ended after {wait:g} s", err=True)
         sys.exit(exit_codes.REFUSED)
     click.echo(f"stopped {', '.join(node.name for node in alive)} on {data}; the data stays")
     return True

@@ -1,12 +1,13 @@
-"""`exchange up`: an exchange on this machine, ready to trade."""
+"""`exchange up`: check the options, then start a single node, a cluster or shards locally."""
 
 from __future__ import annotations
 
 import asyncio
 import sys
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 import click
 from click.core import ParameterSource
@@ -121,20 +122,19 @@ def up_command(
       exchange up --auth --demo
       exchange up --shards 2 --single
     """
-    already = running(data)
-    if already is not None:
-        sys.exit(_report_running(data, already, edition, auth=auth))
+    running_exchange = running(data)
+    if running_exchange is not None:
+        sys.exit(_report_running(data, running_exchange, edition, auth=auth))
     if demo and no_demo_setup:
         raise click.UsageError("--demo trades the demo instruments; leave --no-demo-setup out")
-    from cli.local.detached import detach as run_detached
-
     port = _port_of(data, port)
     shards = _shard_count(data, shards, single=single)
     if not shards:
         _refuse_the_other_form(data, single=single)
         _refuse_lost_shard(data)
-    is_new = not _is_made(data)
-    if paper := PaperVenue(**paper_options):
+    is_new = not _holds_exchange(data)
+    paper = PaperVenue(**paper_options)
+    if paper:
         paper.check(data, is_new=is_new, is_plain=not (demo or shards))
     if auth and not has_auth(data):
         _refuse_open_survivors(data)
@@ -143,60 +143,131 @@ def up_command(
     else:
         warn_without_native_engine()
     warn_of_other_context(port)
+    options = _UpOptions(
+        data=data,
+        port=port,
+        single=single,
+        shards=shards,
+        edition=edition,
+        auth=auth,
+        demo_seed=seed if demo else None,
+        no_demo_setup=no_demo_setup,
+        no_services=no_services,
+        paper=paper,
+        is_new=is_new,
+    )
     if detach:
-        options = ["--single"] if single else []
-        options += ["--port", str(port), *(["--shards", str(shards)] if shards else [])]
-        options += ["--demo", "--seed", str(seed)] if demo else []
-        options += ["--edition", edition] if edition else []
-        options += ["--no-demo-setup"] if no_demo_setup else []
-        options += ["--auth"] if auth else []
-        options += ["--no-services"] if no_services else []
-        code = run_detached(data, options + paper.arguments(), is_new=is_new)
-        if code == exit_codes.OK:
-            _report_started(data, shards, single=single)
-        sys.exit(code)
+        sys.exit(_start_in_background(options))
+    sys.exit(_run_in_this_process(options, detached_log))
+
+
+@dataclass(frozen=True, kw_only=True)
+class _UpOptions:
+    """The checked options of `exchange up`. `shards` is 0 for a venue without shards."""
+
+    data: Path
+    port: int
+    single: bool
+    shards: int
+    edition: str | None
+    auth: bool
+    demo_seed: int | None
+    no_demo_setup: bool
+    no_services: bool
+    paper: PaperVenue
+    is_new: bool
+
+    def arguments(self) -> list[str]:
+        """The command line for the process in the background, without --data."""
+        arguments = ["--single"] if self.single else []
+        arguments += ["--port", str(self.port)]
+        if self.shards:
+            arguments += ["--shards", str(self.shards)]
+        if self.demo_seed is not None:
+            arguments += ["--demo", "--seed", str(self.demo_seed)]
+        if self.edition:
+            arguments += ["--edition", self.edition]
+        if self.no_demo_setup:
+            arguments += ["--no-demo-setup"]
+        if self.auth:
+            arguments += ["--auth"]
+        if self.no_services:
+            arguments += ["--no-services"]
+        return arguments + self.paper.arguments()
+
+
+def _start_in_background(options: _UpOptions) -> int:
+    from cli.local.detached import detach
+
+    exit_status = detach(options.data, options.arguments(), is_new=options.is_new)
+    if exit_status == exit_codes.OK:
+        _report_started(options.data, options.shards, single=options.single)
+    return exit_status
+
+
+def _run_in_this_process(options: _UpOptions, log: Path | None) -> int:
     from cli.local.shard_files import venue_of
     from cli.local.up_cluster import run_cluster
     from cli.local.up_shards import run_shards
     from cli.local.up_single import run_single
 
-    if token_source(data) or (auth and not has_auth(data)):
-        turn_on_auth(data, port, single=single, shards=shards)
+    data = options.data
+    if token_source(data) or (options.auth and not has_auth(data)):
+        turn_on_auth(data, options.port, single=options.single, shards=options.shards)
     TOKEN.set(local_token(data))
-    run = partial(run_single if single else run_cluster, with_services=not no_services, paper=paper)
-    if shards:
-        run = partial(run_shards, count=shards, single=single, with_services=not no_services)
-    if demo and is_new:
+    edition = options.edition
+    if options.demo_seed is not None and options.is_new:
         from cli.local.demo_history import backdate
         from exchange.model.venue.editions import NEWEST_EDITION
 
         click.echo("demo: starting the nodes", err=True)
         backdate()
         edition = edition or NEWEST_EDITION
-    is_shard = venue_of(data) is not None  # its venue sets it up, which needs the home shard
-    demo_seed, bare = seed if demo else None, no_demo_setup or bool(paper) or is_shard
-    sys.exit(run(data, port, demo_seed=demo_seed, bare=bare, log=detached_log, edition=edition))
+    if options.shards:
+        run = partial(run_shards, count=options.shards, single=options.single)
+    elif options.single:
+        run = partial(run_single, paper=options.paper)
+    else:
+        run = partial(run_cluster, paper=options.paper)
+    # A shard starts empty. Its venue sets it up, because that needs the home shard.
+    is_shard = venue_of(data) is not None
+    return run(
+        data,
+        options.port,
+        demo_seed=options.demo_seed,
+        bare=options.no_demo_setup or bool(options.paper) or is_shard,
+        log=log,
+        with_services=not options.no_services,
+        edition=edition,
+    )
 
 
 def _port_of(data: Path, port: int) -> int:
+    """A venue that was created with --port 0 keeps free ports, unless --port is given."""
     is_default = click.get_current_context().get_parameter_source("port") is ParameterSource.DEFAULT
     return 0 if is_default and (data / FREE_PORTS_FILE).exists() else port
 
 
-def _report_running(data: Path, already: Running, edition: str | None, *, auth: bool) -> int:
+def _report_running(data: Path, exchange: Running, edition: str | None, *, auth: bool) -> int:
+    """Describe the exchange that already runs, and start its stopped nodes."""
     if auth and not has_auth(data):
         raise click.ClickException(f"{data} runs without authentication; `exchange down` it first")
-    where = already.endpoint or "not serving yet"
-    click.echo(f"already running: {where} (pid {already.pid}, data {data})")
+    endpoint = exchange.endpoint or "not serving yet"
+    click.echo(f"already running: {endpoint} (pid {exchange.pid}, data {data})")
     click.echo(services_notice(data, is_starting=False), nl=False)
-    code = _start_stopped(data) if already.endpoint else exit_codes.OK
-    if edition and already.endpoint:
-        notice = settle_edition(already.endpoint, edition, local_token(data), is_starting=False)
-        click.echo(asyncio.run(notice))
-    return code
+    if not exchange.endpoint:
+        return exit_codes.OK
+    exit_status = _start_stopped(data)
+    if edition:
+        notice = asyncio.run(
+            settle_edition(exchange.endpoint, edition, local_token(data), is_starting=False)
+        )
+        click.echo(notice)
+    return exit_status
 
 
 def _report_started(data: Path, shards: int, *, single: bool) -> None:
+    """Repeat the notices and warnings that a detached start has written to its log."""
     click.echo(services_notice(data), nl=False)
     if shards:
         from cli.local.up_shards import tell_stopped_shards
@@ -206,15 +277,15 @@ def _report_started(data: Path, shards: int, *, single: bool) -> None:
         from cli.local.up_cluster import tell_pause, tell_stopped
 
         tell_stopped(data)
-        started = running(data)
-        if started is not None:
-            tell_pause(started.endpoint, local_token(data))
+        cluster = running(data)
+        if cluster is not None:
+            tell_pause(cluster.endpoint, local_token(data))
 
 
 def _refuse_open_survivors(data: Path) -> None:
     """Nodes that outlived their supervisor would be adopted, and stay without authentication."""
-    places = "shards/*/", "nodes/*/data", "shards/*/nodes/*/data"
-    if any(running(one) for place in places for one in data.glob(place)):
+    patterns = "shards/*/", "nodes/*/data", "shards/*/nodes/*/data"
+    if any(running(directory) for pattern in patterns for directory in data.glob(pattern)):
         raise click.ClickException(
             f"nodes of {data} still run without authentication; `exchange down` it first"
         )
@@ -238,23 +309,21 @@ def _start_stopped(data: Path) -> int:
 def _refuse_lost_shard(data: Path) -> None:
     from cli.local.shard_files import served_mark
 
-    if not _is_made(data) and served_mark(data.resolve()).exists():
-        click.echo(
-            f"exchange: the data of shard {data.name} is gone from {data}. Put it back, or run "
-            f"`exctl backup restore BACKUP --data {data} --halted`",
-            err=True,
+    if not _holds_exchange(data) and served_mark(data.resolve()).exists():
+        _exit_refused(
+            f"the data of shard {data.name} is gone from {data}. Put it back, or run "
+            f"`exctl backup restore BACKUP --data {data} --halted`"
         )
-        sys.exit(exit_codes.REFUSED)
 
 
-def _is_made(data: Path) -> bool:
+def _holds_exchange(data: Path) -> bool:
     from cli.local.cluster_files import is_cluster
     from cli.local.shard_files import is_sharded
 
     return (data / MARKER_FILE).exists() or is_cluster(data) or is_sharded(data)
 
 
-def _shard_count(data: Path, wanted: int | None, *, single: bool) -> int:
+def _shard_count(data: Path, requested: int | None, *, single: bool) -> int:
     """How many shards to run; 0 for a venue without any."""
     from cli.local.shard_files import is_sharded, read_layout
     from exchange.errors import OperatorFault
@@ -262,29 +331,35 @@ def _shard_count(data: Path, wanted: int | None, *, single: bool) -> int:
     try:
         layout = read_layout(data) if is_sharded(data) else None
     except OperatorFault as fault:
-        told = f"cannot be started: {fault}"
-    else:
-        count = len(layout.shards) if layout else 1
-        if layout is None and (wanted or 1) > 1 and _is_made(data):
-            told = "holds an exchange without shards; see `exctl shard add`, or use a new directory"
-        elif (wanted or count) < count:
-            told = f"holds {count} shards, and none can be removed; start it without --shards"
-        elif layout and single and not layout.single:
-            told = "holds shards that are clusters; start it without --single"
-        else:
-            return (wanted or count) if (wanted or count) > 1 else 0
-    click.echo(f"exchange: {data} {told}", err=True)
-    sys.exit(exit_codes.REFUSED)
+        _exit_refused(f"{data} cannot be started: {fault}")
+    existing = len(layout.shards) if layout else 1
+    count = requested or existing
+    if layout is None and count > 1 and _holds_exchange(data):
+        _exit_refused(
+            f"{data} holds an exchange without shards; "
+            "see `exctl shard add`, or use a new directory"
+        )
+    if count < existing:
+        _exit_refused(
+            f"{data} holds {existing} shards, and none can be removed; start it without --shards"
+        )
+    if layout and single and not layout.single:
+        _exit_refused(f"{data} holds shards that are clusters; start it without --single")
+    return count if count > 1 else 0
 
 
 def _refuse_the_other_form(data: Path, *, single: bool) -> None:
     from cli.local.cluster_files import is_cluster
 
     if single and is_cluster(data):
-        told = "holds a cluster; start it without --single"
+        problem = "holds a cluster; start it without --single"
     elif not single and (data / MARKER_FILE).exists():
-        told = "holds a single node; start it with --single"
+        problem = "holds a single node; start it with --single"
     else:
         return
-    click.echo(f"exchange: {data} {told}, or name another directory with --data", err=True)
+    _exit_refused(f"{data} {problem}, or name another directory with --data")
+
+
+def _exit_refused(problem: str) -> NoReturn:
+    click.echo(f"exchange: {problem}", err=True)
     sys.exit(exit_codes.REFUSED)

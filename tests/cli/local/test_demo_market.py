@@ -8,7 +8,7 @@ import pytest
 
 from cli.local import demo, demo_derivatives, demo_history, demo_market
 from cli.local.demo_venue import furnish
-from cli.local.up_single import give_demo
+from cli.local.up.sequence import give_demo
 from exchange.model.enums import OrderFlag
 from exchange.model.units import DAY_NS
 from exchange.rpc.catalogue import request_for

@@ -17,7 +17,7 @@ from click.testing import CliRunner
 
 from cli.commands.local.down import down_command
 from cli.local.local_exchange import is_alive, running
-from cli.local.up_single import try_this
+from cli.local.up.sequence import try_this
 from exchange.client import AsyncClient
 from exchange.client.transport.caller import ATTEMPT_S
 from exchange.model.venue.editions import NEWEST_EDITION
