@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
 import ssl
-from contextlib import closing, suppress
 
 import pytest
 
@@ -17,6 +15,7 @@ from exchange.rpc.access.certificate_expiry import shake_hands
 from exchange.services.identity.schema import LOGINS
 from exchange.services.runtime.access.listeners import checked_address
 from exchange.services.runtime.settings import Settings
+from exchange.tcp_relay import Direction, TcpRelay, read_chunks
 from tests.customer_rig import PASSWORD
 from tests.e2e.test_backup import holding
 from tests.e2e.test_venue_dr import serving
@@ -68,23 +67,17 @@ def test_a_callers_certificate_is_no_servers(keys, role):
 async def test_the_python_client_and_a_node_agree_on_a_post_quantum_key(keys):
     from_node = bytearray()
 
-    async def copy(reader, writer, seen):
-        with closing(writer), suppress(ConnectionError):
-            while data := await reader.read(65536):
-                seen.extend(data)
-                writer.write(data)
-
-    async def relay(reader, writer):
-        answers, requests = await asyncio.open_connection(*node.endpoint.split(":"))
-        await asyncio.gather(copy(reader, requests, []), copy(answers, writer, from_node))
+    async def record(reader):
+        async for data in read_chunks(reader):
+            from_node.extend(data)
+            yield data
 
     async with (
-        await asyncio.start_server(relay, "127.0.0.1", 0) as server,
         running(load_config(keys.parent / "node.toml")) as node,
+        TcpRelay(node.endpoint, answers=Direction(record)) as relay,
+        AsyncClient(relay.address, tls=pems_of(keys, "ops"), timeout=TIMEOUT_S) as client,
     ):
-        endpoint = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        async with AsyncClient(endpoint, tls=pems_of(keys, "ops"), timeout=TIMEOUT_S) as client:
-            await client.whoami()
+        await client.whoami()
     assert HYBRID_KEY_SHARE in from_node
 
 

@@ -1,4 +1,4 @@
-"""A TCP relay that forwards, holds or delays the traffic between nodes.
+"""The process whose TCP relays forward, hold or delay the traffic between nodes.
 
 It is a separate process, so the checker's work does not slow the links. Held bytes arrive when the
 partition heals, unless the connection was closed.
@@ -20,124 +20,83 @@ import asyncio
 import json
 import sys
 from collections import Counter, defaultdict
-from collections.abc import AsyncIterator
-from contextlib import suppress
 from typing import Any
 
-CHUNK_BYTES = 1 << 16
-CHUNKS_IN_FLIGHT = 1024
+from exchange.tcp_relay import Direction, TcpRelay
+
 CONNECT_S = 2.0
 """A new connection gives up on a held link, or all retries would arrive at once when it heals."""
-
-LOOPBACK = "127.0.0.1"
 
 Pair = tuple[str, str]
 """From, to."""
 
 
 class Relay:
-    """All pairs of one cluster. One event loop."""
+    """The TCP relays between all pairs of a cluster's nodes, with faults by pair and direction."""
 
     def __init__(self) -> None:
-        self.delay_s = 0.0
-        self.carried: Counter[Pair] = Counter()
-        self.lags_s: dict[Pair, float] = {}
-        self._gates: defaultdict[Pair, asyncio.Event] = defaultdict(_open_gate)
-        self._writers: defaultdict[Pair, set[asyncio.StreamWriter]] = defaultdict(set)
-        self._servers: list[asyncio.Server] = []
+        self._delay_s = 0.0
+        self._directions: dict[Pair, Direction] = {}
+        self._relays: defaultdict[Pair, list[TcpRelay]] = defaultdict(list)
 
     async def open(self, dialer: str, peer: str, target: str) -> str:
-        """Listen for `dialer`, and carry what comes to `target`, where `peer` is; HOST:PORT."""
-
-        async def carry(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            with suppress(asyncio.CancelledError):  # the relay ends; asyncio would log each one
-                await self._carry((dialer, peer), target, reader, writer)
-
-        server = await asyncio.start_server(carry, LOOPBACK, 0)
-        self._servers.append(server)
-        return f"{LOOPBACK}:{server.sockets[0].getsockname()[1]}"
+        """Open a port for `dialer` that leads to `peer` at `target`. Returns its HOST:PORT."""
+        relay = TcpRelay(
+            target,
+            requests=self._direction((dialer, peer)),
+            answers=self._direction((peer, dialer)),
+            connect_timeout_s=CONNECT_S,
+        )
+        await relay.listen()
+        self._relays[dialer, peer].append(relay)
+        return relay.address
 
     def hold(self, pair: Pair) -> None:
-        """Let nothing through from the first to the second."""
-        self._gates[pair].clear()
+        """Let nothing through from the first node to the second."""
+        self._direction(pair).pause()
 
     def free(self, pair: Pair) -> None:
-        """Let it through again."""
-        self._gates[pair].set()
+        """End a `hold`."""
+        self._direction(pair).resume()
 
     def cut(self, pair: Pair) -> None:
-        """Break the connections between the two."""
-        for key in (pair, pair[::-1]):
-            for writer in self._writers.pop(key, set()):
-                writer.transport.abort()
+        """Break the connections between the two nodes, whichever of them has dialled."""
+        first, second = pair
+        for relay in self._relays[first, second] + self._relays[second, first]:
+            relay.cut()
 
-    async def _carry(
-        self, pair: Pair, target: str, near: asyncio.StreamReader, back: asyncio.StreamWriter
-    ) -> None:
-        host, _, port = target.rpartition(":")
-        try:
-            async with asyncio.timeout(CONNECT_S):
-                await self._gates[pair].wait()
-            far, forth = await asyncio.open_connection(host, int(port))
-        except OSError:
-            back.transport.abort()
-            return
-        self._writers[pair].add(forth)
-        self._writers[pair[::-1]].add(back)
-        await asyncio.gather(
-            self._pump(pair, near, forth), self._pump((pair[1], pair[0]), far, back)
+    def set_latency(self, pair: Pair, latency_s: float) -> None:
+        """Give new connections a latency from the first node to the second."""
+        self._direction(pair).latency_s = latency_s
+
+    @property
+    def delay_s(self) -> float:
+        """The wait before each chunk, in every direction."""
+        return self._delay_s
+
+    @delay_s.setter
+    def delay_s(self, delay_s: float) -> None:
+        self._delay_s = delay_s
+        for direction in self._directions.values():
+            direction.delay_s = delay_s
+
+    @property
+    def carried(self) -> Counter[Pair]:
+        """The bytes forwarded so far, for each direction that has had any."""
+        directions = self._directions.items()
+        return Counter(
+            {pair: direction.byte_count for pair, direction in directions if direction.byte_count}
         )
 
-    async def _pump(
-        self, pair: Pair, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-    ) -> None:
-        lag_s = self.lags_s.get(pair)
-        with suppress(OSError):  # a connection that broke is carried on as one
-            async for data in _late(reader, lag_s) if lag_s else _chunks(reader):
-                await self._gates[pair].wait()
-                if self.delay_s:
-                    await asyncio.sleep(self.delay_s)
-                self.carried[pair] += len(data)
-                writer.write(data)
-                await writer.drain()
-        await self._gates[pair].wait()  # its end is news too, and stands still with the rest
-        writer.transport.abort()
-        self._writers[pair].discard(writer)
-
-
-async def _chunks(reader: asyncio.StreamReader) -> AsyncIterator[bytes]:
-    with suppress(OSError):  # a broken connection ends like a closed one
-        while data := await reader.read(CHUNK_BYTES):
-            yield data
-
-
-async def _late(reader: asyncio.StreamReader, lag_s: float) -> AsyncIterator[bytes]:
-    """Each chunk `lag_s` after it arrived. Reading continues meanwhile, as on a long line."""
-    loop = asyncio.get_running_loop()
-    line: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(CHUNKS_IN_FLIGHT)
-
-    async def read() -> None:
-        async for data in _chunks(reader):
-            await line.put((loop.time() + lag_s, data))
-        await line.put((0, b""))
-
-    reading = asyncio.create_task(read())
-    try:
-        while (chunk := await line.get())[1]:
-            await asyncio.sleep(chunk[0] - loop.time())
-            yield chunk[1]
-    finally:
-        reading.cancel()
-
-
-def _open_gate() -> asyncio.Event:
-    gate = asyncio.Event()
-    gate.set()
-    return gate
+    def _direction(self, pair: Pair) -> Direction:
+        if pair not in self._directions:
+            self._directions[pair] = Direction()
+            self._directions[pair].delay_s = self._delay_s
+        return self._directions[pair]
 
 
 async def obey(relay: Relay, order: dict[str, Any]) -> dict[str, str]:
-    """Do what one line of stdin says; the answer to it."""
+    """Carry out one line of stdin. Returns the answer."""
     answer: dict[str, str] = {}
     for dialer, peer, target in order.get("open", ()):
         answer[f"{dialer}>{peer}"] = await relay.open(dialer, peer, target)
@@ -148,7 +107,7 @@ async def obey(relay: Relay, order: dict[str, Any]) -> dict[str, str]:
     for first, second in order.get("cut", ()):
         relay.cut((first, second))
     for first, second, lag_ms in order.get("lag_ms", ()):
-        relay.lags_s[first, second] = lag_ms / 1000
+        relay.set_latency((first, second), lag_ms / 1000)
     if "count" in order:
         answer |= {">".join(pair): str(size) for pair, size in relay.carried.items()}
     if "delay_ms" in order:
@@ -157,7 +116,7 @@ async def obey(relay: Relay, order: dict[str, Any]) -> dict[str, str]:
 
 
 async def main() -> None:
-    """Obey stdin until it ends."""
+    """Carry out the lines of stdin until it ends."""
     loop = asyncio.get_running_loop()
     orders = asyncio.StreamReader()
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(orders), sys.stdin)

@@ -21,10 +21,11 @@ from exchange.client import ClientError
 from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.sim.arguments import check_names
+from exchange.tcp_relay import LOOPBACK
 from exchange.testing.controls import CHANGES, NAMES, Controls
 from exchange.testing.faults import Faults
 from exchange.testing.local_site import Site
-from exchange.testing.relay import LOOPBACK, Relay
+from exchange.testing.relay import Relay
 
 log = logging.getLogger("lockstep.testing")
 

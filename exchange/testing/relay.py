@@ -1,4 +1,4 @@
-"""The ports that clients use. They outlast a reset, and can cut connections and lose messages."""
+"""The test venue's client ports. They outlast a reset, record messages and inject faults."""
 
 from __future__ import annotations
 
@@ -6,17 +6,14 @@ import asyncio
 import json
 import re
 from asyncio import StreamReader, StreamWriter
-from collections.abc import AsyncIterator
-from contextlib import suppress
 from dataclasses import dataclass
 
 from exchange.backtest.messages import ASK, BID
 from exchange.services.web.streaming.peer import FINAL_TEXT, LENGTH_16, LENGTH_64
+from exchange.tcp_relay import CHUNK_BYTES, LOOPBACK, Chunks, TcpRelay, read_chunks
 from exchange.testing.faults import Faults
 from exchange.testing.transcript import KEPT_BYTES, Entry, Kind
 
-LOOPBACK = "127.0.0.1"
-_CHUNK = 1 << 16
 _FIX_SESSION = re.compile(rb"\x01(35=[0-5A]|43=Y)\x01")
 _FIX_QUESTION = re.compile(rb"\x0135=[AH2]\x01")
 _FIX_START = re.compile(rb"(?=8=FIXT?\.\d\.\d\x019=)")
@@ -26,86 +23,85 @@ _ANSWER_BYTES = 40  # an answer on a WebSocket has its id within so many
 
 
 @dataclass(slots=True)
-class _Link:
-    """One connection. `last` is the HTTP message that is being sent on it."""
+class _Connection:
+    """A client's connection to the test venue. `last` is the HTTP message being sent on it."""
 
     number: int
     is_socket: bool = False
     last: Entry | None = None
 
 
-class Relay:
-    """Forwards a loopback port to one protocol of the venue: "http", "fix" or "grpc"."""
+class Relay(TcpRelay):
+    """The TCP relay before one protocol of the test venue: "http", "fix" or "grpc".
+
+    It writes the transcript, and loses the messages that `Faults` names.
+    """
 
     def __init__(self, protocol: str, faults: Faults) -> None:
-        self._protocol, self._faults = protocol, faults
-        self._clients: set[StreamWriter] = set()
-        self._port, self._is_up = 0, asyncio.Event()
-        self.address = ""
-
-    async def listen(self, port: int = 0) -> asyncio.Server:
-        """Accept connections. They wait while the venue is down."""
-        server = await asyncio.start_server(self._serve, LOOPBACK, port)
-        self.address = f"{LOOPBACK}:{server.sockets[0].getsockname()[1]}"
-        return server
+        super().__init__(target="")
+        self._protocol = protocol
+        self._faults = faults
+        self._is_up = asyncio.Event()
 
     def forward_to(self, address: str) -> None:
-        """The venue is up at this address, or with "" it goes down."""
-        self._port = int(address.rpartition(":")[2] or 0)
-        (self._is_up.set if address else self._is_up.clear)()
+        """Forward to the venue's port in `address`. With "" the venue is down, and clients wait."""
+        if address:
+            _, _, port = address.rpartition(":")
+            self.target = f"{LOOPBACK}:{port}"
+            self._is_up.set()
+        else:
+            self._is_up.clear()
 
     def disconnect(self) -> int:
-        """Cut all connections, and count them."""
-        clients, self._clients = self._clients, set()
-        for client in clients:
-            client.transport.abort()
-        return len(clients)
+        """Cut all clients, and count them. What they have sent still reaches the venue."""
+        return self.cut_clients()
 
-    async def _serve(self, requests: StreamReader, client: StreamWriter) -> None:
-        self._clients.add(client)
-        try:
-            await self._is_up.wait()
-            answers, venue = await asyncio.open_connection(LOOPBACK, self._port)
-            link = _Link(next(self._faults.transcript.links))
-            read = {"http": self._web, "fix": self._fix}.get(self._protocol)
-            await asyncio.gather(
-                _copy(self._requests(requests, link), venue),
-                _copy(read(answers, link) if read else _chunks(answers), client),
-            )
-        finally:
-            self._clients.discard(client)
-            client.close()
+    async def connect(self) -> tuple[StreamReader, StreamWriter]:
+        await self._is_up.wait()
+        return await super().connect()
 
-    async def _requests(self, reader: StreamReader, link: _Link) -> AsyncIterator[bytes]:
+    def read_connection(
+        self, from_client: StreamReader, from_target: StreamReader
+    ) -> tuple[Chunks, Chunks]:
+        connection = _Connection(next(self._faults.transcript.links))
+        if self._protocol == "http":
+            answers = self._read_web_answers(from_target, connection)
+        elif self._protocol == "fix":
+            answers = self._read_fix_answers(from_target, connection)
+        else:
+            answers = read_chunks(from_target)
+        return self._read_requests(from_client, connection), answers
+
+    async def _read_requests(self, reader: StreamReader, connection: _Connection) -> Chunks:
         faults = self._faults
-        async for data in _chunks(reader):
+        async for data in read_chunks(reader):
             await faults.before_request()
             if _FIX_QUESTION.search(data):
                 faults.unanswered.clear()
             faults.has_writes |= self._protocol != "http"
-            if self._protocol == "http" and not link.is_socket:
-                self._note_http("REST >", data, link)
+            if self._protocol == "http" and not connection.is_socket:
+                self._note_http("REST >", data, connection)
             elif self._protocol == "fix":
                 for message in filter(None, _FIX_START.split(data)):
-                    await self._before_fix(message, link)
+                    await self._before_fix(message, connection)
             yield data
 
-    async def _before_fix(self, message: bytes, link: _Link) -> None:
+    async def _before_fix(self, message: bytes, connection: _Connection) -> None:
         if _FIX_HEARTBEAT not in message:
-            self._faults.transcript.add("FIX >", message, link.number)
+            self._faults.transcript.add("FIX >", message, connection.number)
         if _FIX_ORDER in message:
             fields = dict(x.partition("=")[::2] for x in message.decode("latin-1").split("\x01"))
             side = BID if fields.get("54") == "1" else ASK
             is_post_only = "6" in fields.get("18", "")
             await self._faults.before_order(fields.get("55", ""), None if is_post_only else side)
 
-    def _note_http(self, kind: Kind, data: bytes, link: _Link) -> None:
-        if link.last is None or link.last.kind != kind:
-            link.last = self._faults.transcript.add(kind, data, link.number)
-        elif len(link.last.data) < KEPT_BYTES:
-            link.last.data += data[:KEPT_BYTES]
+    def _note_http(self, kind: Kind, data: bytes, connection: _Connection) -> None:
+        if connection.last is None or connection.last.kind != kind:
+            connection.last = self._faults.transcript.add(kind, data, connection.number)
+        elif len(connection.last.data) < KEPT_BYTES:
+            connection.last.data += data[:KEPT_BYTES]
 
-    async def _fix(self, reader: StreamReader, link: _Link) -> AsyncIterator[bytes]:
+    async def _read_fix_answers(self, reader: StreamReader, connection: _Connection) -> Chunks:
         while True:
             message = await reader.readuntil(b"\x019=")
             length = await reader.readuntil(b"\x01")
@@ -113,20 +109,20 @@ class Relay:
             is_unanswered = any(field in message for field in self._faults.unanswered)
             if _FIX_SESSION.search(message) or not (is_unanswered or self._faults.loses(message)):
                 if _FIX_HEARTBEAT not in message:
-                    self._faults.transcript.add("FIX <", message, link.number)
+                    self._faults.transcript.add("FIX <", message, connection.number)
                 yield message
 
-    async def _web(self, reader: StreamReader, link: _Link) -> AsyncIterator[bytes]:
-        while not (data := await reader.read(_CHUNK)).startswith(b"HTTP/1.1 101"):
+    async def _read_web_answers(self, reader: StreamReader, connection: _Connection) -> Chunks:
+        while not (data := await reader.read(CHUNK_BYTES)).startswith(b"HTTP/1.1 101"):
             if not data:
                 return
-            self._note_http("REST <", data, link)
+            self._note_http("REST <", data, connection)
             if _SERVER_TIME in data:
                 self._faults.clock.note_reading()
             yield data
         head, end, data = data.partition(b"\r\n\r\n")
-        self._note_http("REST <", head, link)
-        link.is_socket = True
+        self._note_http("REST <", head, connection)
+        connection.is_socket = True
         yield head + end
         while True:
             while frame := _first_frame(data):
@@ -140,7 +136,7 @@ class Relay:
                 if not (may_lose and self._faults.loses(payload)):
                     yield data[:stop]
                 data = data[stop:]
-            if not (more := await reader.read(_CHUNK)):
+            if not (more := await reader.read(CHUNK_BYTES)):
                 return
             data += more
 
@@ -154,23 +150,8 @@ def _first_frame(data: bytes) -> tuple[int, int] | None:
 
 
 def _is_event(payload: bytes) -> bool:
-    """Not an answer, a heartbeat or the snapshot that begins a subscription."""
+    """Whether a WebSocket message is an update: no answer, heartbeat or first snapshot."""
     message = json.loads(payload)
     return isinstance(message, list) or (
         "id" not in message and message.get("type", "update") == "update"
     )
-
-
-async def _chunks(reader: StreamReader) -> AsyncIterator[bytes]:
-    while data := await reader.read(_CHUNK):
-        yield data
-
-
-async def _copy(chunks: AsyncIterator[bytes], writer: StreamWriter) -> None:
-    with suppress(ConnectionError, asyncio.IncompleteReadError):  # one end has left
-        async for data in chunks:
-            if writer.is_closing():
-                break
-            writer.write(data)
-            await writer.drain()
-    writer.close()

@@ -26,32 +26,15 @@ def _can_isolate():
     return subprocess.run([*UNSHARE, "true"], check=False, capture_output=True).returncode == 0
 
 
-async def _copy(reader, writer):
-    with suppress(ConnectionError):
-        while data := await reader.read(1 << 16):
-            writer.write(data)
-            await writer.drain()
-    writer.close()
-
-
 @asynccontextmanager
 async def isolated(url, *command, log, env=None):
     """A process that can connect only to `url`, on loopback. Its output is appended to `log`."""
+    from exchange.tcp_relay import TcpRelay
     from tests.conformance.judges import missing
 
     if not _can_isolate():
         missing("trading clients run in a network namespace: allow user namespaces, or be root")
-    port, relays = urlsplit(url).port, set()
-
-    async def relay(reader, writer):
-        relays.add(asyncio.current_task())
-        try:
-            from_venue, to_venue = await asyncio.open_connection("127.0.0.1", port)
-        except ConnectionError:
-            writer.close()
-        else:
-            await asyncio.gather(_copy(reader, to_venue), _copy(from_venue, writer))
-
+    port = urlsplit(url).port
     own = {"PATH": os.environ["PATH"], "HOME": str(log.parent), "LOCKSTEP_URL": url, **(env or {})}
     here, there = socket.socketpair()
     with here, there, log.open("a") as output:
@@ -67,15 +50,15 @@ async def isolated(url, *command, log, env=None):
         there.close()
         _, handed, *_ = await asyncio.to_thread(socket.recv_fds, here, 1, 1)
     assert handed, log.read_text()
-    server = await asyncio.start_server(relay, sock=socket.socket(fileno=handed[0]))
+    relay = TcpRelay(f"127.0.0.1:{port}")
+    await relay.listen(sock=socket.socket(fileno=handed[0]))
     try:
         yield process
     finally:
         with suppress(ProcessLookupError):
             process.kill()
         await process.wait()
-        server.close()
-        await asyncio.gather(*relays)
+        await relay.close()
 
 
 async def run_isolated(url, *command, folder, env=None, timeout_s=240):

@@ -5,12 +5,13 @@ from __future__ import annotations
 import asyncio
 import struct
 import subprocess
-from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from exchange.config.node_config import OuchConfig
+from exchange.tcp_relay import Direction, TcpRelay
 from tests.conformance.judges import judge_python, program
 from tests.ouch_rig import cancel, enter, modify, replace
 from tests.service_rig import venue
@@ -18,19 +19,16 @@ from tests.service_rig import venue
 pytestmark = pytest.mark.conformance
 
 
-async def recording_relay(endpoint, packets):
-    async def copy(reader, writer, inbound):
-        with closing(writer), suppress(OSError, EOFError):
-            while head := await reader.readexactly(2):
-                packet = head + await reader.readexactly(int.from_bytes(head))
-                packets.append((inbound, packet))
-                writer.write(packet)
+def recording_relay(endpoint, packets):
+    async def record(reader, inbound):
+        while head := await reader.readexactly(2):
+            packet = head + await reader.readexactly(int.from_bytes(head))
+            packets.append((inbound, packet))
+            yield packet
 
-    async def relay(reader, writer):
-        source, sink = await asyncio.open_connection(*endpoint.split(":"))
-        await asyncio.gather(copy(reader, sink, True), copy(source, writer, False))
-
-    return await asyncio.start_server(relay, "127.0.0.1", 0)
+    requests = Direction(partial(record, inbound=True))
+    answers = Direction(partial(record, inbound=False))
+    return TcpRelay(endpoint, requests=requests, answers=answers)
 
 
 def decoded_by_tshark(packets, path):
@@ -64,9 +62,10 @@ async def test_outside_clients_read_a_session(tmp_path):
     )
     async with (
         venue(tmp_path, secure=True, node={"ouch": OuchConfig("127.0.0.1:0")}) as v,
-        await recording_relay(v.endpoints["ouch"], packets) as relay,
+        recording_relay(v.endpoints["ouch"], packets) as relay,
     ):
-        key, port = await v.admin.create_api_key(member="alice"), relay.sockets[0].getsockname()[1]
+        key = await v.admin.create_api_key(member="alice")
+        port = relay.address.rpartition(":")[2]
 
         async def session(*arguments):
             command = list(

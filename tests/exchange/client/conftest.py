@@ -12,8 +12,8 @@ from exchange.client import AsyncClient, instrument
 from exchange.client.transport import caller
 from exchange.config.node_config import NodeConfig
 from exchange.node.composition import Node
+from exchange.tcp_relay import TcpRelay
 from tests.clock import Clock, loop_clock
-from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.waiting import TIMEOUT_S
 
 __all__ = ["loop_clock"]
@@ -71,8 +71,8 @@ async def venue(tmp_path: Path, loop_clock: Clock) -> AsyncIterator[Venue]:
 
 
 @pytest.fixture
-async def proxy(venue: Venue) -> AsyncIterator[LossyProxy]:
-    async with LossyProxy(venue.endpoint) as proxy:
+async def proxy(venue: Venue) -> AsyncIterator[TcpRelay]:
+    async with TcpRelay(venue.endpoint) as proxy:
         yield proxy
 
 

@@ -31,11 +31,11 @@ async def test_a_lost_answer_is_retried_or_reported_as_unknown(venue, proxy, clo
         return not loop.called
 
     core = venue.node.core
-    with Client(proxy.endpoint, member="alice", timeout=60) as client:
+    with Client(proxy.address, member="alice", timeout=60) as client:
         await eventually(is_direct)
         await asyncio.to_thread(client.get_instrument, "ABC")
         await on_stream(client)  # or the lost answer would be the stream's opening, not the order's
-        proxy.loses_answers, wanted = True, core.statistics.accepted + 1
+        proxy.answers.is_dropping, wanted = True, core.statistics.accepted + 1
         call = asyncio.create_task(submit())
         await eventually(lambda: core.statistics.accepted == wanted)
         if closes:
@@ -44,7 +44,7 @@ async def test_a_lost_answer_is_retried_or_reported_as_unknown(venue, proxy, clo
                 await call
         else:
             proxy.cut()
-            proxy.loses_answers = False
+            proxy.answers.is_dropping = False
             outcome = await call
             assert (outcome.attempts > 1, outcome.reports[0].poss_dup) == (True, True)
     assert core.statistics.accepted == wanted
@@ -84,10 +84,10 @@ async def test_the_stream_gives_results_and_errors_from_many_threads(venue):
 
 
 async def test_a_silent_stream_times_out_as_a_call_does(venue, proxy):
-    with Client(proxy.endpoint, member="alice") as client:
+    with Client(proxy.address, member="alice") as client:
         await on_stream(client)
         client._direct_calls.timeout_s = 0.2  # noqa: SLF001 - only for the call that must time out
-        proxy.freeze()
+        proxy.pause()
         with pytest.raises(OutcomeUnknownError):
             await asyncio.to_thread(client.submit_order, "ABC", "buy", 1, "1")
 

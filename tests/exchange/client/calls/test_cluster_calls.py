@@ -8,8 +8,8 @@ import pytest
 
 from exchange.client import AsyncClient, OutcomeUnknownError, RefusedError
 from exchange.engine.build import build_engine
+from exchange.tcp_relay import TcpRelay
 from tests.exchange.client.conftest import Venue
-from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.exchange.node_api.servicers.cluster.test_cluster_servicer import TwinCluster
 from tests.exchange.node_api.venue import Venue as Gateway
 from tests.waiting import TIMEOUT_S, eventually
@@ -40,11 +40,11 @@ async def test_cluster_operation_with_unknown_outcome_is_not_retried() -> None:
     async with Gateway(cluster=twin, stock=False) as gateway:
         endpoint = f"127.0.0.1:{gateway.server.port}"
         async with (
-            LossyProxy(endpoint) as proxy,
-            AsyncClient(proxy.endpoint, operator="ann", timeout=TIMEOUT_S) as client,
+            TcpRelay(endpoint) as proxy,
+            AsyncClient(proxy.address, operator="ann", timeout=TIMEOUT_S) as client,
         ):
             await client.status()
-            proxy.loses_answers = True
+            proxy.answers.is_dropping = True
             fencing = asyncio.create_task(client.fence_node("n2", reason="disk"))
             await eventually(lambda: _true(bool(twin.reasons)))
             proxy.cut()

@@ -9,8 +9,8 @@ import pytest
 from exchange.client import AsyncClient, Client, NotFoundError, RefusedError, new_order
 from exchange.client.messages import DarkRules
 from exchange.model.enums import BookKind, OrderFlag, Side
+from exchange.tcp_relay import TcpRelay
 from tests.exchange.client.conftest import Venue
-from tests.exchange.client.lossy_proxy import LossyProxy
 
 RULES = DarkRules(is_open=True, is_continuous=True, shows_side=True, min_block_qty=100)
 
@@ -42,12 +42,12 @@ async def test_a_block_trades_at_the_midpoint(
 
 
 async def test_indications_restart_with_a_snapshot_after_reconnect(
-    operator: AsyncClient, alice: AsyncClient, proxy: LossyProxy
+    operator: AsyncClient, alice: AsyncClient, proxy: TcpRelay
 ) -> None:
     async with operator:
         await operator.set_dark_rules("ABC", RULES)
     await alice.submit_order("ABC", "buy", 100, "9.00", cl_ord_id="d1", book="dark")
-    async with AsyncClient(proxy.endpoint) as client:
+    async with AsyncClient(proxy.address) as client:
         stream = client.indications("ABC")
         first = await anext(stream)
         proxy.cut()

@@ -20,9 +20,9 @@ from exchange.client import (
 )
 from exchange.model.enums import ExecType, OrdStatus
 from exchange.model.reject import RejectReason
+from exchange.tcp_relay import TcpRelay
 from tests.clock import Clock
 from tests.exchange.client.conftest import Venue
-from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.waiting import TIMEOUT_S, eventually
 
 
@@ -129,16 +129,16 @@ async def test_statuses_map_to_exception_types(venue: Venue, alice: AsyncClient)
             await stranger.submit_order("ABC", "buy", 1, "1")
 
 
-async def test_order_is_retried_after_a_lost_response(venue: Venue, proxy: LossyProxy) -> None:
+async def test_order_is_retried_after_a_lost_response(venue: Venue, proxy: TcpRelay) -> None:
     """R10: the retry returns the outcome of the first attempt, which took effect."""
-    async with AsyncClient(proxy.endpoint, member="alice") as client:
+    async with AsyncClient(proxy.address, member="alice") as client:
         await client.status()
-        proxy.loses_answers = True
+        proxy.answers.is_dropping = True
         sending = asyncio.create_task(client.submit_order("ABC", "buy", 5, "99", cl_ord_id="a1"))
         async with AsyncClient(venue.endpoint, member="alice") as witness:
             await eventually(lambda: has_orders(witness))
             proxy.cut()
-            proxy.loses_answers = False
+            proxy.answers.is_dropping = False
             outcome = await sending
 
             assert outcome.poss_dup
@@ -146,18 +146,16 @@ async def test_order_is_retried_after_a_lost_response(venue: Venue, proxy: Lossy
             assert [row.order_id for row in await witness.list_orders()] == [outcome.order_id]
 
 
-async def test_unanswered_order_raises_outcome_unknown(
-    proxy: LossyProxy, alice: AsyncClient
-) -> None:
-    async with AsyncClient(proxy.endpoint, member="alice") as client:
+async def test_unanswered_order_raises_outcome_unknown(proxy: TcpRelay, alice: AsyncClient) -> None:
+    async with AsyncClient(proxy.address, member="alice") as client:
         await client.status()
         client.timeout_s = 0.8
-        proxy.loses_answers = True
+        proxy.answers.is_dropping = True
         with pytest.raises(OutcomeUnknownError) as unknown:
             await client.submit_order("ABC", "buy", 5, "99", cl_ord_id="a1")
         client.timeout_s = TIMEOUT_S
         await eventually(alice.list_orders)
-        proxy.loses_answers = False
+        proxy.answers.is_dropping = False
         proxy.cut()
 
         assert unknown.value.cl_ord_id == "a1"
@@ -165,16 +163,16 @@ async def test_unanswered_order_raises_outcome_unknown(
 
 
 async def test_admin_command_is_retried_after_a_lost_response(
-    venue: Venue, proxy: LossyProxy
+    venue: Venue, proxy: TcpRelay
 ) -> None:
-    async with AsyncClient(proxy.endpoint, operator="ops") as client:
+    async with AsyncClient(proxy.address, operator="ops") as client:
         await client.status()
-        proxy.loses_answers = True
+        proxy.answers.is_dropping = True
         sending = asyncio.create_task(client.create_member("carol"))
         async with AsyncClient(venue.endpoint) as witness:
             await eventually(lambda: has_member(witness, "carol"))
         proxy.cut()
-        proxy.loses_answers = False
+        proxy.answers.is_dropping = False
 
         assert (await sending).poss_dup
 

@@ -205,13 +205,13 @@ async def test_restart_ends_shared_sessions_but_calls_are_retried(venue, alice):
 
 
 async def test_a_command_whose_answer_is_lost_takes_effect_once(proxy, alice):
-    async with AsyncClient(proxy.endpoint, member="alice") as client:
+    async with AsyncClient(proxy.address, member="alice") as client:
         await on_channel(client)
-        proxy.loses_answers = True
+        proxy.answers.is_dropping = True
         waiting = asyncio.create_task(client.send(order()))
         await eventually(lambda: order_count(alice))
         proxy.cut()
-        proxy.loses_answers = False
+        proxy.answers.is_dropping = False
         outcome = await waiting
     assert (outcome.poss_dup, await order_count(alice)) == (True, 1)
 

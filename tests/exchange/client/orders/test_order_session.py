@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Awaitable
+import socket
+from collections.abc import Awaitable, Iterator
 
 import pytest
 
@@ -19,8 +20,8 @@ from exchange.client import (
 )
 from exchange.client.messages import CommandResult, NewOrder
 from exchange.model.enums import ExecType
+from exchange.tcp_relay import TcpRelay
 from tests.exchange.client.conftest import Venue, order_count
-from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.waiting import TIMEOUT_S, eventually
 
 
@@ -76,7 +77,7 @@ async def test_malformed_command_does_not_fail_its_batch(alice: AsyncClient) -> 
 
 
 async def test_session_resumes_after_lost_connections(
-    venue: Venue, proxy: LossyProxy, seed: int
+    venue: Venue, proxy: TcpRelay, seed: int
 ) -> None:
     """Each command takes effect once, however often the connection breaks and answers are lost."""
     chance = random.Random(seed)
@@ -85,14 +86,14 @@ async def test_session_resumes_after_lost_connections(
     async def harm() -> None:
         for _ in range(5):
             await asyncio.sleep(chance.uniform(0.02, 0.1))
-            proxy.loses_answers = True
+            proxy.answers.is_dropping = True
             await asyncio.sleep(chance.uniform(0, 0.02))
             proxy.cut()
-            proxy.loses_answers = False
+            proxy.answers.is_dropping = False
 
     answers: list[list[CommandResult]] = []
     async with (
-        AsyncClient(proxy.endpoint, member="alice") as client,
+        AsyncClient(proxy.address, member="alice") as client,
         client.order_session() as session,
     ):
         harming = asyncio.create_task(harm())
@@ -121,22 +122,22 @@ async def test_messages_in_flight_survive_a_restart(venue: Venue, alice: AsyncCl
 
 
 async def test_a_session_with_cancel_on_disconnect_is_not_resumed(
-    venue: Venue, proxy: LossyProxy
+    venue: Venue, proxy: TcpRelay
 ) -> None:
     async def has(count: int, *, live_only: bool = False) -> bool:
         return await order_count(witness, live_only=live_only) == count
 
     async with (
         AsyncClient(venue.endpoint, member="alice") as witness,
-        AsyncClient(proxy.endpoint, member="alice") as client,
+        AsyncClient(proxy.address, member="alice") as client,
         client.order_session(cancel_on_disconnect=True) as session,
     ):
         await session.send(orders(3))
-        proxy.loses_answers = True
+        proxy.answers.is_dropping = True
         lost = await session.post(orders(1))
         await eventually(lambda: has(4))
         proxy.cut()
-        proxy.loses_answers = False
+        proxy.answers.is_dropping = False
         with pytest.raises(OutcomeUnknownError):
             await lost[0]
         with pytest.raises(UnavailableError):
@@ -144,16 +145,25 @@ async def test_a_session_with_cancel_on_disconnect_is_not_resumed(
         await eventually(lambda: has(0, live_only=True))
 
 
-async def test_failed_reconnect_reports_all_unanswered_ids(venue: Venue, proxy: LossyProxy) -> None:
+@pytest.fixture
+def refusing_address() -> Iterator[str]:
+    with socket.socket() as not_listening:
+        not_listening.bind(("127.0.0.1", 0))
+        yield f"127.0.0.1:{not_listening.getsockname()[1]}"
+
+
+async def test_failed_reconnect_reports_all_unanswered_ids(
+    venue: Venue, proxy: TcpRelay, refusing_address: str
+) -> None:
     batch = orders(3)
     async with (
-        AsyncClient(proxy.endpoint, member="alice") as client,
+        AsyncClient(proxy.address, member="alice") as client,
         client.order_session() as session,
     ):
         client.timeout_s = 0.5
-        proxy.loses_answers = True
+        proxy.answers.is_dropping = True
         lost = await session.post(batch)
-        proxy.target = "127.0.0.1:1"
+        proxy.target = refusing_address
         proxy.cut()
         with pytest.raises(OutcomeUnknownError) as unknown:
             await lost[0]
@@ -161,19 +171,21 @@ async def test_failed_reconnect_reports_all_unanswered_ids(venue: Venue, proxy: 
     assert unknown.value.keys == tuple(order.cl_ord_id for order in batch)
 
 
-async def test_cancelled_session_exits_without_waiting(venue: Venue, proxy: LossyProxy) -> None:
+async def test_cancelled_session_exits_without_waiting(
+    venue: Venue, proxy: TcpRelay, refusing_address: str
+) -> None:
     """Cancellation must not wait for the 60 s reconnect timeout."""
     waiting: list[asyncio.Future[list[CommandResult]]] = []
 
     async def trade() -> None:
         async with client.order_session() as session:
-            proxy.loses_answers = True
+            proxy.answers.is_dropping = True
             waiting.extend([*await session.post(orders(2)), *await session.post(orders(1))])
-            proxy.target = "127.0.0.1:1"
+            proxy.target = refusing_address
             proxy.cut()
             await waiting[0]
 
-    async with AsyncClient(proxy.endpoint, member="alice", timeout=60) as client:
+    async with AsyncClient(proxy.address, member="alice", timeout=60) as client:
         trading = asyncio.create_task(trade())
         await eventually(lambda: bool(waiting))
         trading.cancel()
@@ -209,10 +221,10 @@ async def test_close_waits_for_abandoned_commands(alice: AsyncClient) -> None:
     assert await order_count(alice) == 2000
 
 
-async def test_client_close_fails_all_pending_calls(proxy: LossyProxy) -> None:
-    client = AsyncClient(proxy.endpoint, member="alice", timeout=60)
+async def test_client_close_fails_all_pending_calls(proxy: TcpRelay) -> None:
+    client = AsyncClient(proxy.address, member="alice", timeout=60)
     session = await client.order_session().__aenter__()
-    proxy.loses_answers = True
+    proxy.answers.is_dropping = True
     executions = client.executions()
     waiting: list[Awaitable[object]] = [
         session.send(orders(1)),
@@ -221,8 +233,8 @@ async def test_client_close_fails_all_pending_calls(proxy: LossyProxy) -> None:
         anext(executions),
     ]
     ended = asyncio.gather(*waiting, return_exceptions=True)
-    moved = proxy.moved
-    await eventually(lambda: proxy.moved > moved)
+    sent = proxy.requests.byte_count
+    await eventually(lambda: proxy.requests.byte_count > sent)
     await client.close()
     async with asyncio.timeout(10):
         unknown = [type(error) for error in await ended]
@@ -238,11 +250,11 @@ async def test_an_unexpected_error_of_a_new_logon_is_named(proxy, monkeypatch, c
         raise kind("surprise")
 
     async with (
-        AsyncClient(proxy.endpoint, member="alice", timeout=60) as client,
+        AsyncClient(proxy.address, member="alice", timeout=60) as client,
         client.order_session() as session,
     ):
         monkeypatch.setattr("exchange.client.orders.carriers.Session.log_on", broken)
-        proxy.loses_answers = True
+        proxy.answers.is_dropping = True
         (pending,) = await session.post(orders(1))
         proxy.cut()
         with pytest.raises(OutcomeUnknownError, match="surprise"):

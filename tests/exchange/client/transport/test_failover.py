@@ -22,10 +22,10 @@ from exchange.client.transport.streams import SILENCE_S, messages_of
 from exchange.errors import NotLeader
 from exchange.feeds.readers.subscription import HistoryGone
 from exchange.rpc.translate.status import DETAILS_KEY, answer
+from exchange.tcp_relay import TcpRelay
 from tests.clock import Clock
 from tests.effort import often
 from tests.exchange.client.conftest import Venue, order_count
-from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.waiting import TIMEOUT_S, eventually
 
 
@@ -171,13 +171,13 @@ async def test_calls_fail_over_from_a_hung_node(
     venue: Venue, alice: AsyncClient, loop_clock: Clock
 ) -> None:
     async with (
-        LossyProxy(venue.endpoint) as one,
-        LossyProxy(venue.endpoint) as two,
-        AsyncClient(f"{one.endpoint},{two.endpoint}", member="alice") as client,
+        TcpRelay(venue.endpoint) as one,
+        TcpRelay(venue.endpoint) as two,
+        AsyncClient(f"{one.address},{two.address}", member="alice") as client,
     ):
         for number in range(4):  # both connections are in use
             await client.submit_order("ABC", "buy", 1, "1.00", cl_ord_id=f"w{number}")
-        one.freeze()
+        one.pause()
         begun = loop_clock.monotonic()
         for number in range(4):
             await client.submit_order("ABC", "buy", 1, "1.00", cl_ord_id=f"x{number}")
@@ -190,21 +190,21 @@ async def test_session_fails_over_from_a_hung_node(
     venue: Venue, alice: AsyncClient, loop_clock: Clock
 ) -> None:
     async with (
-        LossyProxy(venue.endpoint) as one,
-        LossyProxy(venue.endpoint) as two,
-        AsyncClient(f"{one.endpoint},{two.endpoint}", member="alice") as client,
+        TcpRelay(venue.endpoint) as one,
+        TcpRelay(venue.endpoint) as two,
+        AsyncClient(f"{one.address},{two.address}", member="alice") as client,
         client.order_session() as session,
     ):
         await session.send([new_order("ABC", "buy", 1, "1.00", cl_ord_id="w")])
-        hung = one if one.connections and _busiest(one, two) is one else two
-        hung.freeze()
+        hung = one if one.connection_count and _busiest(one, two) is one else two
+        hung.pause()
         begun, line = loop_clock.monotonic(), client.line
         orders = [new_order("ABC", "buy", 1, "1.00", cl_ord_id=f"s{n}") for n in range(20)]
         sending = asyncio.create_task(session.send(orders))
         await loop_clock.advance_until(lambda: client.line is not line or sending.done(), 0.05)
         results = await sending
         took = loop_clock.monotonic() - begun
-        hung.thaw()
+        hung.resume()
     assert took < SILENT_S + 2
     assert [r.reports[0].cl_ord_id for r in results] == [f"s{n}" for n in range(20)]
     assert await order_count(alice) == 21
@@ -230,26 +230,26 @@ async def test_stream_fails_over_from_a_hung_node(
 ) -> None:
     """The stream must resume even if the silence outlasts the client's call timeout."""
     async with (
-        LossyProxy(venue.endpoint) as one,
-        LossyProxy(venue.endpoint) as two,
+        TcpRelay(venue.endpoint) as one,
+        TcpRelay(venue.endpoint) as two,
         AsyncClient(
-            f"{one.endpoint},{two.endpoint}", member="alice", timeout=SILENCE_S * 2 / 3
+            f"{one.address},{two.address}", member="alice", timeout=SILENCE_S * 2 / 3
         ) as client,
         client.executions(1) as reports,
     ):
         await alice.submit_order("ABC", "buy", 1, "1.00", cl_ord_id="w")
         assert (await anext(reports)).cl_ord_id == "w"
         hung = _busiest(one, two)
-        hung.freeze()
+        hung.pause()
         await alice.submit_order("ABC", "buy", 1, "1.00", cl_ord_id="x")
         reading, line = asyncio.create_task(anext(reports)), client.line
         await loop_clock.advance_until(lambda: client.line is not line or reading.done(), 0.5)
         assert (await reading).cl_ord_id == "x"
-        hung.thaw()
+        hung.resume()
 
 
-def _busiest(one: LossyProxy, two: LossyProxy) -> LossyProxy:
-    return max(one, two, key=lambda proxy: proxy.moved)
+def _busiest(one: TcpRelay, two: TcpRelay) -> TcpRelay:
+    return max(one, two, key=lambda proxy: proxy.requests.byte_count + proxy.answers.byte_count)
 
 
 def test_transport_timeout_switches_connection_but_server_timeout_does_not() -> None:

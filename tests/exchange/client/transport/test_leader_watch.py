@@ -18,7 +18,7 @@ from exchange.client.transport.endpoints import ORDER_SERVICE
 from exchange.client.transport.leader_watch import Takeover
 from exchange.rpc.access.callers import Callers
 from exchange.rpc.health_service import HealthService
-from tests.exchange.client.lossy_proxy import LossyProxy
+from exchange.tcp_relay import TcpRelay
 from tests.waiting import eventually
 
 
@@ -51,8 +51,8 @@ class Node:
         )
         port = server.add_insecure_port("127.0.0.1:0")
         await server.start()
-        async with LossyProxy(f"127.0.0.1:{port}") as self.proxy:
-            yield self.proxy.endpoint
+        async with TcpRelay(f"127.0.0.1:{port}") as self.proxy:
+            yield self.proxy.address
         await server.stop(None)
 
 
@@ -77,8 +77,8 @@ async def test_a_stream_moves_to_the_successor_without_waiting_for_a_timeout(
             node.health.set(ORDER_SERVICE, healthy=True)
             await eventually(lambda at=endpoint: at in watch._serving)  # noqa: SLF001
         assert not takeovers
-        other.proxy.freeze()
-        old.proxy.freeze()
+        other.proxy.pause()
+        old.proxy.pause()
         new.health.set(ORDER_SERVICE, healthy=True)
         assert (await anext(pages)).header.node == "n2"
     assert takeovers == [Takeover(first, third, 2)]

@@ -20,9 +20,9 @@ from exchange.client.api_number import number as api_number
 from exchange.client.messages import ExecutionReport, MassCancelReport
 from exchange.client.transport import endpoints
 from exchange.model.enums import Phase
+from exchange.tcp_relay import TcpRelay
 from tests.clock import Clock
 from tests.exchange.client.conftest import Venue
-from tests.exchange.client.lossy_proxy import LossyProxy
 from tests.waiting import TIMEOUT_S, eventually
 
 COUNT = 300
@@ -34,7 +34,7 @@ async def enter(client: AsyncClient, count: int) -> None:
 
 
 async def test_executions_resume_without_gaps_or_duplicates(
-    venue: Venue, proxy: LossyProxy, alice: AsyncClient
+    venue: Venue, proxy: TcpRelay, alice: AsyncClient
 ) -> None:
     async def harm() -> None:
         for _ in range(6):
@@ -44,7 +44,7 @@ async def test_executions_resume_without_gaps_or_duplicates(
     entering = asyncio.create_task(enter(alice, COUNT))
     harming = asyncio.create_task(harm())
     async with (
-        AsyncClient(proxy.endpoint, member="alice") as client,
+        AsyncClient(proxy.address, member="alice") as client,
         client.executions(1) as stream,
     ):
         told = [(await anext(stream)).exec_id for _ in range(COUNT)]
@@ -53,7 +53,7 @@ async def test_executions_resume_without_gaps_or_duplicates(
     async with alice.executions(1) as stream:
         direct = [(await anext(stream)).exec_id for _ in range(COUNT)]
     assert told == direct
-    assert proxy.connections > 1
+    assert proxy.connection_count > 1
 
 
 async def test_read_timeout_loses_no_items(venue: Venue, alice: AsyncClient) -> None:
@@ -179,10 +179,10 @@ async def test_trade_stream_starts_at_the_requested_seq(
 
 
 async def test_the_watched_book_equals_the_exchanges(
-    proxy: LossyProxy, alice: AsyncClient, bob: AsyncClient
+    proxy: TcpRelay, alice: AsyncClient, bob: AsyncClient
 ) -> None:
     """I8: a book rebuilt from the stream is the book, also over a lost connection."""
-    async with AsyncClient(proxy.endpoint) as reader:
+    async with AsyncClient(proxy.address) as reader:
         watching = reader.watch_book("ABC")
         book = await anext(watching)
         assert (book.bids(), book.asks(), book.phase) == ([], [], Phase.CONTINUOUS)
@@ -222,19 +222,19 @@ async def test_large_history_is_streamed_completely(alice: AsyncClient) -> None:
 
 
 async def test_keepalive_detects_a_silent_connection(
-    proxy: LossyProxy, monkeypatch: pytest.MonkeyPatch
+    proxy: TcpRelay, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The socket stays open, so only an unanswered ping reveals the failure."""
     monkeypatch.setattr(endpoints, "KEEPALIVE_MS", 1000)
     monkeypatch.setattr(endpoints, "KEEPALIVE_TIMEOUT_MS", 1000)
-    async with AsyncClient(proxy.endpoint, member="alice") as client:
+    async with AsyncClient(proxy.address, member="alice") as client:
         watching = client.watch_book("ABC")
         await anext(watching)  # grpc sends keepalive pings only while a call is open
         channel = client.line.channel
-        proxy.freeze()
+        proxy.pause()
         async with asyncio.timeout(10):
             await channel.wait_for_state_change(grpc.ChannelConnectivity.READY)
-        proxy.thaw()
+        proxy.resume()
         await watching.aclose()
         assert await client.list_orders() == []
 

@@ -15,7 +15,7 @@ from exchange.config.node_config import LimitsConfig
 from exchange.errors import ExchangeError, NotServing, Overloaded
 from exchange.node_api.session import pending
 from exchange.rpc import server_options
-from tests.exchange.client.lossy_proxy import LossyProxy
+from exchange.tcp_relay import TcpRelay
 from tests.exchange.node_api.venue import M1, M2, OPERATOR, Venue, limit, refused
 from tests.waiting import eventually
 
@@ -183,8 +183,8 @@ async def test_a_host_that_vanishes_ends_its_session(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(server_options, "KEEPALIVE_TIMEOUT_MS", 200)
     async with (
         Venue() as venue,
-        LossyProxy(f"127.0.0.1:{venue.server.port}") as proxy,
-        aio.insecure_channel(proxy.endpoint) as channel,
+        TcpRelay(f"127.0.0.1:{venue.server.port}") as proxy,
+        aio.insecure_channel(proxy.address) as channel,
     ):
         stub: Any = order_service_pb2_grpc.OrderServiceStub(channel)
         stream = stub.OrderSession(metadata=M1)
@@ -192,7 +192,7 @@ async def test_a_host_that_vanishes_ends_its_session(monkeypatch: pytest.MonkeyP
         await stream.read()
         await stream.write(pb.OrderSessionRequest(commands=_orders(0, 3)))
         await _results(stream, 3)
-        proxy.freeze()
+        proxy.pause()
         await eventually(lambda: venue.core.statistics.open_orders == 0)
         stream.cancel()
 

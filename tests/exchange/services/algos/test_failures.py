@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from contextlib import AsyncExitStack, closing, suppress
+from contextlib import AsyncExitStack
 
 import pytest
 import tomli_w
@@ -13,6 +13,7 @@ from chaos.rig.cluster import Cluster
 from cli.local.demo_setup import set_up
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
+from exchange.tcp_relay import TcpRelay, read_chunks
 from tests.exchange.services.algos.rig import Algos, position, process, running_copies
 from tests.service_rig import venue
 from tests.waiting import eventually
@@ -20,32 +21,39 @@ from tests.waiting import eventually
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 
 
-class Relay:
-    """Stands before a venue. `trap` gets the next child's delivery; its answers wait meanwhile."""
+class ChildTrap(TcpRelay):
+    """A relay before a venue that can hold back the next child order.
 
-    async def start(self, stack, port):
-        self.port, self.trap = port, None
-        server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
-        stack.callback(server.close)
-        return f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    The future `trap` gets a function that delivers the child, and an event. Nothing else passes on
+    that connection until the event is set.
+    """
 
-    async def serve(self, reader, writer):
-        turn = asyncio.Lock()
+    trap = None
 
-        async def pump(source, target):
-            with closing(target), suppress(OSError):
-                while data := await source.read(65_536):
-                    async with turn:
-                        if self.trap and source is reader and b"algo:" in data:
-                            trap, self.trap, done = self.trap, None, asyncio.Event()
-                            trap.set_result((lambda data=data: target.write(data), done))
-                            await done.wait()
-                        else:
-                            target.write(data)
+    def read_connection(self, from_client, from_target):
+        is_free = asyncio.Event()
+        is_free.set()
 
-        with closing(writer), suppress(OSError):
-            answers, requests = await asyncio.open_connection("127.0.0.1", self.port)
-            await asyncio.gather(pump(reader, requests), pump(answers, writer))
+        async def requests():
+            async for data in read_chunks(from_client):
+                if not (self.trap and b"algo:" in data):
+                    yield data
+                    continue
+                trap, self.trap = self.trap, None
+                deliver, done = asyncio.Event(), asyncio.Event()
+                is_free.clear()
+                trap.set_result((deliver.set, done))
+                await deliver.wait()
+                yield data
+                await done.wait()
+                is_free.set()
+
+        async def answers():
+            async for data in read_chunks(from_target):
+                await is_free.wait()
+                yield data
+
+        return requests(), answers()
 
 
 async def holds(client, qty):
@@ -82,16 +90,17 @@ class World:
             }
             for who in ("bob", "alice")
         ]
-        self.relays = {"east": Relay(), "west": Relay()}
+        self.relays = {
+            "east": await enter(ChildTrap(places["east"])),
+            "west": await enter(ChildTrap(west.endpoints["fix"])),
+        }
         (path / "key").write_text(":".join(await west.api_key("alice")))
         venues = [
             {"name": "east", "member": "alice"},
             {"name": "west", "protocol": "fix", "token_file": "key"},
         ]
-        for entry, port in zip(
-            venues, (self.port, west.endpoints["fix"].split(":")[1]), strict=True
-        ):
-            entry["address"] = await self.relays[entry["name"]].start(stack, int(port))
+        for entry in venues:
+            entry["address"] = self.relays[entry["name"]].address
         (path / "algos.toml").write_text(
             tomli_w.dumps({"algos": {"venues": venues, "stale_ms": 2000}})
         )

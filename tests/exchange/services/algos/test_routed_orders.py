@@ -24,7 +24,7 @@ from exchange.services.algos.execution.terms import parse_terms
 from exchange.services.algos.venues.holds import Hold
 from exchange.sim import Market
 from tests.exchange.services.algos.rig import Algos, position
-from tests.exchange.services.algos.test_failures import Relay
+from tests.exchange.services.algos.test_failures import ChildTrap
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.rig import Trader
 from tests.service_rig import refusal, venue
@@ -47,9 +47,8 @@ async def routing(
     (path / "away").mkdir()
     async with venue(path / "away", edition=edition) as away:
         await away.client("bob").submit_order("ABC", "sell", 30, "100")
-        away.relay = Relay()
-        address = await away.relay.start(away.cleanup, int(away.endpoint.split(":")[1]))
-        entry = {"name": "east", "address": address, "member": "mm2", "fee_ppm": 100}
+        away.relay = await away.cleanup.enter_async_context(ChildTrap(away.endpoint))
+        entry = {"name": "east", "address": away.relay.address, "member": "mm2", "fee_ppm": 100}
         config = {"algos": {"venues": [entry], "stale_ms": 30_000}, **(config or {})}
         async with start(path, "algos", *services, config=config, edition=edition) as home:
             terms = AccountLimits(account_type=f"ACCOUNT_TYPE_{kind}", **limits)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import signal
-from contextlib import AsyncExitStack, closing, suppress
+from contextlib import AsyncExitStack
 
 import pytest
 
@@ -15,6 +15,7 @@ from exchange.api.v1.common_pb2 import Instrument
 from exchange.api.v1.margin_service_pb2 import Mark, SetMarksRequest
 from exchange.client import AsyncClient
 from exchange.services.consolidator.feed import together
+from exchange.tcp_relay import Direction, TcpRelay
 from tests.cli.conftest import Exctl
 from tests.exchange.services.algos.rig import process
 from tests.exchange.services.consolidator.rig import (
@@ -88,21 +89,16 @@ async def test_a_lost_or_malformed_fix_message_reloads_the_book(tmp_path, damage
         body = frame[:-7].replace(b"270=100", b"270=NaN")
         return b"" if pending.pop() == "lost" else body + b"10=%03d\x01" % (sum(body) % 256)
 
-    async def pump(source, target):
-        with closing(target), suppress(OSError, EOFError):
-            while True:
-                frame = await source.readuntil(b"\x0110=") + await source.readexactly(4)
-                target.write(damaged(frame))
+    async def read_damaged(reader):
+        while True:
+            yield damaged(await reader.readuntil(b"\x0110=") + await reader.readexactly(4))
 
-    async def relay(reader, writer):
-        answers, requests = await asyncio.open_connection(*out.endpoints["fix"].split(":"))
-        await asyncio.gather(pump(reader, requests), pump(answers, writer))
-
-    async with venue(folder(tmp_path, "out"), "fix") as out:
-        server = await asyncio.start_server(relay, "127.0.0.1", 0)
-        out.cleanup.callback(server.close)
+    async with (
+        venue(folder(tmp_path, "out"), "fix") as out,
+        TcpRelay(out.endpoints["fix"], answers=Direction(read_damaged)) as relay,
+    ):
         feed = await fix_feed(tmp_path, out)
-        feed |= {"name": "west", "address": f"127.0.0.1:{server.sockets[0].getsockname()[1]}"}
+        feed |= {"name": "west", "address": relay.address}
         await quote(out.client("mm1"), "99.8", "100.2")
         async with venue(tmp_path, "consolidator", config=settings(feed, supply="mark")) as v:
             await index_is(v, "100")

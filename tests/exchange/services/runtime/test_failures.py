@@ -6,7 +6,7 @@ import asyncio
 import errno
 import threading
 import time
-from contextlib import suppress
+from contextlib import closing
 
 import aiohttp
 import pytest
@@ -23,6 +23,7 @@ from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.hosting.progress import ProgressWatch
 from exchange.services.runtime.settings import make_plan
 from exchange.services.runtime.state.store_errors import CannotOpenStore
+from exchange.tcp_relay import TcpRelay, read_chunks
 from tests.conformance.postgres import postgres
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.runtime.test_runtime import create_tape, cross, idle
@@ -30,46 +31,29 @@ from tests.service_rig import venue
 from tests.waiting import eventually
 
 
-class Relay:
-    """Forwards to a loopback port from threads. `freeze` silences the open connections."""
+class DatabaseRelay(TcpRelay):
+    """A relay before a database. `freeze` silences the open connections, and new ones work."""
 
     def __init__(self, url):
-        self._target = sa.make_url(url)
-        self._loop, self._frozen, self._writers = asyncio.new_event_loop(), set(), []
-        self._server = self._loop.run_until_complete(
-            asyncio.start_server(self._serve, "127.0.0.1", 0)
-        )
-        self.url = str(self._target.set(port=self._server.sockets[0].getsockname()[1]))
-        self._thread = threading.Thread(target=self._loop.run_forever)
-        self._thread.start()
+        self._url = sa.make_url(url)
+        super().__init__(f"127.0.0.1:{self._url.port}")
+        self.requests.read = self.answers.read = self._read_until_frozen
+        self._freezes = 0
+
+    @property
+    def url(self):
+        return str(self._url.set(port=int(self.address.rpartition(":")[2])))
 
     def freeze(self):
-        self._frozen = set(self._writers)
+        self._freezes += 1
 
-    def close(self):
-        async def end():
-            self._server.close()
-            for writer in self._writers:
-                writer.transport.abort()
-            await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()})
-
-        asyncio.run_coroutine_threadsafe(end(), self._loop).result()
-        self._loop.call_soon_threadsafe(self._loop.stop)
-        self._thread.join()
-        self._loop.close()
-
-    async def _serve(self, reader, writer):
-        answers, requests = await asyncio.open_connection("127.0.0.1", self._target.port)
-        self._writers += [writer, requests]
-        await asyncio.gather(self._copy(reader, requests), self._copy(answers, writer))
-
-    async def _copy(self, reader, writer):
-        with suppress(OSError):
-            while data := await reader.read(65536):
-                if writer not in self._frozen:
-                    writer.write(data)
-        if writer not in self._frozen:
-            writer.close()
+    async def _read_until_frozen(self, reader):
+        freezes_at_start = self._freezes
+        async for data in read_chunks(reader):
+            if self._freezes == freezes_at_start:
+                yield data
+        if self._freezes != freezes_at_start:
+            await asyncio.Future()  # The end of the connection does not pass either.
 
 
 @pytest.fixture(scope="module")
@@ -80,9 +64,16 @@ def database():
 
 @pytest.fixture
 def relay(database):
-    made = Relay(database)
-    yield made
-    made.close()
+    """It runs on a thread of its own, because a database call can block the test's event loop."""
+    relay = DatabaseRelay(database)
+    with closing(asyncio.new_event_loop()) as loop:
+        loop.run_until_complete(relay.listen())
+        thread = threading.Thread(target=loop.run_forever)
+        thread.start()
+        yield relay
+        asyncio.run_coroutine_threadsafe(relay.close(), loop).result()
+        loop.call_soon_threadsafe(loop.stop)
+        thread.join()
 
 
 def recorder(url, before_commit=lambda: None):
