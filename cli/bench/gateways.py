@@ -25,7 +25,10 @@ OUCH_STATE, OUCH_SYMBOL = 65, 8
 
 
 class Terms(NamedTuple):
-    """An immediate-or-cancel buy order. `qty` is in base units, the texts are as people write."""
+    """The immediate-or-cancel buy order that `exchange bench` sends again and again.
+
+    `qty` is in base units, and the texts are in displayed units.
+    """
 
     symbol: str
     qty: int
@@ -34,7 +37,10 @@ class Terms(NamedTuple):
 
 
 class Gateway(NamedTuple):
-    """Where to connect. `comp_id` is the FIX gateway's."""
+    """The protocol, address and TLS context that `exchange bench` connects to.
+
+    `comp_id` is the FIX gateway's CompID.
+    """
 
     protocol: str
     host: str
@@ -44,12 +50,15 @@ class Gateway(NamedTuple):
 
 
 def traded(order: object) -> click.ClickException:
-    """The error that ends a run."""
+    """The error that stops a run because one of its orders has traded."""
     return click.ClickException(f"stopped: order {order} traded; give a lower --price")
 
 
 class WireSession(ABC):
-    """One connection. Each order gets one final answer, in the order of sending."""
+    """One OUCH, FIX or REST connection over which `exchange bench` sends its orders.
+
+    Each order gets one final answer, in the order of sending.
+    """
 
     def __init__(self, gateway: Gateway, terms: Terms, login: str, number: int) -> None:
         self._gateway, self._terms, self._login, self._number = gateway, terms, login, number
@@ -76,7 +85,7 @@ class WireSession(ABC):
                 cancel_until_done(reading)
 
     async def send(self, ids: list[str]) -> list[str]:
-        """Why each order was refused; "" if it was not."""
+        """Send an order for each id. Returns why each was refused; "" if it was not."""
         return [await self._ask(self._order(one)) for one in ids]
 
     async def _ask(self, message: bytes) -> str:
@@ -127,7 +136,10 @@ class WireSession(ABC):
 
 
 class Ouch(WireSession):
-    """`login` is KEY:SECRET, or in open mode a member's name."""
+    """An OUCH session that sends the orders of `exchange bench`.
+
+    `login` is KEY:SECRET, or in open mode a member's name.
+    """
 
     def _logon(self) -> bytes:
         user, _, secret = self._login.partition(":")
@@ -169,7 +181,10 @@ class Ouch(WireSession):
 
 
 class Fix(WireSession):
-    """Its SenderCompID is the same in every run, so that runs do not pile up sessions."""
+    """A FIX session that sends the orders of `exchange bench`.
+
+    Its SenderCompID is the same in every run, so that runs do not pile up sessions.
+    """
 
     _seq = 0
     _logon_fields = ""
@@ -212,7 +227,7 @@ class Fix(WireSession):
 
 
 class Rest(WireSession):
-    """Requests are pipelined on one connection."""
+    """An HTTP connection that sends the orders of `exchange bench` as pipelined REST requests."""
 
     def _logon(self) -> bytes:
         return b""

@@ -1,4 +1,4 @@
-"""Decide whether the services keep up with a load."""
+"""Measure the services' lag during `exchange bench`, and decide whether they keep up."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ END_SHARE = 0.1
 
 
 class LagWatch:
-    """The lag of each service during one run, in seconds of that run's events."""
+    """Tracks each service's lag behind the event stream during one step of `exchange bench`.
+
+    A lag is in seconds of that step's events.
+    """
 
     def __init__(self) -> None:
         self._log: list[tuple[float, int]] = []

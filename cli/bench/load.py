@@ -1,4 +1,7 @@
-"""Send requests at rising rates: by default immediate-or-cancel orders, which never rest."""
+"""The load generator of `exchange bench`: sends requests at rising rates.
+
+By default they are immediate-or-cancel orders, which never rest.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ Send = Callable[[list[str]], Awaitable[list[str]]]
 
 
 class Step(NamedTuple):
-    """The result at one rate. Rates are orders a second.
+    """The throughput and latency that `exchange bench` measured at one rate, in orders a second.
 
     Attributes:
         lag_ms: of the slowest service at the end; None if this caller sees no positions.
@@ -75,7 +78,7 @@ async def passive_order(client: AsyncClient, symbol: str, price: str | None) -> 
 
 
 def grpc_sender(session: OrderSession, order: NewOrder) -> Send:
-    """Sends copies of an order."""
+    """A function that sends copies of an order over a gRPC order session."""
     raw = order.SerializeToString()
 
     async def send(ids: list[str]) -> list[str]:
@@ -88,7 +91,10 @@ def grpc_sender(session: OrderSession, order: NewOrder) -> Send:
 
 
 class Load:
-    """Sessions that take turns. `observer` reads the services' lag."""
+    """The load generator of `exchange bench`: sends orders at given rates, round-robin by session.
+
+    `observer` reads the services' lag.
+    """
 
     def __init__(self, observer: AsyncClient, senders: Sequence[Send], *, batches: bool) -> None:
         run = secrets.token_hex(4)

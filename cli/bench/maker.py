@@ -1,4 +1,6 @@
-"""A market maker's mix: 60 % replaces, 15 % cancels, 15 % new quotes and 10 % orders that trade.
+"""The market maker's request mix of `exchange bench --mix maker`.
+
+It has 60 % replaces, 15 % cancels, 15 % new quotes and 10 % orders that trade.
 
 Sessions buy and sell in turn. They trade at the middle price, where no quote is, so that no cancel
 or replace finds its order filled.
@@ -29,7 +31,10 @@ REPLACES = 4
 
 
 class Request(NamedTuple):
-    """`target` is the order that a replace or cancel names."""
+    """A new order, replace or cancel of the benchmark's market maker mix, in any protocol.
+
+    `target` is the order that a replace or cancel names.
+    """
 
     kind: Literal["new", "replace", "cancel"]
     cl_ord_id: str
@@ -43,7 +48,7 @@ Ask = Callable[[Request], Awaitable[str]]
 
 
 class Market:
-    """The quantity, prices and client order ids of one run."""
+    """The instrument, quantity, prices and client order ids of one market maker benchmark."""
 
     def __init__(self, listed: Instrument, middle: int) -> None:
         self.listed, self.scale, self.middle = listed, PriceScale.of(listed), middle
@@ -101,13 +106,15 @@ async def cancel_leftovers(client: AsyncClient, market: Market) -> None:
 
 
 class _Quote(NamedTuple):
+    """One quote of the benchmark's market maker. Without a `cl_ord_id` it is not in the book."""
+
     cl_ord_id: str = ""
     price: int = 0
     replaces_left: int = 0
 
 
 class Maker:
-    """The quotes of one session, all on one side."""
+    """Generates one session's market maker mix for `exchange bench`, with quotes on one side."""
 
     def __init__(self, market: Market, ask: Ask, *, buys: bool) -> None:
         self._market, self._ask, self._buys = market, ask, buys
@@ -118,7 +125,10 @@ class Maker:
             self._idle.put_nowait(_Quote(replaces_left=number % (REPLACES + 2)))
 
     async def send(self, ids: list[str]) -> list[str]:
-        """A `Send`. It uses the market's ids instead, which fit an OUCH token whole."""
+        """Send as many requests as there are `ids`. Returns why each was refused, or "".
+
+        They get the market's ids instead, which fit an OUCH token whole.
+        """
         return [await self._next(next(self._market.ids)) for _ in ids]
 
     async def _next(self, new_id: str) -> str:

@@ -28,7 +28,7 @@ def _disturbed(order: object) -> click.ClickException:
 
 
 def grpc_asker(session: OrderSession, market: Market) -> Ask:
-    """Sends each request in a message of its own."""
+    """A function that sends each request of the mix in a gRPC message of its own."""
     symbol, scale = market.listed.symbol, market.scale
 
     def command(request: Request) -> Command:
@@ -53,10 +53,13 @@ def grpc_asker(session: OrderSession, market: Market) -> Ask:
 
 
 class OuchMaker(Ouch):
-    """The price of its terms is the middle."""
+    """An OUCH session that sends the market maker mix of `exchange bench`.
+
+    The price of its terms is the middle price.
+    """
 
     async def ask(self, market: Market, request: Request) -> str:
-        """With a market, an `Ask`."""
+        """Send a request. Returns why it was refused; "" if it was not."""
         token, target = request.cl_ord_id.ljust(14).encode(), request.target.ljust(14).encode()
         price = self._price(market.scale.text(request.price))
         if request.kind == "new":
@@ -77,7 +80,10 @@ class OuchMaker(Ouch):
 
 
 class FixMaker(Fix):
-    """The price of its terms is the middle."""
+    """A FIX session that sends the market maker mix of `exchange bench`.
+
+    The price of its terms is the middle price.
+    """
 
     _logon_fields = "8013=Y\x01"  # CancelOnDisconnect
 
@@ -86,7 +92,7 @@ class FixMaker(Fix):
         return set()
 
     async def ask(self, market: Market, request: Request) -> str:
-        """With a market, an `Ask`."""
+        """Send a request. Returns why it was refused; "" if it was not."""
         kind, new_id, target, buys, price = request
         tags = {11: new_id, 41: target, 55: self._terms.symbol, 54: "1" if buys else "2"}
         tags |= {38: self._terms.qty_text, 60: fix_time()}

@@ -1,4 +1,4 @@
-"""Open loop: calls begin when they are due, whether or not the ones before are done.
+"""Open-loop load generation: calls begin when they are due, even if earlier ones still run.
 
 A latency counts from the time a call was due, so a stall is felt by all calls that were due in it
 and not by one only (no coordinated omission).

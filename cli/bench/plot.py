@@ -1,4 +1,4 @@
-"""Latency against rate as SVG, on logarithmic axes."""
+"""The plot of `exchange bench`: latency against rate as SVG, on logarithmic axes."""
 
 from __future__ import annotations
 
@@ -14,6 +14,8 @@ COLOURS = {"p99": "#c2410c", "p90": "#6b7280", "p50": "#2563eb"}
 
 
 class _Axis:
+    """A logarithmic axis of the benchmark's latency plot, which maps values to pixels."""
+
     def __init__(self, values: Sequence[int], start: int, end: int) -> None:
         self._low = math.floor(math.log10(max(min(values), 1)))
         high = max(math.ceil(math.log10(max(*values, 1))), self._low + 1)
@@ -27,7 +29,7 @@ class _Axis:
 
 
 def plot(title: str, steps: Sequence[Step]) -> str:
-    """A line for each percentile."""
+    """The SVG text of the plot, with a line for each percentile."""
     x = _Axis([step.rate for step in steps], LEFT, RIGHT)
     y = _Axis([us for step in steps for us in (step.p50_us, step.p99_us)], BOTTOM, TOP)
     parts = [

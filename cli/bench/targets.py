@@ -1,4 +1,4 @@
-"""Open the sessions of a run: find the gateway, and give each session its credentials."""
+"""Open the sessions of `exchange bench`: find the gateway, and give each its credentials."""
 
 from __future__ import annotations
 
@@ -30,7 +30,10 @@ from exchange.model.notation.price_scale import PriceScale
 
 
 class Target(NamedTuple):
-    """The options of `exchange bench`. `logins` are used in turn."""
+    """The connection options of `exchange bench`: protocol, sessions, credentials and address.
+
+    The sessions use the `logins` in turn.
+    """
 
     protocol: str
     sessions: int
@@ -106,7 +109,7 @@ async def open_makers(
     target: Target,
     market: Market,
 ) -> list[Send]:
-    """As `open_sessions`, for the market maker's mix. Closing the stack cancels its orders."""
+    """One sender per session for the market maker's mix. Closing the stack cancels its orders."""
     logins = [target.logins[number % len(target.logins)] for number in range(target.sessions)]
     clients, members, asks = {}, {}, list[Ask]()
     for login in dict.fromkeys(logins):

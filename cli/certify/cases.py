@@ -1,4 +1,7 @@
-"""The cases, in order. Each starts with no open order, so a failure does not spread."""
+"""The cases of `exchange certify`, in order.
+
+Each starts with no open order, so a failure does not spread.
+"""
 
 from __future__ import annotations
 

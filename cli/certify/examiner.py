@@ -1,4 +1,4 @@
-"""The steps that cases are made of: ask the member for something, wait for it, and trade."""
+"""The steps of certification cases: ask the member for something, wait for it, and trade."""
 
 from __future__ import annotations
 
@@ -24,11 +24,14 @@ _UNEXPECTED = frozenset({Kind.REJECTED, Kind.FAULT, Kind.ENDED})
 
 
 class Failed(Exception):
-    """The client did not do what a case needs; the text says what."""
+    """A certification case has failed; the text says what the member's client did not do."""
 
 
 class Step(NamedTuple):
-    """An instruction. `action` and the order's terms say the same as `text`, for a program."""
+    """An instruction that `exchange certify` gives the member during a case.
+
+    `action` and the order's terms say the same as `text`, for a program.
+    """
 
     action: str
     text: str
@@ -38,7 +41,10 @@ class Step(NamedTuple):
 
 
 class Examiner:
-    """Judges orders by the venue's state, and the session by what passes the relay."""
+    """Instructs a member's client in the cases of `exchange certify`, and checks what it does.
+
+    It judges orders by the venue's state, and the session by the packets that pass the proxy.
+    """
 
     def __init__(
         self, relay: Relay, admin: AsyncClient, counterparty: AsyncClient, timeout_s: float
@@ -56,14 +62,14 @@ class Examiner:
         self.relay.seen.clear()
 
     async def see(self, kind: Kind, what: str, timeout_s: float = 0) -> Seen:
-        """The next packet of a kind."""
+        """Wait for the next packet of a kind. Raises Failed at the timeout."""
         deadline = time.monotonic() + (timeout_s := timeout_s or self.timeout_s)
         while not (found := self._take(kind)):
             await _pause(deadline, what, timeout_s)
         return found
 
     async def until(self, look: Callable[[], Awaitable[T | None]], what: str) -> T:
-        """The first result of `look`."""
+        """Poll `look` until it gives a result. Raises Failed at the timeout."""
         deadline = time.monotonic() + self.timeout_s
         while not (found := await look()):
             self._take(None)
@@ -80,7 +86,7 @@ class Examiner:
         return None
 
     def ask_to_buy(self, qty: int, price: str, symbol: str = SYMBOL) -> None:
-        """Without waiting for the order."""
+        """Ask for a buy order, without waiting for it."""
         self.ask(Step("buy", f"Buy {qty} {symbol} at {price}, for the day.", symbol, qty, price))
 
     async def buy(self, qty: int, price: str, symbol: str = SYMBOL) -> Order:
@@ -90,7 +96,7 @@ class Examiner:
         return order
 
     async def sell_what_was_bought(self, qty: int, price: str) -> None:
-        """The quantity is not told, so it shows what the client has understood."""
+        """Ask for a sale without naming the quantity, to see what the client has understood."""
         await self.cancel_all()
         text = f"When the order has ended, sell exactly what it bought, at {price}."
         self.ask(Step("sell_bought", text, SYMBOL, 0, price))
@@ -146,7 +152,7 @@ def describe(order: Order) -> str:
 
 
 def check(order: Order, wanted: str) -> None:
-    """Raise Failed unless that is an order's description."""
+    """Raise Failed unless the order has the expected description."""
     if describe(order) != wanted:
         raise Failed(f"expected an open order to {wanted}, and got one to {describe(order)}")
 

@@ -1,4 +1,8 @@
-"""Sits between the client and the venue: notes what passes, loses packets and cuts the line."""
+"""The proxy of `exchange certify` between a member's client and the venue.
+
+It is no `TcpRelay`, because it serves one session: it connects to the venue only after a first
+packet, refuses a second connection, and reports how each one ends.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,9 @@ SEEN_MAX = 10_000
 
 
 class Relay:
-    """One client connection at a time.
+    """A FIX or OUCH proxy for certification, which records and loses packets and cuts the line.
+
+    It serves one client connection at a time.
 
     A connection counts from its first packet. Port probes send none, and QuickFIX may open one and
     close it unused right after a cut.

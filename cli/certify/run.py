@@ -1,4 +1,4 @@
-"""Start a throwaway venue, and take a client through the cases."""
+"""Run `exchange certify`: start a throwaway venue, and take a client through the cases."""
 
 from __future__ import annotations
 

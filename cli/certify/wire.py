@@ -1,4 +1,4 @@
-"""Reads FIX and OUCH packets as far as the cases need, without I/O."""
+"""Frame and classify FIX and OUCH packets, as far as the certification cases need."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _CHECKSUM_BYTES = 4
 
 
 class Kind(Enum):
-    """What a packet or the end of a connection means to a case."""
+    """What a FIX or OUCH packet, or the end of a connection, means to a certification case."""
 
     OTHER = auto()
     LOGIN = auto()
@@ -32,7 +32,10 @@ class Kind(Enum):
 
 
 class Seen(NamedTuple):
-    """`text` explains a rejection, a fault, or why a login does not resume the session."""
+    """A packet or a connection's end that the certification proxy has observed.
+
+    `text` explains a rejection, a fault, or why a login does not resume the session.
+    """
 
     kind: Kind
     text: str = ""
@@ -42,7 +45,7 @@ OTHER = Seen(Kind.OTHER)
 
 
 class Wire(Protocol):
-    """One client's session, across its connections.
+    """Frames and classifies the packets of a client under certification, across its connections.
 
     Attributes:
         heartbeat_s: how long the client may be silent; 0 = it asked for no heartbeats.
@@ -66,20 +69,18 @@ class Wire(Protocol):
 
 
 class FixWire:
-    """As `Wire`."""
+    """Frames and classifies the FIX messages of a client under certification."""
 
     def __init__(self) -> None:
         self.heartbeat_s, self.last_words = 0.0, ""
 
     async def read(self, reader: asyncio.StreamReader) -> bytes:
-        """As `Wire.read`."""
         if (begin := await reader.readexactly(len(_FIX_BEGIN))) != _FIX_BEGIN:
             raise ValueError(f"a message starts with {begin!r} instead of {_FIX_BEGIN!r}")
         body = await reader.readuntil(_FIX_TRAILER)
         return begin + body + await reader.readexactly(_CHECKSUM_BYTES)
 
     def of_client(self, packet: bytes) -> Seen:
-        """As `Wire.of_client`."""
         tags = _tags(packet)
         match tags.get("35"):
             case "A":
@@ -94,7 +95,6 @@ class FixWire:
         return Seen(kinds.get(tags.get("35", ""), Kind.OTHER))
 
     def of_venue(self, packet: bytes) -> Seen:
-        """As `Wire.of_venue`."""
         tags = _tags(packet)
         if tags.get("43") == "Y":
             return OTHER
@@ -124,21 +124,19 @@ def _reason(tags: dict[str, str]) -> str:
 
 
 class OuchWire:
-    """As `Wire`."""
+    """Frames and classifies the SoupBinTCP and OUCH packets of a client under certification."""
 
     def __init__(self) -> None:
         self.heartbeat_s, self.last_words = soup.HEARTBEAT_S + HEARTBEAT_GRACE_S, ""
         self._next = self._newest = 0
 
     async def read(self, reader: asyncio.StreamReader) -> bytes:
-        """As `Wire.read`."""
         head = await reader.readexactly(2)
         if head == _FIX_BEGIN[:2]:
             raise ValueError("this is FIX; run `exchange certify fix`")
         return head + await reader.readexactly(int.from_bytes(head))
 
     def of_client(self, packet: bytes) -> Seen:
-        """As `Wire.of_client`."""
         if packet[2:3] == soup.LOGIN:
             asked = packet[-20:].decode("latin-1").strip()
             resumes = asked.isdecimal() and 0 < int(asked) <= self._next
@@ -148,7 +146,6 @@ class OuchWire:
         return Seen(kinds.get(packet[2:4], Kind.OTHER))
 
     def of_venue(self, packet: bytes) -> Seen:
-        """As `Wire.of_venue`."""
         if packet[2:3] == soup.LOGIN_ACCEPTED:
             return Seen(Kind.LOGGED_IN)
         if packet[2:3] == soup.DEBUG:
@@ -162,7 +159,6 @@ class OuchWire:
         return Seen(Kind.FILL) if packet[2:4] == b"SE" else OTHER
 
     def delivered(self, packet: bytes) -> None:
-        """As `Wire.delivered`."""
         if packet[2:3] == soup.LOGIN_ACCEPTED:
             self._next = soup.decode_accepted(packet[3:])[1]
         elif packet[2:3] == soup.SEQUENCED:

@@ -28,7 +28,7 @@ _LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
 class Release(NamedTuple):
-    """Where the chart is installed."""
+    """The Kubernetes namespace and release name under which a venue's Helm chart is installed."""
 
     namespace: str
     name: str
@@ -47,7 +47,7 @@ class Release(NamedTuple):
         return [f"{self.name}-{part}.{self.namespace}.svc" for part in parts]
 
     def aliases(self, parts: Sequence[str]) -> list[str]:
-        """All names that the cluster's DNS gives them."""
+        """All names that the cluster's DNS gives these Services."""
         domains = ["", *(f".{self.namespace}{end}" for end in ("", ".svc", ".svc.cluster.local"))]
         return [f"{self.name}-{part}{domain}" for part in parts for domain in domains]
 

@@ -1,4 +1,4 @@
-"""The nodes of a new cluster, and what they do when one copy of the log is left."""
+"""The cluster layouts of `exchange init`: which nodes a new cluster has."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from exchange.model.venue.editions import default_of
 
 
 class Layout(NamedTuple):
-    """`kinds` has each node's name and kind, in the order of the hosts."""
+    """A layout of `exchange init`: a new cluster's nodes, and its policy for a single log copy.
+
+    `kinds` has each node's name and kind, in the order of the hosts.
+    """
 
     name: str
     kinds: tuple[tuple[str, str], ...]

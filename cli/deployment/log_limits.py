@@ -1,4 +1,4 @@
-"""The `[retention]` of a new cluster's nodes."""
+"""The log retention limits, `[retention]`, that `exchange init` gives a new cluster's nodes."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def edition_of(venue: Path) -> str:
 def retention_tables(
     nodes: Sequence[ClusterNode], edition: str | None, s3: ObjectStore | None
 ) -> dict[str, dict[str, object]]:
-    """By node name. Nodes on one machine divide its share."""
+    """The `[retention]` table of each node, by name. Nodes on one machine divide its share."""
     machines = {node.name: _machine(node) for node in nodes if node.kind != "arbiter"}
     sharing = Counter(machines.values())
     tables: dict[str, dict[str, object]] = {}

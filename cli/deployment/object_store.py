@@ -23,7 +23,10 @@ _VARIABLE = re.compile(r"""(?:export +)?(AWS_[A-Z0-9_]+)=(["']?)([^\s"'\\$#]+)\2
 
 
 class ObjectStore(NamedTuple):
-    """A prefix on S3. It is laid out as the chart lays out `s3.url`."""
+    """The S3 prefix and credentials for a new venue's log archive, history and old data.
+
+    It is laid out as the chart lays out `s3.url`.
+    """
 
     url: str
     endpoint: str
@@ -43,7 +46,7 @@ class ObjectStore(NamedTuple):
         return cls(url.rstrip("/"), endpoint, _read_variables(credentials) if credentials else {})
 
     def of_shard(self, name: str) -> ObjectStore:
-        """The part that a further shard uses."""
+        """The part of the prefix that a further shard uses."""
         return self._replace(url=f"{self.url}/{name}")
 
     def retention(self) -> dict[str, str]:
@@ -56,7 +59,7 @@ class ObjectStore(NamedTuple):
         return {"history": history, **self.cold_storage()}
 
     def cold_storage(self) -> dict[str, dict[str, str]]:
-        """One of those tables, which the chart does not derive from `s3.url`."""
+        """The cold storage table, which the chart does not derive from `s3.url`."""
         return {"cold_storage": _given(url=f"{self.url}/cold", s3_endpoint=self.endpoint)}
 
     def write_environment(self, venue: Path) -> None:

@@ -26,7 +26,7 @@ WITH_API = (
 
 
 def data_endpoints(nodes: Sequence[ClusterNode]) -> str:
-    """Those of the nodes with a market."""
+    """The API endpoints of the nodes that have a market."""
     return ",".join(node.api for node in nodes if node.kind != "arbiter")
 
 

@@ -1,4 +1,4 @@
-"""Run every check on a venue. A new check is a function in one of the two lists."""
+"""Run every check of `exctl doctor`. A new check is a function in one of the two lists."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks of the venue's replicated settings."""
+"""The checks of `exctl doctor` on the venue's replicated settings, such as bands and limits."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks of what the nodes and services report about themselves."""
+"""The checks of `exctl doctor` on what the nodes and services report about themselves."""
 
 from __future__ import annotations
 
@@ -21,14 +21,17 @@ ALARMS = "do what the alarm says; the log of that process has more"
 
 
 class Processes(NamedTuple):
-    """The nodes and services of each shard, home first; without shards, under ""."""
+    """The status that a venue's nodes and services report, as input for `exctl doctor`.
+
+    It is kept by shard, home first; without shards, under "".
+    """
 
     shards: Mapping[str, ClusterView]
     registries: dict[str, ListServicesResponse]
 
     @property
     def services(self) -> list[ServiceStatus]:
-        """Those of all shards."""
+        """The services of all shards."""
         return [one for listed in self.registries.values() for one in listed.services]
 
     @property

@@ -1,4 +1,7 @@
-"""Connect to what the venue advertises, with the caller's own settings."""
+"""The check of `exctl doctor` that the venue's advertised addresses can be reached.
+
+It connects with the caller's own settings.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ CONNECT_S = 5.0
 
 
 async def reachability(connection: Connection, venue: Processes) -> list[Finding]:
-    """The nodes that could lead, at the address that a redirect names, and the services' APIs."""
+    """Try the services' APIs, and each node that could lead at its address in a redirect."""
     nodes = {
         node.endpoint: f"node {node.name}"
         for view in venue.shards.values()

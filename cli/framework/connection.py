@@ -27,7 +27,10 @@ TIMEOUT_S = 5.0
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """Where to and as whom; everything resolved but the files, which are read on use."""
+    """The resolved connection settings of an `exctl` command: endpoints, identity, TLS, output.
+
+    The files that they name are read on use.
+    """
 
     endpoints: str
     timeout_s: float
@@ -94,7 +97,7 @@ class Connection:
         return replace(self, endpoints=",".join(endpoints), is_pinned=True)
 
     def blocking_client(self, endpoint: str) -> Client:
-        """A blocking client of one node, whether or not it serves orders; as `client`."""
+        """A blocking client of one node, whether or not it serves orders. Raises UsageError."""
         from exchange.client import Client
 
         try:

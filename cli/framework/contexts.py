@@ -21,7 +21,10 @@ PATH_KEYS = ("token_file", "cacert", "cert", "key")
 
 
 class Context(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One `[contexts.NAME]` table. Each key is the global option of the same name."""
+    """A saved `exctl` connection: one `[contexts.NAME]` table of its configuration file.
+
+    Each key is the global option of the same name.
+    """
 
     endpoints: str | list[str] | None = None
     member: str | None = None
@@ -36,14 +39,14 @@ class Context(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class ContextFile(msgspec.Struct, frozen=True):
-    """The whole file; `current` is used when no context is named."""
+    """The `exctl` configuration file of saved connections; `current` names the default one."""
 
     current: str | None = None
     contexts: dict[str, dict[str, Any]] = {}
 
 
 def config_path() -> Path:
-    """Where the file is."""
+    """The path of the file of saved connections."""
     named = os.environ.get("EXCTL_CONFIG")
     if named:
         return Path(named)
@@ -52,7 +55,7 @@ def config_path() -> Path:
 
 
 def read_contexts() -> ContextFile:
-    """The file, which is empty if it does not exist. Raises UsageError."""
+    """Read the saved connections; there are none without the file. Raises UsageError."""
     try:
         return load(config_path(), ContextFile) if config_path().exists() else ContextFile()
     except OperatorFault as error:

@@ -27,7 +27,7 @@ MAY_BE_EMPTY = frozenset({"--operators"})
 
 
 class Lazy(NamedTuple):
-    """Where a command is, and what it does in a few words."""
+    """A CLI command that is imported on first use: its module, attribute and help summary."""
 
     module: str
     attribute: str
@@ -79,11 +79,10 @@ class LazyGroup(click.Group):
             raise click.NoSuchCommand(args[0], possibilities=self._table, ctx=ctx) from None
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Names in the order of the table."""
         return list(self._table)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """The command of that name; None = there is none."""
+        """Import the command of that name; None if there is none."""
         row = self._table.get(cmd_name)
         if row is None:
             return None
@@ -125,7 +124,7 @@ class LazyGroup(click.Group):
             sys.exit(exit_codes.NOT_WRITTEN)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the table without importing anything."""
+        """List the commands in the help, without importing them."""
         width = max(map(len, self._table), default=0)
         for heading, commands in self._sections.items():
             rows = [(name.ljust(width), command.summary) for name, command in commands.items()]
@@ -134,7 +133,7 @@ class LazyGroup(click.Group):
 
 
 def _drop_output() -> None:
-    """Let go what waits for stdout: else the interpreter fails on it at its end."""
+    """Discard what is buffered for stdout, or the interpreter would fail on it at exit."""
     try:
         sys.stdout.flush()
     except OSError:

@@ -18,18 +18,16 @@ TEXT = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 
 
 class TextFormatter(logging.Formatter):
-    """Hides secrets, also in tracebacks and in the records of libraries."""
+    """A log formatter for text that hides secrets, also in tracebacks and libraries' records."""
 
     def format(self, record: logging.LogRecord) -> str:
-        """The record as text."""
         return redact(super().format(record))
 
 
 class JsonFormatter(logging.Formatter):
-    """Keeps a traceback inside its record's line."""
+    """A log formatter that writes each record, with its traceback, as one line of JSON."""
 
     def format(self, record: logging.LogRecord) -> str:
-        """The record as one line."""
         fields = {
             "time": datetime.fromtimestamp(record.created, UTC).isoformat(),
             "level": record.levelname.lower(),

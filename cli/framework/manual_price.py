@@ -25,12 +25,12 @@ async def confirm_price(client: AsyncClient, preview: Preview, word: str, *, yes
 
 
 def ask_about_price(app: App, preview: Preview, word: str, *, yes: bool) -> None:
-    """As `confirm_price`, outside the event loop."""
+    """Confirm a manual price from outside the event loop, or end the command with NOT_CONFIRMED."""
     _confirm(*app.run(lambda client: _previewed(client, preview, yes=yes)), word, yes=yes)
 
 
 def preview_by(rpc: str, **fields: object) -> Preview:
-    """The preview that an RPC gives."""
+    """A function that previews a price through an RPC."""
     from exchange.rpc.catalogue import request_for
 
     async def preview(client: AsyncClient) -> tuple[str, str]:
@@ -41,7 +41,7 @@ def preview_by(rpc: str, **fields: object) -> Preview:
 
 
 def _protects_prices(edition: str) -> bool:
-    """An edition that this exctl does not know is a newer one, and does."""
+    """Whether the edition protects prices. One that this exctl does not know is newer, and does."""
     from exchange.model.venue.editions import EDITIONS, default_of
 
     return edition not in EDITIONS or bool(default_of(edition, "price_protection"))

@@ -32,7 +32,7 @@ WIDTH_MAX = 10_000
 
 
 class Canceling(Protocol):
-    """An answer to a command that cancels orders."""
+    """Any API response to a command that cancels orders, with the number that it canceled."""
 
     @property
     def canceled_count(self) -> int:
@@ -49,7 +49,7 @@ Columns = Mapping[str, Callable[[Row], object]]
 
 
 class Output:
-    """Writes answers in one form."""
+    """Prints the results of an `exctl` command as a table, CSV, JSON or JSON Lines."""
 
     def __init__(self, form: str) -> None:
         if form not in FORMATS:
@@ -62,11 +62,11 @@ class Output:
         return self.form in {TABLE, CSV}
 
     def note(self, line: str) -> None:
-        """A line beside a table; it goes to stderr if a program reads stdout."""
+        """Print a line beside a table; it goes to stderr if a program reads stdout."""
         click.echo(printable(line), err=self.form != TABLE)
 
     def rows(self, name: str, rows: Sequence[Row], columns: Columns[Row]) -> None:
-        """A list of messages; `name` is the key of the list in JSON."""
+        """Print a list of messages; `name` is the key of the list in JSON."""
         if self.is_table:
             self.table(list(columns), [[cell(row) for cell in columns.values()] for row in rows])
         elif self.form == JSON:
@@ -76,7 +76,7 @@ class Output:
                 self._write(_plain(row))
 
     def items(self, name: str, rows: Sequence[Mapping[str, Any]]) -> None:
-        """A list of plain objects that all have the same keys."""
+        """Print a list of plain objects that all have the same keys."""
         if self.is_table and rows:
             self.table(list(rows[0]), [list(row.values()) for row in rows])
         elif self.is_table:
@@ -88,7 +88,7 @@ class Output:
                 self._write(row)
 
     def record(self, message: Message | Mapping[str, Any], cells: Mapping[str, object]) -> None:
-        """One thing: `message` as JSON, `cells` for people."""
+        """Print one record: `message` as JSON, or `cells` for people."""
         if self.form == CSV:
             self.table(list(cells), [list(cells.values())])
         elif self.is_table:
@@ -99,7 +99,7 @@ class Output:
             self._write(_plain(message))
 
     def item(self, message: Message | Mapping[str, Any], line: str) -> None:
-        """One item of a stream: a line in any form."""
+        """Print one item of a stream, as one line in every format."""
         if self.form == CSV:
             raise click.UsageError("this stream has no fixed columns for CSV; use -o jsonl")
         if self.is_table:
@@ -109,7 +109,7 @@ class Output:
         sys.stdout.flush()
 
     def table(self, headings: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
-        """A table for people; numbers stand to the right, None is an empty cell."""
+        """Print a table for people. Numbers are aligned right, and None is an empty cell."""
         texts = [[_text(cell) for cell in row] for row in rows]
         if self.form == CSV:
             lines = texts if sys.stdout.isatty() else rows
@@ -137,12 +137,12 @@ def is_fancy() -> bool:
 
 
 def warn(text: str) -> None:
-    """A message for a person, on stderr."""
+    """Print a message for a person, on stderr."""
     click.echo(f"exctl: {printable(text)}", err=True)
 
 
 def canceled_by(answer: Canceling) -> object:
-    """The orders that a command canceled; a repeat is not told how many the first one did."""
+    """The number of orders that a command canceled. A retry does not learn the first count."""
     return "already done (poss_dup)" if answer.poss_dup else answer.canceled_count
 
 

@@ -1,4 +1,4 @@
-"""Parameter types for numbers and codes. Times are in `times.py`."""
+"""Click parameter types for numbers and codes. Times are in `times.py`."""
 
 from __future__ import annotations
 
@@ -13,12 +13,11 @@ OTHER_MARKS = "write it like 1250.50, without thousands separators"
 
 
 class Whole(click.IntRange):
-    """A whole number with optional bounds."""
+    """A click parameter type for a whole number with optional bounds."""
 
     name = "integer"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        """The number, or a usage error."""
         try:
             number = int(value)
         except ValueError:
@@ -27,12 +26,11 @@ class Whole(click.IntRange):
 
 
 class Seconds(click.FloatRange):
-    """A number of seconds, or a duration with a unit such as `500ms`."""
+    """A click parameter type for seconds, or a duration with a unit such as `500ms`."""
 
     name = "duration"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        """Seconds, or a usage error."""
         from cli.framework.times import LENGTH
 
         try:
@@ -45,12 +43,11 @@ class Seconds(click.FloatRange):
 
 
 class Number(click.ParamType[str]):
-    """A decimal number, kept as text until its scale is known."""
+    """A click parameter type for a decimal number, kept as text until its scale is known."""
 
     name = "number"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        """The text, or a usage error."""
         try:
             parse_decimal(str(value))
         except ValueError as error:
@@ -59,22 +56,21 @@ class Number(click.ParamType[str]):
 
 
 class Code(click.ParamType[str]):
-    """A currency, asset or market code, typed in any case."""
+    """A click parameter type for a currency, asset or market code, converted to upper case."""
 
     name = "code"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        """The code in upper case."""
         return str(value).strip().upper()
 
 
 class Edition(click.ParamType[str]):
-    """The name of an edition."""
+    """A click parameter type for the name of an edition, a venue's set of defaults."""
 
     name = "edition"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
-        """Its usual spelling, or a usage error that lists the known ones."""
+        """The edition's usual spelling, or a usage error that lists the known ones."""
         from exchange.model.venue.editions import parse_edition
 
         try:

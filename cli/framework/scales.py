@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class Scale(NamedTuple):
-    """The units of one instrument."""
+    """Converts one instrument's raw quantities and prices to the decimals that `exctl` shows."""
 
     qty_decimals: int = 0
     prices: PriceScale = DEFAULT_SCALE
@@ -43,5 +43,5 @@ Scales = dict[str, Scale]
 
 
 def scales_of(instruments: Iterable[Instrument]) -> Scales:
-    """By symbol; an unknown symbol has the default."""
+    """The scale of each instrument, by symbol. An unknown symbol has the default."""
     return defaultdict(Scale, {row.symbol: Scale.of(row) for row in instruments})

@@ -1,4 +1,4 @@
-"""What the commands share that change some fields of a setting and keep the others."""
+"""Helpers for the commands that change some fields of a setting and keep the others."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def changed(current: M, options: Mapping[str, Any], *, clear: bool = False) -> M
 
 
 async def require_rules_10(client: AsyncClient, option: str) -> None:
-    """`require_rules` for version 10."""
+    """Refuse a field of rules version 10 on an older venue."""
     from exchange.model.versions.rules_version import RULES_10
 
     await require_rules(client, RULES_10, option)

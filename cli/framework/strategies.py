@@ -1,4 +1,4 @@
-"""What the commands that run strategies and recordings share."""
+"""Options and error handling of the commands that run strategies and recordings."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ settings_option = click.option(
 
 
 class Refusal(click.ClickException):
-    """Bad input, shown without the usage text."""
+    """A command-line error for a bad strategy, recording or option, shown without the usage."""
 
     exit_code = exit_codes.USAGE
 

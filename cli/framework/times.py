@@ -13,7 +13,10 @@ T = TypeVar("T")
 
 
 class _Parsed(click.ParamType[T]):
-    """Text that a function of `exchange.schedule.moments` reads. It is imported on use."""
+    """A click parameter type for a time or duration, parsed by `exchange.schedule.moments`.
+
+    That module is imported on use.
+    """
 
     def __init__(self, name: str, parse: Callable[[Any, str], T]) -> None:
         self.name = name
@@ -73,14 +76,14 @@ zone_option = click.option(
 
 
 def show_time(ns: int, zone: tzinfo = UTC) -> str:
-    """A moment of a table, down to the millisecond; 0 = none."""
+    """A time as a table cell, down to the millisecond; 0 means none."""
     from exchange.schedule.moments import show_moment
 
     return show_moment(ns // MILLISECOND_NS * MILLISECOND_NS, zone) if ns else "none"
 
 
 def show_span(ns: int) -> str:
-    """A length of a table."""
+    """A duration as a table cell."""
     from exchange.schedule.moments import show_length
 
     return show_length(ns)

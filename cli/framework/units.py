@@ -16,7 +16,10 @@ DISPLAY, RAW = "display", "raw"
 
 @dataclass(frozen=True, slots=True)
 class Units:
-    """The setting in force: `display`, `raw`, or None if the user chose neither."""
+    """The `--units` option of `exctl`: whether typed numbers are in displayed or smallest units.
+
+    The setting is `display`, `raw`, or None if the user chose neither.
+    """
 
     setting: str | None
 

@@ -42,7 +42,7 @@ _CODES = {
 
 
 class App:
-    """The settings of one run of `exctl`.
+    """The context of one `exctl` command: its connection settings, its output and its API calls.
 
     Attributes:
         is_strict: fail at once if a shard does not answer. Otherwise a command shows what the
@@ -58,12 +58,12 @@ class App:
 
     @cached_property
     def connection(self) -> Connection:
-        """Where to and as whom. Raises UsageError."""
+        """The resolved connection settings. Raises UsageError."""
         return resolve(self._meta.get(FLAGS, {}), self._meta.get(ENVIRONMENT, {}))
 
     @cached_property
     def output(self) -> Output:
-        """Where answers go. Raises UsageError."""
+        """The printer for the chosen output format. Raises UsageError."""
         return Output(self.connection.output)
 
     @property
@@ -79,12 +79,12 @@ class App:
         return runner
 
     def take_shard(self) -> str:
-        """--shard as the place for new symbols, rather than the only shard to talk to."""
+        """Return --shard as the place for new symbols, and stop talking to that shard only."""
         name, self.connection = self.connection.shard, replace(self.connection, shard=None)
         return name or ""
 
     def run(self, work: Callable[[AsyncClient], Awaitable[R]], *, member: str | None = None) -> R:
-        """What `work` gives with a client; ends the command with its exit code on an error."""
+        """Run `work` with a client. An error ends the command with its exit code."""
         from exchange.client import ClientError
 
         async def with_client() -> R:
@@ -119,7 +119,7 @@ class App:
         return self.run(lambda client: client.rows(request_for(rpc, **fields)), member=caller)
 
     def drive(self, work: Callable[[], Awaitable[R]]) -> R:
-        """As `run`, without a client."""
+        """Run `work`, which needs no client. An error ends the command with its exit code."""
         from exchange.client import ClientError
 
         async def awaited() -> R:
@@ -135,7 +135,7 @@ class App:
 
 
 def tell(error: ClientError) -> None:
-    """An error of the exchange or of the way to it, on stderr."""
+    """Print an error of the exchange or the connection on stderr, with a hint if there is one."""
     warn(f"{error.reason}: {error.message}")
     if error.reason == "NOT_AUTHENTICATED":
         warn(
@@ -205,7 +205,7 @@ def global_options(*, with_env: bool) -> list[click.Option]:
 
 
 class Verb(click.Command):
-    """A click command that takes the global options too."""
+    """A click command of `exctl` that also takes the global options, after its own name."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -216,7 +216,7 @@ class Verb(click.Command):
                 self.params.append(option)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """As click does, but a negative number is called that and not an unknown option."""
+        """Report a negative number as such, where click would see an unknown option."""
         negative = [word for word in args if NEGATIVE.fullmatch(word)]
         try:
             return super().parse_args(ctx, args)
@@ -265,7 +265,7 @@ def _fail_unconfirmed(shards: dict[str, str]) -> NoReturn:
 
 
 def noun(name: str, text: str) -> click.Group:
-    """A group of verbs."""
+    """Make a click group whose commands are verbs, such as `exctl order`."""
     return click.Group(name, help=text, context_settings={"help_option_names": ["-h", "--help"]})
 
 

@@ -1,4 +1,4 @@
-"""Ask every endpoint for its status."""
+"""Ask every node of a cluster, or of all shards, for its status."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ async def ask_shards(connection: Connection) -> dict[str, ClusterView]:
 
 
 async def shards_of(connection: Connection, view: ClusterView) -> list[Shard]:
-    """The directory, from the first node with a market that answered."""
+    """The shard directory, from the first node with a market that answered."""
     for endpoint, answer in zip(view.endpoints, view.answers, strict=True):
         if answer.nodes[0].engine:
             async with connection.client(endpoint=endpoint, timeout_s=ASK_S) as client:

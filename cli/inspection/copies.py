@@ -1,4 +1,4 @@
-"""Read a running node or a data directory for `first_difference.py`."""
+"""Read the events and state of a running node or a data directory, for `exctl digest --diff`."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ READ_BYTES = 4 << 20
 
 @contextmanager
 def open_copy(place: str, connection: Connection) -> Iterator[Copy]:
-    """The copy at `place`: an existing directory, else HOST:PORT.
+    """Open the copy at `place`: an existing directory, else HOST:PORT.
 
-    Ends the command as `offline.told` does; raises UsageError and ClientError.
+    A storage error ends the command. Raises UsageError and ClientError.
     """
     if Path(place).is_dir():
         with _directory(Path(place)) as copy:
@@ -39,37 +39,34 @@ def open_copy(place: str, connection: Connection) -> Iterator[Copy]:
 
 
 class NodeCopy:
-    """A running node."""
+    """A running node as one side of `exctl digest --diff`, read through its API."""
 
     def __init__(self, name: str, client: Client) -> None:
         self.name = name
         self._client = client
 
     def bounds(self) -> tuple[int, int]:
-        """As it tells."""
         told = self._client.compare_digests(1, 1)
         return told.oldest_seq, told.newest_seq
 
     def span(self, start_seq: int, end_seq: int) -> EventSpan:
-        """As it digests."""
         told = self._client.compare_digests(start_seq, end_seq)
         return EventSpan(told.digest, told.entry_count, told.first_log_index)
 
     def events(self, first_seq: int, end_seq: int) -> bytes:
-        """As it published them."""
         return self._client.compare_digests(first_seq, end_seq, with_events=True).events
 
     def chain_digest(self, log_index: int) -> bytes | None:
-        """Not on the API."""
+        """Always None, because the API does not offer it."""
         return None
 
     def state_at(self, log_index: int | None) -> State | None:
-        """Its state now, whatever was asked for."""
+        """The node's present state, whichever entry was asked for."""
         return State(*self._client.snapshot())
 
 
 class DirectoryCopy:
-    """A data directory."""
+    """A data directory as one side of `exctl digest --diff`, read offline."""
 
     def __init__(
         self,
@@ -84,24 +81,21 @@ class DirectoryCopy:
         self._journal = journal
 
     def bounds(self) -> tuple[int, int]:
-        """Of the event index."""
         return self._events.first_seq, self._events.last_seq
 
     def span(self, start_seq: int, end_seq: int) -> EventSpan:
-        """As a node would digest them."""
         from exchange.feeds.index.history_range import range_digest
 
         found = range_digest(self._read_from, start_seq, end_seq)
         return EventSpan(found.digest.hex(), found.batch_count, found.first_log_index)
 
     def events(self, first_seq: int, end_seq: int) -> bytes:
-        """As they are stored."""
         from exchange.feeds.index.history_range import range_digest
 
         return range_digest(self._read_from, first_seq, end_seq).only
 
     def chain_digest(self, log_index: int) -> bytes | None:
-        """Of the journal; None if the entry is not kept."""
+        """The journal's chain digest; None if the entry is not kept."""
         journal = self._journal
         if not journal.first_index <= log_index <= journal.last_index:
             return None

@@ -1,4 +1,4 @@
-"""Find where two copies of the exchange diverge.
+"""`exctl digest --diff`: find where two copies of the exchange diverge.
 
 Bisects over digests of event ranges. If all shared events match, compares the state row by row.
 """
@@ -17,7 +17,11 @@ RANGE_SEQS = 50_000
 
 
 class EventSpan(NamedTuple):
-    """Of the entries whose first event is in a range: digest, count, log index of the first."""
+    """The digest of a range of events in one copy of the exchange, for finding a divergence.
+
+    It covers the log entries whose first event is in the range, and has their count and first
+    index.
+    """
 
     digest: str
     entry_count: int
@@ -25,14 +29,14 @@ class EventSpan(NamedTuple):
 
 
 class State(NamedTuple):
-    """The canonical state after an entry."""
+    """The engine's canonical state after a log entry, as `exctl digest --diff` compares it."""
 
     log_index: int
     payload: bytes
 
 
 class Copy(Protocol):
-    """One copy of the exchange."""
+    """One side of `exctl digest --diff`: the events and state of a node or a data directory."""
 
     name: str
 
@@ -40,7 +44,7 @@ class Copy(Protocol):
         """Oldest and newest event sequence number that it keeps; (0, 0) = none."""
 
     def span(self, start_seq: int, end_seq: int) -> EventSpan:
-        """Its events of a range of at most RANGE_SEQS sequence numbers."""
+        """The digest of its events in a range of at most RANGE_SEQS sequence numbers."""
 
     def events(self, first_seq: int, end_seq: int) -> bytes:
         """Raw events of the one entry that begins in the range."""
@@ -53,7 +57,7 @@ class Copy(Protocol):
 
 
 class Difference(NamedTuple):
-    """What was found.
+    """The first divergence that `exctl digest --diff` found between two copies, if any.
 
     Attributes:
         kind: "none", "log", "events", "state", "nothing in common".

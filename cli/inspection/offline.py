@@ -68,7 +68,7 @@ def _instead_of(data: Path) -> str:
 
 @contextmanager
 def told(data: Path) -> Iterator[None]:
-    """Turn errors of the storage, and of what is installed, into a message and an exit status."""
+    """Require a data directory, and turn storage errors into a message and an exit status."""
     from storage.marker import read_marker
 
     with storage_errors():
@@ -108,7 +108,7 @@ def storage_errors() -> Iterator[None]:
 
 @contextmanager
 def file_errors() -> Iterator[None]:
-    """As `storage_errors`, and for a full disk or a missing permission too."""
+    """Turn a storage error, a full disk or a missing permission into a message and an exit."""
     try:
         with storage_errors():
             yield

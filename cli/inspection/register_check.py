@@ -21,12 +21,12 @@ def is_arbiter(data: Path) -> bool:
 
 
 def of_arbiter(data: Path) -> VerifyReport:
-    """The report on an arbiter's directory. Raises OSError."""
+    """The verification report on an arbiter's directory. Raises OSError."""
     return with_register(VerifyReport(data, (), (), (), {}))
 
 
 def with_register(report: VerifyReport) -> VerifyReport:
-    """The report and what the register's journal adds to it. Raises OSError."""
+    """A verification report, extended by the check of the register's journal. Raises OSError."""
     path = report.path / REGISTER_FILE
     if not path.is_file():
         return report

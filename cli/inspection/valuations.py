@@ -1,4 +1,4 @@
-"""Read valuations for commands that only add a remark from them."""
+"""Read valuation prices, for the commands that only add a remark about them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 async def valuations(client: AsyncClient, symbols: Sequence[str] = ()) -> list[Valuation]:
-    """Of the symbols, or of all. Nodes before release 0.4.0 have none."""
+    """The valuations of the symbols, or of all. Nodes before release 0.4.0 have none."""
     from exchange.client import ClientError
 
     try:
@@ -23,7 +23,7 @@ async def valuations(client: AsyncClient, symbols: Sequence[str] = ()) -> list[V
 
 
 async def ex_date_notice(client: AsyncClient, symbols: Sequence[str] = ()) -> str:
-    """Which of them have an ex-date hold, and the remedy; "" if none has."""
+    """A notice that names the instruments with an ex-date hold, and the remedy; "" if none has."""
     from exchange.model.money.clearing_holds import EX_DATE_NOTICE
     from exchange.model.venue.findings import some_of
 

@@ -1,1 +1,1 @@
-"""Run an exchange on this machine."""
+"""Lay out, start and run an exchange on this machine: `exchange up`, its demo and its files."""

@@ -39,7 +39,10 @@ Tables = Mapping[str, Mapping[str, Value]]
 
 
 class LocalNode(NamedTuple):
-    """One node of a cluster on this machine; `peer` is where it listens for the others."""
+    """The name, kind, addresses and folder of one node of a cluster on this machine.
+
+    `peer` is where it listens for the other nodes.
+    """
 
     name: str
     kind: str
@@ -49,30 +52,28 @@ class LocalNode(NamedTuple):
 
     @property
     def config(self) -> Path:
-        """Its configuration file."""
         return self.directory / "node.toml"
 
     @property
     def log(self) -> Path:
-        """What its process writes."""
+        """The file with the output of the node's process."""
         return self.directory / "node.log"
 
     @property
     def data(self) -> Path:
-        """Its data directory."""
         return self.directory / "data"
 
 
 class PortTaken(Exception):
-    """A port that a node needs cannot be had; the text names it."""
+    """A TCP port that a local node needs is not available; the text names it."""
 
 
 class Misplaced(Exception):
-    """A configuration names files outside of its cluster; the text says how to mend it."""
+    """A local node's configuration names files outside its cluster; the text says how to fix it."""
 
 
 def is_cluster(data: Path) -> bool:
-    """Whether a cluster was laid out there."""
+    """Whether a directory holds a local cluster."""
     return (data / NODES_DIR).is_dir()
 
 

@@ -33,7 +33,7 @@ def mid_month(months: int) -> datetime:
 
 
 async def list_derivatives(client: AsyncClient) -> None:
-    """List them, and give the dealer, its customer and alice margin accounts."""
+    """List the derivatives, and give the dealer, its customer and alice margin accounts."""
     for member, account in ((DEALER, DEALER), (CUSTOMER, CUSTOMER), ("alice", "margin")):
         await (
             client.create_member(member)

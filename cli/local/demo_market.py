@@ -57,7 +57,7 @@ log = logging.getLogger("lockstep.demo")
 
 
 class Prices:
-    """Fair prices, continuing from the last trades."""
+    """The random-walk fair prices of the demo's instruments, continuing from the last trades."""
 
     def __init__(self, instruments: list[Instrument], chance: random.Random) -> None:
         self.instruments = instruments
@@ -109,7 +109,10 @@ def _asset(row: Instrument) -> str:
 
 
 class Depth:
-    """Keeps a ladder on both sides, and now and then renews the best level and a random one."""
+    """A simulated market maker of the demo, which keeps a ladder of orders on both sides.
+
+    Now and then it renews the best level and a random one.
+    """
 
     def __init__(self, prices: Prices, chance: random.Random) -> None:
         self._prices = prices
@@ -145,7 +148,7 @@ class Depth:
 
 
 class Taker:
-    """Crosses the spread at random."""
+    """A simulated trader of the demo, which crosses the spread at random."""
 
     def __init__(self, prices: Prices, chance: random.Random) -> None:
         self._prices = prices

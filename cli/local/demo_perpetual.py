@@ -22,7 +22,7 @@ INDEX_VALID_NS = 60 * NS_PER_S
 
 
 async def list_perpetual(client: AsyncClient) -> None:
-    """List it with funding every five minutes, and fill the fund and the wallets."""
+    """List the perpetual with funding every five minutes, and fill the fund and the wallets."""
     for member in (DEALER, CUSTOMER, FUND):
         await client.create_member(member)
         for shard in (await client.shard_clients()).values():

@@ -1,4 +1,4 @@
-"""Something to see on each page of the demo's console. Every scene is staged once."""
+"""Sample activity for each page of the demo's console. Each such scene is staged once."""
 
 from __future__ import annotations
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import click
 
+import cli
 from cli.framework import exit_codes
 from cli.local.local_exchange import LOG_FILE, POLL_S, read_endpoint
 from storage.durable import make_directory
@@ -59,7 +60,7 @@ def move_in(log: Path | None, data: Path) -> None:
 
 def environment() -> dict[str, str]:
     """The environment for a child process, so that it imports the same packages as this one."""
-    root = Path(__file__).resolve().parents[2]
+    root = Path(cli.__file__).resolve().parents[1]
     search_path = [str(root)]
     if inherited := os.environ.get("PYTHONPATH"):
         search_path.append(inherited)

@@ -1,4 +1,7 @@
-"""Add, remove, replace and convert nodes: in one node.toml, or in a whole local cluster."""
+"""Change a cluster's membership: add, remove, replace and convert nodes.
+
+A change applies to one node.toml, or to a whole local cluster.
+"""
 
 from __future__ import annotations
 

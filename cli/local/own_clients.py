@@ -1,4 +1,4 @@
-"""The clients of what `exchange up` runs itself: the demo, a paper market and the mirror."""
+"""The API clients for what `exchange up` runs itself: the demo, a paper venue and the mirror."""
 
 from __future__ import annotations
 

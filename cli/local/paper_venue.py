@@ -30,7 +30,10 @@ TIMEOUT_S = 60.0
 
 @dataclass(frozen=True)
 class PaperVenue:
-    """The options of `exchange up` that make a paper venue."""
+    """The paper trading options of `exchange up`, which fill the books from a real market's data.
+
+    It is false if none is given.
+    """
 
     replay: tuple[Path, ...]
     follow: Path | None
@@ -46,7 +49,7 @@ class PaperVenue:
         return bool(self.arguments())
 
     def arguments(self) -> list[str]:
-        """The same options, for a process in the background."""
+        """These options as a command line, for a process in the background."""
         given = {name: getattr(self, name) for name in self.__dataclass_fields__}
         flags = {True: ["--binance-profile"], False: ["--no-binance-profile"]}
         flag = flags.get(given.pop("binance_profile"), [])
@@ -187,7 +190,7 @@ class PaperVenue:
 
     @property
     def symbols(self) -> list[str]:
-        """Of the mirrored instruments."""
+        """The symbols of the mirrored instruments."""
         return [one.symbol for one in self._listings]
 
     @cached_property
@@ -225,7 +228,7 @@ class PaperVenue:
 
 
 async def _edition(client: AsyncClient, coming: str | None) -> str:
-    """The venue's own, or else the one that it is about to get."""
+    """The venue's edition, or else the one that it is about to get."""
     present = await client.get_edition()
     return coming if coming and not present.is_named else present.edition
 

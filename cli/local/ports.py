@@ -29,7 +29,7 @@ def free_port() -> int:
 
 
 def free_node_ports(count: int) -> list[int]:
-    """As `free_ports`, and each node's automatic OUCH port is free too."""
+    """Free ports for nodes, such that each node's automatic OUCH port is free too."""
     from exchange.config.node_config import OUCH_OFFSET
 
     found: list[int] = []
@@ -42,7 +42,7 @@ def free_node_ports(count: int) -> list[int]:
 
 
 def free_ports(count: int) -> list[int]:
-    """So many different ones, none handed out lately. Raises OSError if they are not found."""
+    """Different free ports, none of them handed out lately. Raises OSError if there are too few."""
     low, high = PORT_MIN, _first_ephemeral_port()
     found: dict[int, None] = {}
     for _ in range(PORT_ATTEMPTS * count):

@@ -27,14 +27,14 @@ PORT_STEP, SHARDS_PER_BLOCK, PORT_BLOCK = 10, 10, 1000
 
 
 class Row(msgspec.Struct, frozen=True):
-    """A shard and its `--port`."""
+    """One shard in a local venue's shards.json: its name and its `--port`."""
 
     name: str
     port: int
 
 
 class Layout(msgspec.Struct, frozen=True):
-    """The content of shards.json; the home shard is first."""
+    """The content of shards.json, which lists a local venue's shards, the home shard first."""
 
     single: bool
     shards: list[Row]
@@ -42,29 +42,31 @@ class Layout(msgspec.Struct, frozen=True):
 
 
 class LocalShard(LocalNode):
-    """A shard, in the form in which `Watched` supervises a process."""
+    """A shard of a local venue, described like a node so that the supervisor can run it."""
 
     __slots__ = ()
 
     @property
     def config(self) -> Path:
-        """The last argument of its command."""
+        """The shard's directory, which is the last argument of its command."""
         return self.directory
 
     @property
     def data(self) -> Path:
-        """Its data directory."""
         return self.directory
 
     @property
     def log(self) -> Path:
-        """Beside the directory until that is made, since a new one must be empty."""
+        """The log file.
+
+        It is beside the directory until that is made, since a new one must be empty.
+        """
         is_made = is_cluster(self.directory) or (self.directory / MARKER_FILE).exists()
         return self.directory / LOG_FILE if is_made else self.directory.with_suffix(".log")
 
 
 def is_sharded(data: Path) -> bool:
-    """Whether a venue with shards was laid out there."""
+    """Whether a directory holds a local venue with shards."""
     return (data / SHARDS_FILE).is_file()
 
 

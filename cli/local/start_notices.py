@@ -8,7 +8,9 @@ from pathlib import Path
 
 import click
 
-_CHECKOUT_FILE = Path(__file__).parents[2] / "requirements.lock"
+import cli
+
+_CHECKOUT_FILE = Path(cli.__file__).parents[1] / "requirements.lock"
 
 
 def _has_native_engine() -> bool:

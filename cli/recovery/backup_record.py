@@ -13,7 +13,7 @@ from exchange.model.store.namespaces import BACKUPS
 
 
 async def record_backup(connection: Connection, data: Path | None, began_s: int) -> None:
-    """Write the record, unless the local venue in `data` is stopped. A failure is a warning."""
+    """Record a backup, unless the local venue in `data` is stopped. A failure is a warning."""
     if data is None:
         client = connection.client()
     elif local := running(data):

@@ -1,4 +1,7 @@
-"""Make a promoted DR node a voter, and an old data node the DR, in their node.toml files."""
+"""Fail back after a DR promotion, by editing the nodes' node.toml files.
+
+The promoted DR node becomes a voter, and an old data node the DR node.
+"""
 
 from __future__ import annotations
 
@@ -19,14 +22,14 @@ _LAYOUTS = ("node.toml", "*/node.toml", "nodes/*/node.toml", "shards/*/nodes/*/n
 
 
 class Promoted(NamedTuple):
-    """The node that began a generation."""
+    """The DR node that was promoted to primary, and the generation that it began."""
 
     name: str
     generation: int
 
 
 class Member(NamedTuple):
-    """A node whose files are on this machine."""
+    """A cluster node whose node.toml and data are on this machine, as fail-back reads it."""
 
     config: Path
     name: str
@@ -36,7 +39,7 @@ class Member(NamedTuple):
 
 
 class Change(NamedTuple):
-    """What fail-back does to one node."""
+    """What fail-back after a DR promotion does to one node's configuration and data directory."""
 
     member: Member
     promoted: Promoted
@@ -83,7 +86,7 @@ def members_in(folder: Path) -> list[Member]:
 
 
 def promoted_in(members: Iterable[Member], views: Iterable[ClusterView]) -> dict[str, Promoted]:
-    """By cluster id, what the directories here and the nodes that answer say."""
+    """The promoted node of each cluster id, from the directories here and the nodes that answer."""
     found = {
         answer.header.cluster_id: Promoted(node.name, node.generation)
         for view in views
@@ -98,7 +101,10 @@ def promoted_in(members: Iterable[Member], views: Iterable[ClusterView]) -> dict
 
 
 def changes_of(members: Iterable[Member], promoted: dict[str, Promoted]) -> list[Change]:
-    """The nodes that still list a promoted node as DR. That node comes last, for a repeat."""
+    """A change for each node that still lists a promoted node as DR.
+
+    The promoted node comes last, so that an interrupted fail-back can be repeated.
+    """
     changes = []
     for one in members:
         if (leader := promoted.get(one.cluster_id)) is None:

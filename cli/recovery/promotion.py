@@ -19,7 +19,7 @@ RETRY_S: Final = 0.25
 
 
 class Candidate(NamedTuple):
-    """The DR node of a shard without a primary."""
+    """The DR node that `exctl venue promote` would promote, for a shard without a primary."""
 
     shard: str
     endpoint: str
@@ -29,7 +29,7 @@ class Candidate(NamedTuple):
 
 
 async def candidates(connection: Connection) -> list[Candidate]:
-    """What to promote. Raises ClientError if a shard has neither a primary nor a DR node."""
+    """The DR nodes to promote. Raises ClientError if a shard has no primary and no DR node."""
     views = await ask_shards(connection)
     if not any(view.answers for view in views.values()):
         raise next(error for view in views.values() for error in view.errors.values())

@@ -40,7 +40,7 @@ SILENCE_S: Final = 6 * 3600
 
 
 class Remote(NamedTuple):
-    """A backup through the API.
+    """Takes a backup of a running venue's service stores and logs through its API.
 
     Attributes:
         configs: services.toml files on this host, whose stores are read directly.
@@ -51,7 +51,7 @@ class Remote(NamedTuple):
     configs: Sequence[Path]
 
     def back_up(self) -> VenueBackup:
-        """Stores, then logs. Ends the command on a ClientError."""
+        """Copy the stores, then the logs. A ClientError ends the command."""
         views = self._views()
         for number, (name, view) in enumerate(views.items()):
             self._copy_stores(name, view, is_home=not number)

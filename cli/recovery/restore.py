@@ -55,7 +55,7 @@ _OUTSIDE: Final = frozenset({"brokers", "webhook_urls", "webhooks", "smtp", "url
 
 
 class Restore(NamedTuple):
-    """A restore of a verified backup.
+    """Restores a venue's verified backup: as a local venue, one node, or the services' stores.
 
     Attributes:
         cut: the last entry of each shard.
@@ -162,7 +162,7 @@ class Restore(NamedTuple):
                 )
 
     def _drill_databases(self, shards: Mapping[str, dict[str, Any]]) -> bytes:
-        """Their lines in the drill's mark. Raises BackupError if one is the original's."""
+        """The databases' lines in the drill's mark. Raises BackupError if one is the original's."""
         parts = [part for shard in shards for part in self._parts(shard, DATABASE)]
         used = {postgres.address(shards[one.shard][one.service]["database"]) for one in parts}
         for name in sorted(used & {part.name for part in parts}):
@@ -232,7 +232,7 @@ class Restore(NamedTuple):
                 _write_private(stores.path_of(part.service, part.name), self.backup.content(part))
 
     def _mark_fix(self, shard: str, stores: Stores, loads: Iterable[tuple[str, StorePart]]) -> None:
-        """Tell the FIX gateway that its store went back, unless it is a database that was kept."""
+        """Mark for the FIX gateway that its store went back, unless it is a kept database."""
         parts = [part for part in self._parts(shard, FILE, DATABASE) if part.service == FIX]
         kept = {part.name for part in parts if part.kind == DATABASE} - {x.name for _, x in loads}
         is_missing = FIX in self.backup.manifest.missing and shard == next(iter(self.cut))

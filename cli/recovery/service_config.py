@@ -1,4 +1,4 @@
-"""A services.toml as a backup reads it, and as a restored local venue gets it."""
+"""Find the services' stores from a services.toml, for a backup or a restore."""
 
 from __future__ import annotations
 

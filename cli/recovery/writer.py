@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 class _Unreadable(Exception):
-    """A source has failed, as opposed to the backup's own disk."""
+    """A store that is being backed up cannot be read, as opposed to the backup's own disk."""
 
 
 def _from_source(parts: Iterable[T]) -> Iterator[T]:
@@ -42,7 +42,7 @@ def _from_source(parts: Iterable[T]) -> Iterator[T]:
 
 
 class VenueWriter:
-    """Fills an empty directory.
+    """Writes a venue's backup into an empty directory: service stores, logs and the manifest.
 
     Attributes:
         dumped: the PostgreSQL databases that it has, or has tried.

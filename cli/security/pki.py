@@ -46,12 +46,12 @@ KEY_MODE, CERTIFICATE_MODE, DIRECTORY_MODE = 0o600, 0o644, 0o700
 
 
 class PkiError(Exception):
-    """A file is there already, is missing, or is not what it should be; the text says which."""
+    """A certificate or key file already exists, is missing or is invalid; the text says which."""
 
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """What a certificate file says.
+    """The subject, names, expiry and revocation state of a certificate file of `exctl pki`.
 
     path: of the certificate.
     subject: its common name.

@@ -29,7 +29,7 @@ def revoked_in(directory: Path) -> list[x509.RevokedCertificate]:
 
 
 def revoked_now(serial_number: int) -> x509.RevokedCertificate:
-    """One more row for a list."""
+    """A revocation list entry for a certificate that is revoked now."""
     builder = x509.RevokedCertificateBuilder().serial_number(serial_number)
     return builder.revocation_date(dt.datetime.now(dt.UTC)).build()
 

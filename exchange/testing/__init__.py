@@ -1,4 +1,7 @@
-"""A venue that a bot's tests control. See docs/research/bot-testing.md."""
+"""The test venue: an exchange that a trading bot's tests control.
+
+See docs/research/bot-testing.md.
+"""
 
 from __future__ import annotations
 

@@ -14,7 +14,10 @@ BATCH = 2000
 
 
 class RecordedTape(Tape):
-    """The engine's trades make no candles for the instruments in `recorded`."""
+    """The market data service's trade tape in a test venue, which also takes recorded candles.
+
+    The engine's trades make no candles for the instruments in `recorded`.
+    """
 
     def __init__(self, db: sqlite3.Connection) -> None:
         super().__init__(db)
@@ -32,7 +35,9 @@ class RecordedTape(Tape):
 
 
 class Candles:
-    """Turns one instrument's messages into candles. Until a bar ends, only its open is known.
+    """Builds a test venue's candles from one instrument's recorded trades and bars.
+
+    Until a bar ends, only its open is known.
 
     Attributes:
         bar_ns: the length of the shortest bar so far. It is 1 after a trade, and 0 at first.

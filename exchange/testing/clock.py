@@ -54,7 +54,7 @@ def moment_ns(name: str, given: object) -> int:
 
 
 class Clock(SystemClock):
-    """It runs at an offset from the machine's clock, or stands still.
+    """A test venue's settable clock. It runs at an offset from the machine's, or stands still.
 
     Attributes:
         is_shared: the gateways have its time too.
@@ -77,7 +77,7 @@ class Clock(SystemClock):
             self.set(start_ns, is_running=is_running)
 
     def now_ns(self) -> int:
-        """Any thread may ask."""
+        """The venue's time. Any thread may ask."""
         offset_ns, stopped_ns = self._state
         return stopped_ns or super().now_ns() + offset_ns
 
@@ -108,7 +108,7 @@ class Clock(SystemClock):
             self._read_offsets.append(self.offset_ns)
 
     def hooks(self) -> list[Hook]:
-        """They replace `time.time` and `time.time_ns`, except where real time must pass."""
+        """Patches that replace `time.time` and `time.time_ns`, except where real time must pass."""
         market = SimpleNamespace(**vars(_MACHINE) | {"time_ns": self.now_ns})
         renewing = SimpleNamespace(**vars(_MACHINE) | {"time": self._bot_s})
         fresh, loaded = endpoints.check_fresh, list(sys.modules.items())

@@ -36,7 +36,7 @@ _NOTED = (*CHANGES, "disconnect", "set_time", "follow_clock")
 
 @asynccontextmanager
 async def serving(setup: dict[str, Any]) -> AsyncIterator[dict[str, Any]]:
-    """Gives the description and the control URL. Raises ValueError for a bad setup."""
+    """Run a test venue, and yield its description and control URL. ValueError for a bad setup."""
     async with AsyncExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="lockstep-venue-"))
         faults = Faults()

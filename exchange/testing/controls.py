@@ -1,4 +1,7 @@
-"""What a test can do to its venue. `Venue` documents each control."""
+"""The controls of a test venue: set-up, reset, market, clock and faults.
+
+The client class `Venue` documents each one.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ from collections.abc import Mapping
 from contextlib import nullcontext
 from decimal import Decimal
 from itertools import count as count_from
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 from msgspec import Meta
 from msgspec.structs import replace
@@ -56,7 +59,9 @@ NAMES = (
 
 
 class Controls:
-    """A bad argument raises ValueError, OperatorFault or ClientError.
+    """The server side of a test venue's controls, which set its market, clock and faults.
+
+    A bad argument raises ValueError, OperatorFault or ClientError.
 
     Attributes:
         lock: the caller holds it, except for `reading` and `transcript`.
@@ -85,7 +90,7 @@ class Controls:
         return places | {"keys": self._keys, "symbols": symbols} | versions
 
     async def set_up(self, **given: Any) -> dict[str, Any]:
-        """Start anew. If the venue refuses a setup, it starts with the one before."""
+        """Restart with a new setup. If the venue refuses it, it starts with the one before."""
         given.setdefault("edition", self._first_edition)
         start = given.pop("start", None)
         setup = documents.convert(given, Setup)
@@ -103,7 +108,7 @@ class Controls:
         return await self.describe()
 
     async def _build(self, setup: Setup, start_ns: int, *, keeps_keys: bool = False) -> None:
-        """Make the copy that resets start from."""
+        """Set up an empty venue, and keep the copy of its data that resets start from."""
         site, edition = self._site, str(setup.edition)
         recordings = self._recordings if keeps_keys else setup.recordings()
         listings = setup.listings(recordings)
@@ -145,7 +150,7 @@ class Controls:
             await self._restart()
 
     async def _restart(self) -> None:
-        """Start from the copy."""
+        """Restart the venue from the copy of its first data."""
         await self.stop()
         self._restart_clock(self._edition, self._first_ns, is_running=False)
         self._faults.times_out_changes = bool(default_of(self._edition, "test_cancels_time_out"))
@@ -173,17 +178,28 @@ class Controls:
 
     async def set_book(self, symbol: str, bids: Levels = (), asks: Levels = ()) -> None:
         """Replace the mirrored book."""
-        one, sides = self._contract(symbol), ((m.BID, bids), (m.ASK, asks))
-        buys, sells = ([_message(one, m.LEVEL, side, *x) for x in rows] for side, rows in sides)
-        if buys and sells and (bid := max(buys)[4]) >= (ask := min(sells)[4]):
-            raise ValueError(f"the bid {m.displayed(bid)} must be below the ask {m.displayed(ask)}")
-        clear = 0, m.CLEAR, 0, 0, 0, 0, 0
-        await self._market.play((x, one.symbol) for x in [clear, *buys, *sells])
+        contract = self._contract(symbol)
+        buys = [_checked_level(contract, price, qty) for price, qty in bids]
+        sells = [_checked_level(contract, price, qty) for price, qty in asks]
+        if buys and sells:
+            bid = max(level.price for level in buys)
+            ask = min(level.price for level in sells)
+            if bid >= ask:
+                raise ValueError(
+                    f"the bid {m.displayed(bid)} must be below the ask {m.displayed(ask)}"
+                )
+        messages = [_message(m.CLEAR)]
+        messages += [_message(m.LEVEL, m.BID, level.price, level.qty) for level in buys]
+        messages += [_message(m.LEVEL, m.ASK, level.price, level.qty) for level in sells]
+        await self._market.play((message, contract.symbol) for message in messages)
 
     async def trade(self, symbol: str, side: str, qty: Any, price: Any) -> None:
         """Mirror a trade."""
-        one, resting = self._contract(symbol), m.BID + m.ASK - a.SIDES(side)
-        await self._market.trade(_message(one, m.TRADE, resting, price, qty), one.symbol)
+        contract = self._contract(symbol)
+        resting_side = m.BID + m.ASK - a.SIDES(side)
+        level = _checked_level(contract, price, qty)
+        message = _message(m.TRADE, resting_side, level.price, level.qty)
+        await self._market.trade(message, contract.symbol)
 
     async def add_candles(self, symbol: str, interval: str, candles: _Candles) -> None:
         """Write candles that end where the present interval begins."""
@@ -238,7 +254,6 @@ class Controls:
         await self._market.move_to(end_ns)
 
     async def now(self) -> str:
-        """The clock's time."""
         return str(self._clock.now_ns())
 
     async def set_time(self, time: Any, *, running: bool = False) -> None:
@@ -280,7 +295,7 @@ class Controls:
         return self._follower.number
 
     async def reading(self, number: int, ns: int) -> bool:
-        """See `Follower.reading`."""
+        """Take the test's time. Returns when the next reading is wanted, or False if none is."""
         follower = self._follower
         return await follower.reading(ns) if follower and follower.number == number else False
 
@@ -345,19 +360,18 @@ class Controls:
 
     async def balances(self, trader: str = "") -> dict[str, Decimal]:
         """A trader's assets and positions."""
-        own = (await self._site.operator.portfolios(self._trader(trader)))[0]
+        portfolio, *_ = await self._site.operator.portfolios(self._trader(trader))
         decimals = await self._qty_decimals()
         held = {}
-        for row in own.holdings:
+        for row in portfolio.holdings:
             sides = {"": row.qty, " LONG": row.long_qty, " SHORT": -row.short_qty}
             for suffix, qty in sides.items():
                 held[row.symbol + suffix] = decimal_of(int(qty), decimals[row.symbol])
-        return {x.currency: Decimal(x.cash) for x in own.balances} | {
+        return {x.currency: Decimal(x.cash) for x in portfolio.balances} | {
             k: v for k, v in held.items() if v
         }
 
     async def reject_next(self, reason: str = "INSUFFICIENT_BALANCE", count: Count = 1) -> None:
-        """Queue rejections."""
         fault = OrderFault(RejectReason(a.word("reason", RejectReason, reason)))
         self._faults.orders += [fault] * count
 
@@ -370,7 +384,6 @@ class Controls:
         method: _Text = "",
         path: _Text = "",
     ) -> None:
-        """Queue time-outs."""
         if method or path:
             self._faults.add_for_route(RouteFault(method, path, accepted, silent), count)
         else:
@@ -387,20 +400,16 @@ class Controls:
         message: _Text = "",
         accepted: bool = False,
     ) -> None:
-        """Queue error answers."""
         fault = RouteFault(method, path, accepted, status=status, code=code, message=message)
         self._faults.add_for_route(fault, count)
 
     async def rate_limit_next(self, count: Count = 1) -> None:
-        """Queue refusals."""
         self._faults.rate_limited += count
 
     async def drop_next(self, count: Count = 1, containing: str = "") -> None:
-        """Queue losses."""
         self._faults.drops += [containing.encode()] * count
 
     async def disconnect(self) -> int:
-        """Cut the connections."""
         return sum(relay.disconnect() for relay in self._relays.values())
 
     async def _qty_decimals(self) -> dict[str, int]:
@@ -426,23 +435,49 @@ def _require_one_clock(what: str, edition: str) -> None:
         raise ValueError(f'{what} needs edition="0.5", and this venue has {edition}')
 
 
-def _bar(one: m.Contract, row: tuple[Any, ...], start_ns: int, end_ns: int) -> list[m.Message]:
+class _Level(NamedTuple):
+    """A price and a quantity that a test has given, in the units of market data messages."""
+
+    price: int
+    qty: int
+
+
+def _checked_level(contract: m.Contract, price: Any, qty: Any) -> _Level:
+    return _Level(_checked_price(contract, price), _checked_qty(contract, qty))
+
+
+def _checked_price(contract: m.Contract, price: Any) -> int:
+    return _multiple_of(contract.tick, "price", price, bits=63)
+
+
+def _checked_qty(contract: m.Contract, qty: Any) -> int:
+    return _multiple_of(contract.lot, "qty", qty, bits=73)
+
+
+def _multiple_of(step: Decimal, name: str, value: Any, *, bits: int) -> int:
+    """A typed number in message units. Raises ValueError unless it is a positive multiple."""
+    units = a.unsigned(name, value, bits, m.DECIMALS)
+    if not units or units % int(step * m.ONE):
+        raise ValueError(f"{name}: {value} must be a positive multiple of {step:f}")
+    return units
+
+
+def _message(kind: int, side: int = 0, price: int = 0, qty: int = 0, ts_ns: int = 0) -> m.Message:
+    """A market data message without an order reference or a line number."""
+    return ts_ns, kind, 0, side, price, qty, 0
+
+
+def _bar(contract: m.Contract, row: tuple[Any, ...], start_ns: int, end_ns: int) -> list[m.Message]:
+    """The four messages of a candle that is given as open, high, low, close and volume."""
     if len(row) != len(m.BARS) + 1:
         raise ValueError(f"it has {len(row)} values; give open, high, low, close and volume")
-    first, high, low, last = prices = [_message(one, 0, 0, x, one.lot)[4] for x in row[:-1]]
-    if not low <= min(first, last) <= max(first, last) <= high:
+    *typed_prices, typed_volume = row
+    prices = [_checked_price(contract, price) for price in typed_prices]
+    open_price, high, low, close = prices
+    if not low <= min(open_price, close) <= max(open_price, close) <= high:
         raise ValueError("its open and close must lie between its low and its high")
-    volume = _message(one, 0, 0, one.tick, row[-1])[5] if a.number("volume", row[-1]) else 0
+    volume = _checked_qty(contract, typed_volume) if a.number("volume", typed_volume) else 0
     return [
-        (start_ns if kind == m.OPEN else end_ns, kind, 0, m.BID, price, volume, 0)
+        _message(kind, m.BID, price, volume, ts_ns=start_ns if kind == m.OPEN else end_ns)
         for kind, price in zip(m.BARS, prices, strict=True)
     ]
-
-
-def _message(one: m.Contract, kind: int, side: int, price: Any, qty: Any) -> m.Message:
-    units = []
-    for name, value, step in (("price", price, one.tick), ("qty", qty, one.lot)):
-        units.append(a.unsigned(name, value, 63 if name == "price" else 73, m.DECIMALS))
-        if not units[-1] or units[-1] % int(step * m.ONE):
-            raise ValueError(f"{name}: {value} must be a positive multiple of {step:f}")
-    return 0, kind, 0, side, units[0], units[1], 0

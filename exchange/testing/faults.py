@@ -1,4 +1,4 @@
-"""Injected faults, and the hooks that put them into the gateways of this process.
+"""A test venue's injected faults, and the hooks that put them into this process's gateways.
 
 The hooks are set from here so that a real venue has no code for them.
 """
@@ -38,7 +38,7 @@ _path: ContextVar[str] = ContextVar("path", default="")
 
 
 class OrderFault(NamedTuple):
-    """A rejection, or without a reason a time-out."""
+    """A fault that a test venue injects into an order: a rejection, or else a time-out."""
 
     reason: RejectReason | None = None
     is_accepted: bool = False
@@ -55,7 +55,7 @@ def _outcome(fault: OrderFault | RouteFault, answer: str) -> str:
 
 @contextmanager
 def _hinting() -> Iterator[None]:
-    """Books start empty, which the engine's reasons cannot tell."""
+    """Add a hint to a rejection, because the engine's reasons do not say that books start empty."""
     try:
         yield
     except Rejection as error:
@@ -65,11 +65,11 @@ def _hinting() -> Iterator[None]:
 
 
 async def _nothing(*_: object) -> None:
-    """Until the controls have set their own."""
+    """The default hook, until the controls have set their own."""
 
 
 class Faults:
-    """What is to go wrong next.
+    """The faults that a test has queued on its venue: rejections, time-outs, errors and losses.
 
     Attributes:
         drops: for each message to lose, a text that it must contain.
@@ -106,7 +106,7 @@ class Faults:
         self.clock.offset_ns = offset_ns
 
     def clear(self) -> None:
-        """Forget them all."""
+        """Forget all queued faults."""
         for one in (self.orders, self.drops, self.unanswered, self._routes, self.transcript):
             one.clear()
         self.rate_limited, self.has_writes = 0, False
@@ -127,7 +127,7 @@ class Faults:
 
     @contextmanager
     def hooked(self) -> Iterator[None]:
-        """Apply them in the services that run meanwhile."""
+        """Install the hooks that apply the faults in the services that run meanwhile."""
         hooks: list[Hook] = [
             (app, "application", self._application(app.application)),
             (OrderEntry, "send", self._web_order(OrderEntry.send)),

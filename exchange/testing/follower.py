@@ -1,4 +1,7 @@
-"""Ask a test's process for its time. That process keeps a request open, which is the question."""
+"""Make a test venue's clock follow that of the test's process, such as a frozen one.
+
+That process keeps a request open, and the venue answers it to ask for the time.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,10 @@ ANSWER_S, POLL_S = 5.0, 0.05
 
 
 class Follower:
-    """`move` gets each reading. It is called with `lock` held."""
+    """Keeps a test venue's clock at the time of the test's process, which it polls.
+
+    `move` gets each reading. It is called with `lock` held.
+    """
 
     def __init__(
         self, number: int, lock: asyncio.Lock, move: Callable[[int], Awaitable[None]]

@@ -1,4 +1,4 @@
-"""A node and its gateways on this event loop, which can go back to a copy of their first data."""
+"""A test venue's node and services on this event loop, which can be reset to their first data."""
 
 from __future__ import annotations
 
@@ -38,7 +38,10 @@ _ANY_PORT = "127.0.0.1:0"
 
 
 class Site:
-    """Its data is in a folder that the caller removes."""
+    """The node and the services of a test venue, run in this process and reset from a data copy.
+
+    Its data is in a folder that the caller removes.
+    """
 
     def __init__(self, folder: Path, clock: Clock | None = None) -> None:
         self._data, self._copy = folder / "data", folder / "copy"
@@ -70,7 +73,7 @@ class Site:
         self.maker = await enter(AsyncClient(endpoint, member=MAKER, timeout=TIMEOUT_S))
 
     async def start_services(self) -> dict[str, str]:
-        """Returns the addresses by protocol."""
+        """Start the services. Returns the addresses by protocol."""
         settings = replace(self._plan.settings, endpoints=self.node.endpoint)
         self._running.enter_context(
             patch.multiple(orders_follower, LINGER_MS=_LINGER_MS, COLLECT_S=0)
@@ -115,7 +118,7 @@ class Site:
         await self._running.aclose()
 
     def keep_copy(self) -> None:
-        """Make the data of the stopped site the copy."""
+        """Save the data of the stopped venue as the copy that resets start from."""
         if self._copy.exists():
             shutil.rmtree(self._copy)
         self._data.rename(self._copy)

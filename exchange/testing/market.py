@@ -36,7 +36,10 @@ def _in_their_bars(messages: Iterable[m.Message]) -> Iterator[m.Message]:
 
 
 class Market:
-    """With a shared clock, moving it plays the recordings. Otherwise they have their own time."""
+    """Plays the other traders of a test venue, from recordings or the test's books and trades.
+
+    With a shared clock, moving it plays the recordings. Otherwise they have their own time.
+    """
 
     def __init__(
         self, site: Site, contracts: Sequence[m.Contract], recordings: Sequence[Recording]
@@ -183,7 +186,7 @@ class Market:
                 tape.recorded.remove(candles.number)
 
     async def offer_to(self, symbol: str, side: int | None) -> None:
-        """See `Quotes.offer_to`."""
+        """Let the next order of a side trade at the last price itself. None ends the offer."""
         if self._paper:
             await self._paper.offer_to(symbol, side)
 

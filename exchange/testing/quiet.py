@@ -1,4 +1,4 @@
-"""The recorded prices that cannot affect any trader, and so need not be played one by one."""
+"""Find the recorded prices that affect no trader of a test venue, which a replay can skip."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ _STOPS = {OrdType.STOP, OrdType.STOP_LIMIT, OrdType.MARKET_IF_TOUCHED, OrdType.L
 async def quiet_ranges(
     operator: AsyncClient, contracts: Collection[m.Contract], symbols: Collection[str]
 ) -> Ranges:
-    """Those of `symbols`. There are none while a position or an order depends on every price."""
+    """For each symbol, the price range in which no order acts.
+
+    There are none while a position or an order depends on every price.
+    """
     on_margin = {one.symbol for one in contracts if one.kind != "spot"}
     if on_margin and await _is_held(operator, on_margin):
         return {}
@@ -49,7 +52,7 @@ async def _is_held(operator: AsyncClient, symbols: Collection[str]) -> bool:
 
 
 def _is_fixed(order: Order, *, has_mark: bool) -> bool:
-    """Whether it acts only at its own price. A stop may watch the mark instead of the trades."""
+    """Whether an order acts only at its own price. A stop may watch the mark instead of trades."""
     kind = int(order.ord_type)
     is_lasting = int(order.time_in_force) == TimeInForce.GTC
     return is_lasting and (kind == OrdType.LIMIT or (kind in _STOPS and not has_mark))

@@ -23,7 +23,10 @@ _UNKNOWN_CODE = -1000
 
 
 class Route(NamedTuple):
-    """What a request asks for. A WebSocket API call also has its REST twin's method and path."""
+    """The method and path of a request to a test venue, which injected faults are matched against.
+
+    A WebSocket API call also has its REST twin's method and path.
+    """
 
     method: str
     path: str
@@ -31,7 +34,7 @@ class Route(NamedTuple):
 
     @classmethod
     def of_call(cls, ws_method: str, socket_path: str) -> Route:
-        """That of a WebSocket API call."""
+        """The route of a WebSocket API call."""
         name, is_futures = ws_method.removeprefix("v3/"), is_futures_path(socket_path)
         for one in ENDPOINTS:
             if name and one.ws_method == name and is_futures_path(one.path) == is_futures:
@@ -48,7 +51,10 @@ class Route(NamedTuple):
 
 
 class RouteFault(NamedTuple):
-    """An error answer, or with status 0 a time-out. An empty method or path is any."""
+    """An error answer that a test venue injects into a REST route or WebSocket API call.
+
+    Status 0 is a time-out. An empty method or path matches any.
+    """
 
     method: str = ""
     path: str = ""
@@ -66,7 +72,7 @@ class RouteFault(NamedTuple):
         )
 
     def problem(self) -> Problem:
-        """The answer."""
+        """The error to answer with."""
         if not self.status:
             detail = "the exchange did not answer in time; the request may have taken effect"
             return Problem(HTTPStatus.SERVICE_UNAVAILABLE, "OUTCOME_UNKNOWN", detail)
@@ -75,7 +81,7 @@ class RouteFault(NamedTuple):
         return Refusal(code, status.name, self.message or status.phrase, status=self.status)
 
     def checked(self, app: web.Application) -> RouteFault:
-        """In its usual spelling. Raises ValueError if no request can meet it."""
+        """The fault in its usual spelling. Raises ValueError if no request can meet it."""
         method, path = self.method.strip(), self.path.strip()
         method = method.upper() if method.upper() in HTTP_METHODS else method
         if self.status and self.status not in set(HTTPStatus):
@@ -92,7 +98,7 @@ class RouteFault(NamedTuple):
 
 
 def _routes(app: web.Application, wanted: str) -> Iterable[Route]:
-    """All that are served. One with a variable part takes the wanted path if that fits."""
+    """All served routes. One with a variable part takes the wanted path if that fits."""
     for route in app.router.routes():
         path = route.resource.canonical if route.resource else ""
         pattern = re.sub(r"\{\w+\}", "*", path)

@@ -1,4 +1,7 @@
-"""What happened since a reset, for the report of a failed test. It is kept raw until it is read."""
+"""A test venue's transcript since its reset, for the report of a failed test.
+
+It is kept raw until it is read.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,10 @@ _FIX_FRAME = re.compile(r"\b(?:8|9|10|49|52|56)=[^|]*\|")
 
 @dataclass(slots=True)
 class Entry:
-    """More of an HTTP message may be added to `data`."""
+    """One message, control call or fault in a test venue's transcript.
+
+    More of an HTTP message may be added to `data`.
+    """
 
     number: int
     ts_ns: int
@@ -32,20 +38,22 @@ class Entry:
 
 
 class Transcript:
-    """Faults are kept apart, so that a bot which polls does not push them out."""
+    """A test venue's record of recent messages, controls and faults, for a failed test's report.
+
+    Faults are kept apart, so that a bot which polls does not push them out.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self.clear()
 
     def clear(self) -> None:
-        """Forget everything."""
         self._numbers, self.links = count(), count(1)
         self._messages: deque[Entry] = deque(maxlen=MESSAGES_MAX)
         self._faults: deque[Entry] = deque(maxlen=FAULTS_MAX)
 
     def add(self, kind: Kind, data: bytes | str, link: int = 0) -> Entry:
-        """`link` numbers the client's connection."""
+        """Record a message or a fault. `link` numbers the client's connection."""
         kept = data[:KEPT_BYTES]
         raw = kept.encode(errors="replace") if isinstance(kept, str) else kept
         entry = Entry(next(self._numbers), self._clock.now_ns(), kind, raw, link)
@@ -53,13 +61,13 @@ class Transcript:
         return entry
 
     def add_control(self, name: str, arguments: dict[str, Any]) -> None:
-        """A call by the test."""
+        """Record a control that the test has called."""
         given = (f"{k}={_few(v)!r}" for k, v in arguments.items() if v not in ("", None))
         is_fault = name.endswith("_next") or name == "disconnect"
         self.add("FAULT" if is_fault else "test", f"{name}({', '.join(given)})")
 
     def lines(self) -> list[str]:
-        """Oldest first."""
+        """The printable lines, oldest first."""
         lines, expected, day = [], 0, ""
         for entry in sorted([*self._messages, *self._faults], key=lambda one: one.number):
             if entry.number > expected:

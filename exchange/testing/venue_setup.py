@@ -1,4 +1,4 @@
-"""What a test venue starts with."""
+"""The setup of a test venue: its markets, traders, funds, recordings and fees."""
 
 from __future__ import annotations
 
@@ -35,7 +35,9 @@ Ppm = Annotated[int, msgspec.Meta(ge=-100_000, le=100_000)]
 
 
 class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
-    """`markets` are symbols, or terms by symbol. `symbols` chooses among those of `replay`.
+    """The markets, traders, funds, recordings and fees that a test venue starts with.
+
+    `markets` are symbols, or terms by symbol. `symbols` chooses among those of `replay`.
 
     Attributes:
         maker_ppm, taker_ppm: by default Binance's under the Binance profile, and else 0.
@@ -60,7 +62,7 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
     without: tuple[str, ...] | str = ()
 
     def recordings(self) -> list[Recording]:
-        """Raises ValueError."""
+        """Open the recordings of `replay`. Raises ValueError."""
         if not self.replay:
             return []
         try:
@@ -102,7 +104,7 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
 
     @cached_property
     def _plan(self) -> Plan | None:
-        """Of the Binance profile, unless that is off."""
+        """The plan of the Binance profile, unless that is off."""
         files, without = (
             [x] if isinstance(x, str) else x for x in (self.exchange_info, self.without)
         )
@@ -199,7 +201,7 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
 
 
 def is_named(contract: Contract, name: str) -> bool:
-    """Whether it is the perpetual that ccxt calls so, as in ETH/USDT:USDT."""
+    """Whether a contract is the perpetual that has this name in ccxt, such as ETH/USDT:USDT."""
     own = f"{contract.base_asset}/{contract.currency}:{contract.currency}"
     return contract.kind == "perpetual" and name.upper() == own
 

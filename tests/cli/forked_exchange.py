@@ -17,7 +17,7 @@ from tests.waiting import TIMEOUT_S, until
 PRELOADED = [
     __name__,
     "cli.commands.local.up",
-    "cli.local.demo",
+    "cli.local.demo.simulation",
     "cli.local.up_shards",
     "cli.local.up_single",
     "exchange.node.composition",

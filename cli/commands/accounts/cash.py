@@ -235,7 +235,7 @@ async def _warn_of_payment_alarms(client: AsyncClient) -> None:
 def _book(
     app: App, debit: tuple[str, str, str, Decimal], send: Callable[[AsyncClient], Awaitable[R]]
 ) -> R:
-    """Send a booking. If the (member, account, asset, amount) is not there, say what is."""
+    """Send a booking. If the account lacks the amount of `debit`, the error gives the figures."""
     from exchange.client import ClientError
     from exchange.client.rejections import explain_shortfall, lacks_figures
 

@@ -28,7 +28,7 @@ kill = noun("kill", "Engage and release kill switches.")
 
 
 def target_options(function: Callable[..., Any]) -> Callable[..., Any]:
-    """What a kill switch covers: exactly one of these."""
+    """Add the options for what a kill switch covers, of which exactly one must be given."""
     for option in (
         click.option("--market", is_flag=True, help="The whole market."),
         click.option("--symbol", default="", help="One instrument."),

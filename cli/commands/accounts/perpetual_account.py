@@ -18,7 +18,7 @@ account_option = click.option("--account", default="", help="Default: the member
 
 
 def period_options(verb: Callable[..., None]) -> Callable[..., None]:
-    """--from, --to and --limit."""
+    """Add --from, --to and --limit."""
     for option in (
         click.option(
             "--limit", type=Whole(0), default=100, show_default=True, help="Maximum rows; 0 = all."

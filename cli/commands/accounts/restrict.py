@@ -16,7 +16,7 @@ restrict = noun("restrict", "Manage the restricted list.")
 
 
 def row_options(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Who may not trade what."""
+    """Add the options that say who may not trade what."""
     for option in (
         click.option("--member", default="", help="A member."),
         click.option("--account", default="", metavar="MEMBER/ACCOUNT", help="An account."),

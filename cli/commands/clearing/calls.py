@@ -17,7 +17,7 @@ to_option = click.option("--to", "end_date", metavar="DATE", help="Last day.")
 
 
 def call(app: App, rpc: str, **fields: Any) -> Any:
-    """One call. Its `member` is also the caller, unless only operators may make it."""
+    """Call the clearing service. `member` is also the caller, unless only operators may call."""
     from exchange.rpc.catalogue import rpc_named
 
     is_for_operators = rpc_named(rpc).rules.permission == "clearing"

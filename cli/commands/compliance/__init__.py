@@ -1,1 +1,1 @@
-"""Surveillance, the audit trail and regulatory reports."""
+"""Commands for surveillance, the audit trail and regulatory reports."""

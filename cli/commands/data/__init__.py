@@ -1,1 +1,1 @@
-"""Market data products, history and the multicast feed."""
+"""Commands for market data products, the Parquet history and the multicast feed."""

@@ -1,4 +1,4 @@
-"""`exctl quote`, `stats`, `candles`, `queue` and `quality`."""
+"""Market data commands: `exctl quote`, `stats`, `candles`, `queue` and `quality`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Cells = dict[str, object]
 
 
 class Units:
-    """Shows the prices and quantities of an instrument."""
+    """Formats an instrument's prices, quantities and candles for the market data commands."""
 
     def __init__(self, instrument: Any) -> None:
         from exchange.model.notation.price_scale import PriceScale
@@ -30,11 +30,10 @@ class Units:
         self._scale, self._decimals = PriceScale.of(instrument), instrument.qty_decimals
 
     def price(self, units: int) -> Decimal | None:
-        """A price; None for none."""
+        """A displayed price; None for 0."""
         return self._scale.decimal(units) if units else None
 
     def qty(self, units: int | str) -> Decimal:
-        """A quantity."""
         from exchange.client import decimal_of
 
         return decimal_of(int(units), self._decimals)
@@ -198,7 +197,7 @@ def queue(app: App, order_id: int, member: str | None) -> None:
 
 
 def write_orders(app: App, book: Any, instrument: Any) -> None:
-    """A level 3 book."""
+    """Print a level 3 book."""
     if not app.output.is_table:
         app.output.record(book, {})
         return

@@ -30,7 +30,7 @@ def _rates(ctx: click.Context, param: click.Parameter, value: str) -> list[int]:
 def _prepare(
     app: App, target: Target, mix: str, *, symbol: str, price: str | None, member: str | None
 ) -> tuple[Callable[..., Awaitable[list[Send]]], str]:
-    """What opens the sessions of a mix, and what the confirmation adds about it."""
+    """The function that opens the sessions of a mix, and the confirmation's remark on that mix."""
     from cli.bench.load import passive_order
     from cli.bench.maker import TRADE_EVERY, empty_market
     from cli.bench.targets import check_makers, open_makers, open_sessions

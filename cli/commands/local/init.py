@@ -213,7 +213,7 @@ def _check_public_names(
 
 
 def _add_context(context: str, nodes: list[ClusterNode], keys: Path) -> bool:
-    """Returns whether it is the first, and so the current one."""
+    """Save the operator's exctl context. Returns whether it is the first, and so current."""
     from cli.framework.contexts import Context, read_contexts, save
 
     operator = Context(

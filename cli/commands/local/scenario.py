@@ -89,7 +89,7 @@ def _read(path: Path) -> str:
 
 
 def _write(path: Path, text: str) -> None:
-    """Put the new text in the place of the old, whole or not at all."""
+    """Replace a file's text atomically."""
     try:
         replace_text(path, text)
     except OSError as error:

@@ -124,7 +124,7 @@ def resume(
 
 
 async def _still_halted(client: AsyncClient, symbol: str, kind: AssetClass | None) -> str:
-    """Instruments of the scope that something else holds, and what."""
+    """The instruments in scope that stay halted for another reason, each with that reason."""
     halted = [
         row.symbol
         for row in await client.list_instruments()

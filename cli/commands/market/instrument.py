@@ -47,7 +47,7 @@ QUANTITIES = ("lot_size", "min_order_qty", "max_order_qty")
 
 
 def term_options(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Terms of an instrument that can be changed later."""
+    """Add the options for the terms of an instrument that can be changed later."""
     function = optional_term_options(function)
     for option in reversed(
         (

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class _Word(click.Choice[str]):
-    """A member of an enum in any spelling, such as ACT/360."""
+    """A click parameter type for a member of an enum in any spelling, such as ACT/360."""
 
     def __init__(self, kind: type[IntEnum]) -> None:
         super().__init__([one.name.lower() for one in kind], case_sensitive=False)

@@ -202,19 +202,19 @@ def schedule_set(
     met = app.run(lambda client: _judge(client, loaded, now_ns))
     for line in loaded.misfits(met.phases, now_ns):
         warn(line)
-    told = loaded.told(dry_run=dry_run)
+    summary = loaded.summary(dry_run=dry_run)
     if dry_run:
-        app.output.record(told, told)
+        app.output.record(summary, summary)
         return
     if not loaded.symbol or loaded.ends is not None:
         word = loaded.scope_name if loaded.ends is None else "market"
         confirm(loaded.impact(len(met.phases), met.day_ends), word, yes=yes)
     app.run(lambda client: _send(client, loaded, request_id))
-    app.output.record(told, told)
+    app.output.record(summary, summary)
 
 
 class Met(NamedTuple):
-    """What a schedule would meet: instruments with their phases, day ends set already."""
+    """The present state that a new trading schedule meets: instruments' phases and day ends."""
 
     phases: dict[str, Phase]
     day_ends: int
@@ -238,7 +238,7 @@ async def _listed(client: AsyncClient) -> list[Instrument]:
 
 
 async def _judge(client: AsyncClient, loaded: Loaded, now_ns: int) -> Met:
-    """Ends the command if the exchange would refuse it, or it is for nothing."""
+    """End the command if the exchange would refuse the schedule, or no instrument is in scope."""
     from exchange.model.enums import Phase
 
     if loaded.sessions:

@@ -51,16 +51,16 @@ def steps_of(texts: tuple[str, ...]) -> Document:
 
 @dataclass(frozen=True, slots=True)
 class Loaded:
-    """A schedule with its scope.
+    """A trading schedule that `exctl schedule set` has read, with the instruments it applies to.
 
     Attributes:
-        document: as it was read.
-        whole: all of it, also what is past.
-        plan: what is sent.
-        ends: the day ends that are sent; None = they are not touched.
-        symbol: or
-        asset_class: or neither: of all.
-        sessions: that are sent.
+        document: the file as it was read.
+        whole: all its steps, also the past ones.
+        plan: the steps that are sent.
+        ends: the day ends that are sent; None leaves the present ones.
+        symbol: the one instrument in scope, or "".
+        asset_class: the class in scope, or None. With neither, the scope is the whole market.
+        sessions: the trading sessions that are sent.
     """
 
     document: Document
@@ -142,7 +142,7 @@ class Loaded:
             sys.exit(exit_codes.REFUSED)
 
     def misfits(self, phases: Mapping[str, Phase], now_ns: int) -> list[str]:
-        """Who is not where the schedule has instruments now, or will miss its next step."""
+        """Warnings for instruments that are not in the scheduled phase, or will miss a step."""
         from exchange.model.enums import Phase
         from exchange.schedule.moments import show_moment
         from exchange.schedule.validation import passed_over, planned_phase
@@ -171,8 +171,8 @@ class Loaded:
             found.append(told)
         return found
 
-    def told(self, *, dry_run: bool) -> dict[str, Any]:
-        """What the verb prints."""
+    def summary(self, *, dry_run: bool) -> dict[str, Any]:
+        """The fields that `exctl schedule set` prints."""
         from exchange.schedule.moments import show_moment
 
         zone = self.document.local_zone()

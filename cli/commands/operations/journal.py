@@ -61,7 +61,7 @@ def verify(app: App, data: Path, quiet: bool) -> None:
 
 
 def write_report(app: App, report: VerifyReport) -> None:
-    """What the check found."""
+    """Print what the verification found."""
     from dataclasses import asdict
 
     facts: dict[str, Any] = {
@@ -301,7 +301,7 @@ def _entries_of(files: Sequence[Path], start: int, stop: int) -> Iterator[tuple[
 def _whole(
     entries: Iterable[tuple[int, bytes]], start: int, stop: int
 ) -> Iterator[tuple[int, bytes]]:
-    """The same entries; says where some are missing."""
+    """Pass the entries on, and warn of each gap between `start` and `stop`."""
 
     def warn_of_gap(index: int) -> None:
         if index > start:

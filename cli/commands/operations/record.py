@@ -25,7 +25,7 @@ version_option = click.option(
 
 
 def _run(app: App, work: Callable[[AsyncClient], Awaitable[R]]) -> R:
-    """Without routing if the shard directory cannot be read, so that it can be repaired."""
+    """Run a call. An unreadable shard directory turns routing off, so that it can be repaired."""
     from exchange.client import RefusedError
 
     async def routed_if_possible(client: AsyncClient) -> R:

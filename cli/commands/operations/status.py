@@ -29,7 +29,7 @@ GIB, MIB, KIB = 1 << 30, 1 << 20, 1 << 10
 
 
 def _own(cell: Callable[[NodeStatus], object]) -> Callable[[NodeStatus], object]:
-    """What only the node itself can tell; others' rows about it have no version either."""
+    """Wrap a cell that only the node itself can report. Others' rows about it have no version."""
     return lambda node: cell(node) if node.version else None
 
 
@@ -151,7 +151,7 @@ def _show_shards(app: App, views: dict[str, ClusterView], wide: bool) -> int:
 
 
 def ask_nodes(app: App) -> ClusterView:
-    """What the endpoints say; ends the command with the errors where none answers."""
+    """The status of the nodes. Ends the command with the errors if none answers."""
     from cli.inspection.cluster_view import ask_all
 
     view = app.drive(lambda: ask_all(app.connection))
@@ -167,7 +167,7 @@ def _tell_errors(view: ClusterView) -> int:
 
 
 def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
-    """Print what the endpoints said; the exit status."""
+    """Print the status of the nodes. Returns the exit status."""
     if not view.answers:
         return _tell_errors(view)
     for endpoint, error in view.errors.items():
@@ -217,7 +217,7 @@ def _document(app: App, view: ClusterView) -> dict[str, Any]:
 
 
 async def _services(app: App, view: ClusterView) -> list[ServiceStatus]:
-    """The registry. Nodes of release 0.1.0 have none."""
+    """The service registry. Nodes of release 0.1.0 have none."""
     return await _ask_one(app, view, lambda client: client.services(absent=True)) or []
 
 

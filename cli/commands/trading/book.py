@@ -81,7 +81,7 @@ def write_levels(
     asks: Sequence[PriceLevel | Level],
     scale: Scale,
 ) -> None:
-    """Both sides of a book next to each other."""
+    """Print both sides of a book next to each other."""
 
     def cells(level: PriceLevel | Level | None) -> list[object]:
         if level is None:

@@ -25,7 +25,7 @@ symbol_option = click.option("--symbol", default="", help="Only this instrument.
 
 
 def period_options(command: Callable[..., None]) -> Callable[..., None]:
-    """The options of every list."""
+    """Add the options that all order history lists share."""
     for option in (
         click.option(
             "--limit", type=Whole(0), default=100, show_default=True, help="Maximum rows; 0 = all."
@@ -54,7 +54,7 @@ def scale_of(row: Any) -> Scale:
 
 
 def order_cells(record: OrderRecord) -> dict[str, object]:
-    """An order for people."""
+    """The table cells of an order."""
     row, scale = record.order, scale_of(record)
     return {
         "order": row.order_id,

@@ -221,7 +221,7 @@ async def run_demo(
     endpoints: str, data: Path, seed: int | None, tell: Callable[[str], None]
 ) -> None:
     """Run the demo's simulated traders until cancelled; without a seed, return at once."""
-    from cli.local.demo import simulate
+    from cli.local.demo.simulation import simulate
 
     if seed is not None:
         await simulate(endpoints, data, seed, tell)

@@ -1,4 +1,4 @@
-"""Requests to a venue's control URL."""
+"""The HTTP client of a test venue's control URL."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ _FREEZEGUN_FRAMES = 8
 
 
 class Control:
-    """One venue's control URL. `ending` says how its process has ended, or gives ""."""
+    """The HTTP client of one test venue's control URL.
+
+    `ending` says how the venue's process has ended, or gives "".
+    """
 
     def __init__(self, url: str, ending: Callable[[], str] = str) -> None:
         self._ending = ending
@@ -30,7 +33,7 @@ class Control:
             raise ValueError(f"{url!r:.100} is not the `control` URL of `exchange test-venue`")
 
     def call(self, name: str, arguments: dict[str, Any], timeout_s: float = ANSWER_S) -> Any:
-        """The answer. Raises ValueError for a refusal."""
+        """Call a control and return its answer. Raises ValueError for a refusal."""
         with closing(HTTPConnection(self._url.netloc, timeout=timeout_s)) as connection:
             try:
                 return self._ask(connection, name, arguments)

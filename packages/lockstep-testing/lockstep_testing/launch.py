@@ -26,7 +26,7 @@ _EXIT_POLLS, _EXIT_POLL_S = 40, 0.05
 
 
 class StartedVenue(Venue):
-    """A venue whose process this one has started."""
+    """The client of a test venue that runs as a child of this process, which can restart it."""
 
     def __init__(
         self, stack: ExitStack, start: Callable[[], tuple[subprocess.Popen[bytes], str]]

@@ -15,7 +15,10 @@ _PACKAGE = "lockstep-exchange[web,data]"
 
 
 class ProgramError(RuntimeError):
-    """The venue's program is missing, too old or unreachable. The text says what to do."""
+    """The `exchange` program for a test venue is missing, too old or unreachable.
+
+    The text says what to do.
+    """
 
 
 def find_program(given: str | os.PathLike[str] = "") -> str:

@@ -6,7 +6,8 @@ import asyncio
 
 import pytest
 
-from cli.local import demo, demo_derivatives, demo_history, demo_market
+from cli.local import demo_derivatives, demo_history, demo_market
+from cli.local.demo import simulation
 from cli.local.demo_venue import furnish
 from cli.local.up.sequence import give_demo
 from exchange.model.enums import OrderFlag
@@ -66,11 +67,11 @@ async def test_the_past_is_traded_and_time_then_returns_to_the_present(tmp_path,
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 async def test_every_scene_is_staged_and_the_traders_stop_at_the_disk_budget(tmp_path, monkeypatch):
-    monkeypatch.setattr(demo, "CHECK_S", 0.2)
+    monkeypatch.setattr(simulation, "CHECK_S", 0.2)
     monkeypatch.setattr(demo_derivatives, "QUOTE_S", 1)
     services, said = ("algos", "clearing", "funding", "identity", "marketdata", "surveillance"), []
     async with venue(tmp_path, *services, config={"funding": {"sandbox": True}}) as rig:
-        running = asyncio.create_task(demo.simulate(rig.endpoint, tmp_path, 1, said.append))
+        running = asyncio.create_task(simulation.simulate(rig.endpoint, tmp_path, 1, said.append))
         rig.cleanup.callback(running.cancel)
 
         def ask(rpc, **fields):
@@ -93,7 +94,7 @@ async def test_every_scene_is_staged_and_the_traders_stop_at_the_disk_budget(tmp
         assert (await ask("ListCorporateActions")).actions
         assert (await ask("ListWithdrawals", states=["review"])).payments
         assert not running.done()
-        monkeypatch.setattr(demo, "BUDGET_MB", 1)
+        monkeypatch.setattr(simulation, "BUDGET_MB", 1)
         await running
         assert "has reached 1 MB" in said[-1]
         await eventually(is_quiet)

@@ -1,4 +1,4 @@
-"""Runs everything that `--demo` simulates, while the data directory is within its budget."""
+"""Run all simulated traders of `--demo`, while the data directory is within its budget."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ CHECK_S = 10.0
 
 
 async def simulate(endpoints: str, data: Path, seed: int, say: Callable[[str], None]) -> None:
-    """The log and the audit trail drop nothing, so only an end of trading bounds them."""
+    """Run the demo's traders until the data directory reaches `BUDGET_MB`.
+
+    The log and the audit trail drop nothing, so only an end of trading bounds them.
+    """
     async with own_client(endpoints, timeout=60, units="raw") as client:
         if not await furnish(client):
             say("no demo market: this exchange has instruments or members of its own")
