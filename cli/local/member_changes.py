@@ -1,4 +1,7 @@
-"""Add, remove, replace and convert nodes: in one node.toml, or in a whole local cluster."""
+"""Change a cluster's membership: add, remove, replace and convert nodes.
+
+A change applies to one node.toml, or to a whole local cluster.
+"""
 
 from __future__ import annotations
 
@@ -138,5 +141,5 @@ def _start(node: LocalNode) -> None:
     process.start()
     while not ((found := running(node.data)) and found.endpoint):
         if not process.is_running():
-            raise OperatorFault(f"{node.name} does not start:\n{process.last_words()}")
+            raise OperatorFault(f"{node.name} does not start:\n{process.log_tail()}")
         time.sleep(POLL_S)

@@ -21,10 +21,11 @@ from exchange.client import ClientError
 from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.sim.arguments import check_names
+from exchange.tcp_relay import LOOPBACK
 from exchange.testing.controls import CHANGES, NAMES, Controls
 from exchange.testing.faults import Faults
 from exchange.testing.local_site import Site
-from exchange.testing.relay import LOOPBACK, Relay
+from exchange.testing.relay import Relay
 
 log = logging.getLogger("lockstep.testing")
 
@@ -35,7 +36,7 @@ _NOTED = (*CHANGES, "disconnect", "set_time", "follow_clock")
 
 @asynccontextmanager
 async def serving(setup: dict[str, Any]) -> AsyncIterator[dict[str, Any]]:
-    """Gives the description and the control URL. Raises ValueError for a bad setup."""
+    """Run a test venue, and yield its description and control URL. ValueError for a bad setup."""
     async with AsyncExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="lockstep-venue-"))
         faults = Faults()
