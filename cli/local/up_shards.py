@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -55,6 +56,7 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
 
 _EndpointsByShard = dict[str, str]
+_CATCH_UP_S = 5.0
 
 
 def run_shards(
@@ -179,14 +181,17 @@ class LocalVenue:
             mirror.add_done_callback(tell_failure)
             courier = asyncio.create_task(run_courier(client, self._report_alarm), name="courier")
             courier.add_done_callback(tell_failure)
+            joined = {name: serving[name] for name in serving if name in endpoints}
             try:
                 # Services read the directory from their own shard, so its copies must be current.
                 restored_mark = self._data / RESTORED_FILE
                 if have_ports_changed or restored_mark.exists():
-                    joined = {name: serving[name] for name in serving if name in endpoints}
                     outdated_copies = await client.await_copies(joined)
                     if not outdated_copies:
                         restored_mark.unlink(missing_ok=True)
+                if self._home in serving:
+                    further_shards = [name for name in joined if name != self._home]
+                    await _wait_until_caught_up(client, further_shards)
                 nodes = self._ready_nodes(endpoints, stopped)
                 await open_venue(options, nodes)
                 await _run_traders_apart(options, nodes)
@@ -295,6 +300,22 @@ class LocalVenue:
         if bool(text) != bool(self._alarms.get(name)):
             tell_now(f"mirror: {text or f'{name}: back to normal'}")
         self._alarms[name] = text
+
+
+async def _wait_until_caught_up(client: AsyncClient, shard_names: list[str]) -> None:
+    """Wait until restarted shards take orders again, which they do once the mirror has run.
+
+    A shard that takes longer does not hold up the start: it raises an alarm of its own.
+    """
+    from exchange.model.store.namespaces import STALE
+    from exchange.model.store.shards import STALE_KEY
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_CATCH_UP_S):
+            for name in shard_names:
+                shard = await client.shard(name)
+                while await shard.get_record(STALE, STALE_KEY):  # noqa: ASYNC110 - a remote state
+                    await asyncio.sleep(WATCH_S)
 
 
 async def _run_traders_apart(options: SetupOptions, nodes: ReadyNodes) -> None:
