@@ -1,10 +1,10 @@
-"""R9.4, R6.6: the last price after a bust or a correction.
+"""R9.4, R6.6: revise the last price after a bust or a correction.
 
-If the revised trade set the last price, the day's newest standing trade sets it now, else the
-reference price applies. Collars, marks, the dynamic reference and the closing price follow. The
-closing auction's price stands while enough of its volume does; an operator's price always stands.
-The change triggers nothing. A stop that the trade triggered but that was not yet released goes back
-to waiting.
+If the revised trade set the last price, the day's newest standing trade sets it now. Without one,
+the reference price applies. Collars, marks, the dynamic reference and the closing price follow.
+The closing auction's price stands while enough of its volume does, and an operator's price always
+stands. The change triggers no stop. A stop that the trade triggered, but that was not yet released,
+goes back to waiting.
 """
 
 from __future__ import annotations
@@ -27,63 +27,77 @@ _CLOSED = frozenset({Phase.POST_CLOSE.value, Phase.CLOSED.value})
 def revise_last_price(
     state: State, out: Emitter, record: TradeRecord, former: tuple[int, int]
 ) -> None:
-    """Take the last price anew if it was that of the trade: `former` is its price and quantity."""
+    """Update all that depended on a revised trade. `former` is its old price and quantity."""
     listing = state.listings[record.instrument_id]
     if _is_dark(state, record):
         return
     session = listing.session
-    closing = closing_price(listing)
+    former_price, former_qty = former
+    former_closing_price = closing_price(listing)
     stands = record.status == TradeStatus.STANDS
-    now = (record.price, record.qty) if stands else (0, 0)
-    if not 0 < listing.hours.extended_from <= record.trade_id:
-        revise_late_trade(session.late, record.trade_id, former, now)
-    take_back_far_trade(listing, *former)
-    is_last = (listing.last_price, listing.last_qty) == former
-    if is_last:
-        last = _newest_print(state, record.instrument_id)
-        if last and last.trade_id < state.day_first_trade_id <= record.trade_id:
-            last = None
-        session.has_traded &= last is not None
-        listing.last_price, listing.last_qty = (last.price, last.qty) if last else (0, 0)
-        state.calls_touched.add(record.instrument_id)
-    if is_last or former[0] in (session.dynamic_base, *(price for _, price in session.trail)):
+    revised = (record.price, record.qty) if stands else (0, 0)
+    is_of_extended_hours = 0 < listing.hours.extended_from <= record.trade_id
+    if not is_of_extended_hours:
+        revise_late_trade(session.late, record.trade_id, former, revised)
+    take_back_far_trade(listing, former_price, former_qty)
+    was_last_trade = (listing.last_price, listing.last_qty) == former
+    if was_last_trade:
+        _reset_last_price(state, listing, record)
+    band_prices = [session.dynamic_base, *(price for _, price in session.trail)]
+    if was_last_trade or former_price in band_prices:
         session.trail.clear()
         session.dynamic_base = listing.last_price if session.has_traded else 0
-    take_back_print(listing, former[0])
+    take_back_print(listing, former_price)
     if _is_of_auction(record, session.auction_close) and not _auction_price_stands(state, listing):
         session.auction_close = 0
-    if listing.phase in _CLOSED and closing_price(listing) != closing:
+    if listing.phase in _CLOSED and closing_price(listing) != former_closing_price:
         publish_closing_price(out, listing)
 
 
+def _reset_last_price(state: State, listing: Listing, revised: TradeRecord) -> None:
+    """Take the last price from the newest standing trade, or clear it if there is none."""
+    newest = _newest_print(state, revised.instrument_id)
+    if newest and newest.trade_id < state.day_first_trade_id <= revised.trade_id:
+        newest = None  # A trade of an earlier day cannot replace one of today.
+    if newest is None:
+        listing.session.has_traded = False
+        listing.last_price = 0
+        listing.last_qty = 0
+    else:
+        listing.last_price = newest.price
+        listing.last_qty = newest.qty
+    state.calls_touched.add(revised.instrument_id)
+
+
 def _is_dark(state: State, record: TradeRecord) -> bool:
+    """Whether the trade was in the dark book. Once its orders are retired, a flag says so."""
     order = state.orders.get(record.buy_order_id)
     return is_dark(order.flags) if order else bool(record.day_trades & DARK_TRADE)
 
 
 def _is_of_auction(record: TradeRecord, price: int) -> bool:
-    return (record.aggressor, record.executed_price) == (NO_AGGRESSOR, price)
+    return record.aggressor == NO_AGGRESSOR and record.executed_price == price
 
 
 def _auction_price_stands(state: State, listing: Listing) -> bool:
-    """Whether enough of the closing auction, the last trades of the day, stands at its price."""
+    """Whether enough of the closing auction's volume still stands at the auction's price."""
     price = listing.session.auction_close
-    needed = max(listing.session.rules.min_closing_qty, 1)
+    missing_qty = max(listing.session.rules.min_closing_qty, 1)
     for record in state.risk.newest_trades():
-        other = record.instrument_id != listing.instrument.instrument_id
-        if other or _is_dark(state, record):
+        is_other_instrument = record.instrument_id != listing.instrument.instrument_id
+        if is_other_instrument or _is_dark(state, record):
             continue
         if not _is_of_auction(record, price) or record.trade_id < state.day_first_trade_id:
             return False
         if record.status == TradeStatus.STANDS and record.price == price:
-            needed -= record.qty
-            if needed <= 0:
+            missing_qty -= record.qty
+            if missing_qty <= 0:
                 return True
     return False
 
 
 def _newest_print(state: State, instrument_id: int) -> TradeRecord | None:
-    """The newest trade of the day that stands; None also where only former terms have any."""
+    """The newest standing lit trade; None if it was made under the instrument's former terms."""
     for record in state.risk.newest_trades():
         if record.instrument_id != instrument_id or record.status == TradeStatus.BUSTED:
             continue

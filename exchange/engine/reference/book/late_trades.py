@@ -1,14 +1,18 @@
-"""R6.6: the late trades of the day, and their average price.
+"""R6.6: the average price of the day's last trades, which closes a day without a closing auction.
 
-What the closing price needs where there is no closing auction. The last trade alone would let one
-lot, just before the end, move everybody's variation margin and the band of the next day. So it is
-the average, weighted by quantity, of the last trade and those of the nine minutes of log time
-before its own, as on the London Stock Exchange. In a thin market the last trade may be alone there:
-at least the last `TRADED_MINUTES` minutes in which there were trades count, however old (futures
-exchanges in China average the whole day), and as many trades as the trading rules ask of a closing
-auction (`min_closing_qty`): five lots in five minutes would be enough else. They are summed up
-minute by minute, what is kept for its quantity in one sum: at most `LATE_MINUTES` rows an
-instrument. A bust or correction finds the minute of its trade by the ids.
+The last trade alone would let one lot, just before the end, move everybody's variation margin and
+the next day's band. So the closing price is a volume-weighted average. As on the London Stock
+Exchange, it covers the minute of the last trade and the nine minutes of log time before it.
+
+In a thin market the last trade may be alone in that window, so two minimums widen it:
+
+- The last `TRADED_MINUTES` minutes that had trades always count, however old they are. Futures
+  exchanges in China go further, and average the whole day.
+- At least the volume that a closing auction needs (`min_closing_qty`) counts. Otherwise five lots
+  in five minutes would set the price.
+
+Trades are summed by minute. Older minutes that stay only for their volume are merged into one row,
+so an instrument has at most `LATE_MINUTES` rows. A bust or correction finds its minute by trade id.
 """
 
 from __future__ import annotations
@@ -24,7 +28,14 @@ MINUTE_NS: Final = 60_000_000_000
 
 
 class LateMinute(msgspec.Struct, gc=False):
-    """The trades of one minute: whole minutes since the epoch, base units, price times quantity."""
+    """The sums of one minute's trades, for the average that gives a closing price.
+
+    Attributes:
+        minute: whole minutes since the Unix epoch.
+        first_trade_id: the oldest trade in the sums.
+        qty: in base units.
+        value: the sum of price times quantity.
+    """
 
     minute: int
     first_trade_id: int
@@ -35,7 +46,7 @@ class LateMinute(msgspec.Struct, gc=False):
 def note_late_trade(
     late: deque[LateMinute], now_ns: int, trade_id: int, trade: tuple[int, int], least_qty: int
 ) -> None:
-    """Add a trade, `(price, qty)`; minutes that are too old go, or stay in sum for `least_qty`."""
+    """Add a trade, given as `(price, qty)`. Old minutes are dropped while `least_qty` remains."""
     price, qty = trade
     minute = now_ns // MINUTE_NS
     if not late or late[-1].minute != minute:
@@ -43,6 +54,7 @@ def note_late_trade(
         while len(late) > TRADED_MINUTES and late[0].minute + LATE_MINUTES <= minute:
             oldest = late.popleft()
             if sum(row.qty for row in late) < least_qty:
+                # The average still needs this volume, so merge it into the next minute.
                 late[0].first_trade_id = oldest.first_trade_id
                 late[0].qty += oldest.qty
                 late[0].value += oldest.value
@@ -54,15 +66,20 @@ def note_late_trade(
 def revise_late_trade(
     late: deque[LateMinute], trade_id: int, former: tuple[int, int], now: tuple[int, int]
 ) -> None:
-    """Let a trade count with another price and quantity, `(0, 0)` = not at all."""
+    """Replace a trade's `former` price and quantity by those of `now`; `(0, 0)` removes it."""
+    former_price, former_qty = former
+    price, qty = now
     for row in reversed(late):
         if row.first_trade_id <= trade_id:
-            row.qty += now[1] - former[1]
-            row.value += now[0] * now[1] - former[0] * former[1]
+            row.qty += qty - former_qty
+            row.value += price * qty - former_price * former_qty
             return
 
 
 def average_price(late: deque[LateMinute], tick_size: int) -> int:
-    """The average, on the tick at or below; 0 = there is no late trade."""
+    """The volume-weighted average, rounded down to a tick; 0 if there is no trade."""
     qty = sum(row.qty for row in late)
-    return sum(row.value for row in late) // qty // tick_size * tick_size if qty else 0
+    if not qty:
+        return 0
+    average = sum(row.value for row in late) // qty
+    return average // tick_size * tick_size

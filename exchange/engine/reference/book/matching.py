@@ -1,14 +1,14 @@
-"""R4.1, R4.2, R4.5: continuous matching.
+"""R4.1, R4.2, R4.5: continuous matching of an incoming order against the book.
 
-Price, then displayed before dark, then time; executions happen at the resting order's price, best
-level first, until the incoming order is done or no longer crosses; one without a price goes no
-further than the static band (R7.1). It skips all-or-none orders that it cannot fill whole (R4.8).
-Own orders are `self_trade.py` (R5).
+Priority is by price, then displayed before hidden, then time. Each execution is at the resting
+order's price. Matching ends when the incoming order is filled or no longer crosses. An order
+without a limit goes no further than the static band (R7.1). Resting all-or-none orders that it
+cannot fill whole are skipped (R4.8). `self_trade.py` deals with orders of the same owner (R5), and
+`trade.py` applies each execution.
 
-What one execution changes is `trade.py`. Outside CONTINUOUS nothing matches (R2), and an
-AT_THE_CLOSE order trades in the closing auction only. A trade outside the dynamic band does not
-print and ends the matching (R7.2); the circuit breaker looks at the trades when the order has
-finished (R7.3).
+Nothing matches outside the CONTINUOUS phase (R2), and an AT_THE_CLOSE order trades only in the
+closing auction. A trade outside the dynamic band does not print, and ends the matching (R7.2). The
+circuit breaker looks at the lowest price once the order has finished (R7.3).
 """
 
 from __future__ import annotations
@@ -39,22 +39,24 @@ _ALL_OR_NONE = OrderFlag.ALL_OR_NONE.value
 
 
 def match(state: State, out: Emitter, listing: Listing, incoming: Order) -> None:
-    """Trade a live incoming order that is not in the book until it is done or does not cross.
+    """Trade an incoming order until it is filled or no longer crosses. It must be off the book.
 
-    An all-or-none order trades whole or not at all (R3.3). Emits Trade, and Canceled and Restated
-    of what follows, in the order in which they happen. What is left of the incoming order
-    (leaves_qty > 0) is the caller's to rest or cancel.
+    An all-or-none order trades whole or not at all (R3.3). The events are emitted in the order in
+    which they happen: each Trade, then any Canceled and Restated that it causes. The caller rests
+    or cancels what is left of the order.
     """
     if listing.phase != _CONTINUOUS or incoming.time_in_force == _AT_THE_CLOSE:
         return
-    whole = incoming.flags & _ALL_OR_NONE
-    if whole and executable_qty(state, listing, incoming) < incoming.leaves_qty:
+    is_all_or_none = incoming.flags & _ALL_OR_NONE
+    if is_all_or_none and executable_qty(state, listing, incoming) < incoming.leaves_qty:
         return
     opposite = listing.book.opposite(incoming.side)
-    bound, buying = bound_of(listing, incoming), incoming.side == _BUY
+    bound = bound_of(listing, incoming)
+    is_buy = incoming.side == _BUY
     approach = approach_of(state, listing, incoming.side, bound)
     is_pro_rata = listing.instrument.allocation == Allocation.PRO_RATA
-    lowest = shared_price = 0
+    lowest_price = 0
+    shared_price = 0  # The last level that was shared pro rata; time priority takes its rest.
     edge = _protection_edge(state, listing, incoming)
     while incoming.leaves_qty:
         resting = opposite.next_resting(incoming.leaves_qty, approach.admits)
@@ -64,39 +66,48 @@ def match(state: State, out: Emitter, listing: Listing, incoming: Order) -> None
             prevent_self_trade(state, out, incoming, resting)
             continue
         price = approach.price_of(resting)
-        qty = (
-            _affordable_qty(listing, incoming, resting, price)
-            if incoming.budget
-            else incoming.leaves_qty
-        )
-        if not qty or interrupts(state, out, listing, price):
+        qty = incoming.leaves_qty
+        if incoming.budget:
+            qty = _affordable_qty(listing, incoming, resting, price)
+        if not qty:
+            break
+        has_interrupted = interrupts(state, out, listing, price)
+        if has_interrupted:
             break
         if not is_in_reach(incoming.side, edge, price):
             interrupt(state, out, listing, (price, quoted_mark(listing)), "price protection")
             break
-        lowest = min(lowest or price, price)
+        lowest_price = min(lowest_price or price, price)
         if is_pro_rata and resting.price != shared_price:
             shared_price = resting.price
-            if share_level(state, out, incoming, opposite.levels[shared_price], qty):
+            has_traded = share_level(state, out, incoming, opposite.levels[shared_price], qty)
+            if has_traded:
                 continue
-        buy, sell = (incoming, resting) if buying else (resting, incoming)
-        execute(state, out, Print(buy, sell, price, min(qty, resting.meets_qty()), incoming.side))
-    if lowest:
-        watch_decline(state, out, listing, lowest)
+        buy, sell = (incoming, resting) if is_buy else (resting, incoming)
+        trade_qty = min(qty, resting.meets_qty())
+        execute(state, out, Print(buy, sell, price, trade_qty, incoming.side))
+    if lowest_price:
+        watch_decline(state, out, listing, lowest_price)
 
 
 def _protection_edge(state: State, listing: Listing, incoming: Order) -> int:
-    """R19.3: the price beyond which a limit order starts a call instead of trading; 0 = none."""
+    """R19.3: the price beyond which a limit order starts an auction, not a trade; 0 = none."""
     if state.rules_version < RULES_12 or not incoming.price:
         return 0
     if incoming.flags & _ALL_OR_NONE or incoming.ord_type == OrdType.PEGGED:
         return 0
-    edge = protection_price(listing, incoming.side)
-    is_near = is_in_reach(incoming.side, edge, incoming.price)
-    return 0 if is_near else call_edge(state, listing, incoming.side)
+    protected_at = protection_price(listing, incoming.side)
+    is_limit_within_protection = is_in_reach(incoming.side, protected_at, incoming.price)
+    if is_limit_within_protection:
+        return 0
+    return call_edge(state, listing, incoming.side)
 
 
 def _affordable_qty(listing: Listing, incoming: Order, resting: Order, price: int) -> int:
+    """How much of a market buy the rest of its budget pays for at `price`, in whole lots."""
     lot = listing.instrument.lot_size
-    qty = min(incoming.leaves_qty, (incoming.budget - incoming.cum_notional) // price // lot * lot)
-    return 0 if resting.flags & _ALL_OR_NONE and qty < resting.leaves_qty else qty
+    budget_left = incoming.budget - incoming.cum_notional
+    qty = min(incoming.leaves_qty, budget_left // price // lot * lot)
+    if resting.flags & _ALL_OR_NONE and qty < resting.leaves_qty:
+        return 0
+    return qty

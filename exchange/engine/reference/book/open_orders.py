@@ -1,4 +1,4 @@
-"""Indexes of open orders by owner and instrument, for mass actions.
+"""Indexes of open orders by owner and instrument, for mass cancels and queries.
 
 An order is in all of them from the moment it rests until it is done, also while a replace has taken
 it out of its queue. Order ids rise, so each index is in entry order.
@@ -12,7 +12,7 @@ from exchange.engine.reference.book.order import Order
 
 
 class OpenOrders:
-    """All live orders, and the same by member, account, instrument and session."""
+    """The engine's open orders, indexed by id, member, account, instrument and session."""
 
     __slots__ = ("by_account", "by_id", "by_instrument", "by_member", "by_session")
 
@@ -34,7 +34,7 @@ class OpenOrders:
             self.by_session.setdefault(order.session_id, {})[order_id] = order
 
     def discard(self, order: Order) -> None:
-        """Forget an order that is done; one that never rested is not here, and that is fine."""
+        """Remove a finished order. One that never rested is not indexed, and is ignored."""
         order_id = order.order_id
         if self.by_id.pop(order_id, None) is None:
             return
@@ -42,13 +42,12 @@ class OpenOrders:
         del self.by_account[order.account_id][order_id]
         del self.by_instrument[order.instrument_id][order_id]
         if order.session_id:
-            of_session = self.by_session[order.session_id]
-            del of_session[order_id]
-            if not of_session:
+            session_orders = self.by_session[order.session_id]
+            del session_orders[order_id]
+            if not session_orders:
                 del self.by_session[order.session_id]
 
     def has_any(self, instrument_id: int) -> bool:
-        """Whether the instrument has open orders."""
         return bool(self.by_instrument.get(instrument_id))
 
     def of_session(self, session_id: int) -> list[Order]:
@@ -57,11 +56,11 @@ class OpenOrders:
 
     def of_instruments(self, instrument_ids: Iterable[int]) -> list[Order]:
         """Open orders of several instruments, by order_id."""
-        none: dict[int, Order] = {}
+        no_orders: dict[int, Order] = {}
         return _by_order_id(
             order
             for instrument_id in instrument_ids
-            for order in self.by_instrument.get(instrument_id, none).values()
+            for order in self.by_instrument.get(instrument_id, no_orders).values()
         )
 
     def select(
@@ -69,20 +68,20 @@ class OpenOrders:
     ) -> list[Order]:
         """Open orders that pass every filter (0 = any), by order_id.
 
-        Walks the smallest index that a filter names, never all orders unless all are asked for.
+        It walks the smallest index that a filter names, so only a call without filters visits all.
         """
-        none: dict[int, Order] = {}
-        pools = []
+        no_orders: dict[int, Order] = {}
+        indexes = []
         if member_id:
-            pools.append(self.by_member.get(member_id, none))
+            indexes.append(self.by_member.get(member_id, no_orders))
         if account_id:
-            pools.append(self.by_account.get(account_id, none))
+            indexes.append(self.by_account.get(account_id, no_orders))
         if instrument_id:
-            pools.append(self.by_instrument.get(instrument_id, none))
-        pool = min(pools, key=len) if pools else self.by_id
+            indexes.append(self.by_instrument.get(instrument_id, no_orders))
+        candidates = min(indexes, key=len) if indexes else self.by_id
         return _by_order_id(
             order
-            for order in pool.values()
+            for order in candidates.values()
             if member_id in (0, order.member_id)
             and account_id in (0, order.account_id)
             and instrument_id in (0, order.instrument_id)

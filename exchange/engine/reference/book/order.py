@@ -1,7 +1,7 @@
-"""The order as the engine keeps it: mutable, one object from acceptance to the end of the day.
+"""The engine's mutable order record: one object from acceptance until the order is retired.
 
-The record and its arithmetic. It knows no book and no index; who changes it keeps those in step
-(`state.py`). Invariant (R11.2): `order_qty == cum_qty + leaves_qty` while it is live, and
+It knows no book and no index. Code that changes an order keeps those in step through `state.py`.
+Invariant (R11.2): `order_qty == cum_qty + leaves_qty` while the order is live, and
 `leaves_qty == 0` exactly when it is not.
 """
 
@@ -25,29 +25,30 @@ _PEGGED = OrdType.PEGGED.value
 _BUY = Side.BUY.value
 
 IdKey = tuple[int, str, int]
-"""A client order id: member, text and scope."""
+"""The key of a client order id: the member id, the id's text and its scope."""
 
 
 class Order(msgspec.Struct, gc=False, eq=False):
-    """An accepted order; it has all fields of `OrderState`.
+    """An accepted order in the engine: the fields of `OrderState`, and its internal state.
 
     Attributes:
         entry_ts_ns: time of acceptance.
         last_ts_ns: time of its last change.
-        is_resting: whether it stands in a queue of the book.
-        terms: its special terms, `NO_TERMS` if it has none; replaced as a whole, never changed.
+        is_resting: whether it is in a queue of the book.
+        terms: its special terms, or `NO_TERMS`. They are immutable, and replaced as a whole.
         shown_qty: what is left of the tranche that an iceberg displays (R4.5), else 0.
-        linked_id: the live order of the same OCO (R3.3), else 0.
+        linked_id: the id of the other live order of its OCO (R3.3), else 0.
         is_waiting: whether it is a stop that was not released yet (R4.7).
-        worst_price: what it is reserved at while it has no price of its own, or a peg's (R8.11).
-        cap_price: how far an order without a price may execute and a peg may move, 0 = as far as
-            the market goes (R8.7).
-        is_day_trade: whether an execution of today made a day trade of it (`day_trades.py`).
-        held_qty, held_value: what is reserved for it now (`exposure.py`).
+        worst_price: the price at which funds are reserved for a peg, or for an order without a
+            limit (R8.11).
+        cap_price: the protection price: how far an order without a limit may execute, and a peg
+            may move; 0 = no bound (R8.7).
+        is_day_trade: whether one of its executions today counted as a day trade (`day_trades.py`).
+        held_qty, held_value: the quantity and value reserved for it now (`exposure.py`).
         budget: the most that `cum_notional` of a market buy may reach, 0 = no limit. An order with
             a budget never rests.
         parent_id: the entry whose fills this bracket exit still follows, else 0.
-        is_independent: whether its account is, for as long as it is open.
+        is_independent: whether its account is independent. It is kept current while it is open.
     """
 
     order_id: int
@@ -90,13 +91,13 @@ class Order(msgspec.Struct, gc=False, eq=False):
 
     @property
     def id_key(self) -> IdKey:
-        """The client order id that it goes by."""
+        """The key of its present client order id."""
         return self.member_id, self.cl_ord_id, self.id_scope
 
     @property
     def owner(self) -> tuple[int, int]:
-        """Whose it is for self-trade prevention: the member, and the account if independent."""
-        return self.member_id, self.account_id * self.is_independent
+        """Its owner for self-trade prevention: the member, and the account if independent."""
+        return self.member_id, self.account_id if self.is_independent else 0
 
     @property
     def is_suspended(self) -> bool:
@@ -112,7 +113,7 @@ class Order(msgspec.Struct, gc=False, eq=False):
         return not self.flags & _ALL_OR_NONE and self.terms.peg != _MIDPOINT
 
     def meets_qty(self) -> int:
-        """What an incoming order meets at once: an iceberg's tranche, of all others the leaves."""
+        """The quantity that can trade at its place in the queue; for an iceberg, the tranche."""
         return self.shown_qty if self.terms.display_qty else self.leaves_qty
 
     def state(self) -> OrderState:
@@ -146,13 +147,13 @@ class Order(msgspec.Struct, gc=False, eq=False):
         )
 
     def limit(self) -> int:
-        """The worst price at which it executes now, 0 = any: a capped market order's is its cap."""
+        """The worst price at which it executes: its limit, or else its cap; 0 = any price."""
         return self.price or self.cap_price
 
     def reserved_price(self) -> int:
         """The price that its open quantity is reserved at (R8.11).
 
-        A peg to buy gives nothing back while it stands lower: it may move up again.
+        A pegged buy keeps its whole reservation while its price is lower, as it may rise again.
         """
         if self.ord_type == _PEGGED and self.side == _BUY:
             return max(self.price, self.worst_price)
@@ -163,7 +164,7 @@ class Order(msgspec.Struct, gc=False, eq=False):
         return self.leaves_qty * self.reserved_price()
 
     def fill(self, price: int, qty: int, now_ns: int) -> None:
-        """Take an execution of `qty` (1 .. leaves_qty) at `price`."""
+        """Record an execution of `qty`, which is between 1 and `leaves_qty`, at `price`."""
         self.cum_qty += qty
         self.cum_notional += price * qty
         self.leaves_qty -= qty
@@ -172,7 +173,7 @@ class Order(msgspec.Struct, gc=False, eq=False):
 
 
 def order_state(command: NewOrder, session_id: int, ord_status: int) -> OrderState:
-    """An order that has no id (a refused one, or none at all) as events show it."""
+    """The `OrderState` of a command that became no order, such as a rejected one. Its id is 0."""
     return OrderState(
         order_id=0,
         member_id=command.member_id,

@@ -1,21 +1,22 @@
-"""The order book of one instrument: price levels, a FIFO queue in each, what is displayed.
+"""The limit order book of one instrument: price levels, their FIFO queues, and what is displayed.
 
-Everything that changes the place of an order lives here; it matches nothing and emits nothing. A
-level has two queues, each in time priority: what is displayed, and behind it what is dark (R4.1):
-hidden orders, all-or-none orders and midpoint pegs. Invariants: a level exists while it holds an
-order; its `qty` is what its displayed queue shows: an iceberg's tranche, of all others the leaves.
+Everything that changes an order's place is here. The book matches nothing and emits nothing.
 
-Orders without a price (market orders, which rest outside CONTINUOUS only, R3.1) have a queue of
-their own in front of all levels. AT_THE_CLOSE orders are parked beside the book until the closing
-call. Neither is displayed.
+A level has two queues, each in time priority: the displayed orders, and behind them the dark ones
+(R4.1), which are hidden orders, all-or-none orders and midpoint pegs. A level exists only while it
+holds an order. Its `qty` is the sum of its displayed queue, in which an iceberg counts its tranche.
 
-Data structures: `SortedList` of the prices (insertion and removal O(log n), best price O(1)), a
-dict from price to level, and an `OrderedDict` as queue: its linked list takes the head and any
-order out in O(1), where taking the head of a plain dict again and again is quadratic. Two more
-sorted lists know which prices are displayed, and which by an order that is no peg (R4.6).
+Market orders rest only outside the CONTINUOUS phase (R3.1). They have a queue of their own in front
+of all levels. AT_THE_CLOSE orders are parked beside the book until the closing auction. Neither
+kind is displayed.
 
-While a command runs the book notes each level it touches, with the displayed (qty, count) from
-before; `changes` compares when the command is done (R11.1: book events come last).
+Each side has a `SortedList` of its prices, with O(log n) changes and an O(1) best price, and a dict
+from price to level. A queue is an `OrderedDict`, whose linked list removes the head or any other
+order in O(1). Removing the head of a plain dict again and again would be quadratic. Two more sorted
+lists have the displayed prices, and those among them that have an order other than a peg (R4.6).
+
+While a command runs, the book records the displayed quantity and order count that each touched
+level had before. `changes` compares them at the end, because book events come last (R11.1).
 """
 
 from __future__ import annotations
@@ -39,20 +40,20 @@ _PEGGED = OrdType.PEGGED.value
 _ALL_OR_NONE = OrderFlag.ALL_OR_NONE.value
 
 Bbo = tuple[int, int, int, int]
-"""bid price, bid qty, ask price, ask qty; zeros for an empty side."""
+"""The best bid and offer: bid price, bid qty, ask price, ask qty. An empty side has zeros."""
 
 
 class Level:
-    """One price.
+    """One price level of an order book, with its displayed and its hidden queue.
 
     Attributes:
         queue: the displayed orders, oldest first.
-        dark: the others, oldest first.
-        qty: displayed sum in base units.
-        anchor_count: displayed orders that are no pegs.
-        whole_count: all-or-none orders.
-        auction_qty: open quantity that takes part in an uncross (R6.3): not that of all-or-none
-            orders and midpoint pegs.
+        dark: the orders that are not displayed, oldest first.
+        qty: the displayed quantity, in base units.
+        anchor_count: how many displayed orders are not pegged. Pegs follow only those.
+        whole_count: how many orders are all-or-none.
+        auction_qty: the open quantity that takes part in an uncross (R6.3), which leaves out
+            all-or-none orders and midpoint pegs.
     """
 
     __slots__ = ("anchor_count", "auction_qty", "dark", "price", "qty", "queue", "whole_count")
@@ -72,11 +73,18 @@ class Level:
 
 
 class BookSide:
-    """All levels of one side; `displayed` and `anchors` are the prices of those that have such.
+    """The bids or the asks of an order book: price levels, and any resting market orders.
 
-    `market` are the orders without a price, oldest first, `market_qty` their sum; `caps` has that
-    of those that are bounded (R8.7), by `cap_price`. `curve` has the auction quantities while
-    somebody asks for uncross prices, else None (`calls.py`).
+    Attributes:
+        levels: by price.
+        prices: of all levels, rising.
+        displayed: the prices of the levels that have a displayed order.
+        anchors: the prices of the levels that have a displayed order other than a peg.
+        market: the orders without a limit, oldest first.
+        market_qty: their open quantity.
+        caps: the part of `market_qty` that has a protection price, by that price (R8.7).
+        curve: the cumulative auction quantities while an uncross price is needed, else None
+            (`calls.py`).
     """
 
     __slots__ = (
@@ -103,7 +111,7 @@ class BookSide:
         self.caps: dict[int, int] = {}
 
     def gather_market(self, order: Order, qty: int) -> None:
-        """Add a signed quantity of an order without a price."""
+        """Add a signed quantity of a market order to `market_qty` and `caps`."""
         self.market_qty += qty
         cap_price = order.cap_price
         if cap_price:
@@ -112,13 +120,15 @@ class BookSide:
                 del self.caps[cap_price]
 
     def market_within(self, price: int) -> int:
-        """The quantity of orders without a price that may execute at this one."""
-        buying = self.side == _BUY
-        beyond = (qty for cap, qty in self.caps.items() if (price > cap if buying else price < cap))
-        return self.market_qty - sum(beyond)
+        """The quantity of market orders whose protection price allows a trade at `price`."""
+        if self.side == _BUY:
+            excluded_qty = sum(qty for cap, qty in self.caps.items() if price > cap)
+        else:
+            excluded_qty = sum(qty for cap, qty in self.caps.items() if price < cap)
+        return self.market_qty - excluded_qty
 
     def gather(self, level: Level, qty: int) -> None:
-        """Add a signed quantity that takes part in an uncross."""
+        """Add a signed quantity to a level's auction quantity, and to the auction curve."""
         level.auction_qty += qty
         if self.curve is not None:
             self.curve.add(level.price, qty)
@@ -128,7 +138,7 @@ class BookSide:
         return self._best_of(self.displayed)
 
     def best_anchor(self) -> int:
-        """Best displayed price of an order that is no peg (R4.6); 0 if there is none."""
+        """Best displayed price of an order that is not pegged (R4.6); 0 if there is none."""
         return self._best_of(self.anchors)
 
     def best_open_price(self) -> int:
@@ -144,10 +154,10 @@ class BookSide:
         return (self.levels[price] for price in prices)
 
     def next_resting(self, leaves_qty: int, admits: Callable[[Order], bool]) -> Order | None:
-        """Whom an incoming order with these leaves meets first (R4.1, R4.8), at whatever price.
+        """The resting order that an incoming one trades with first, at any price (R4.1, R4.8).
 
-        It passes over all-or-none orders that it cannot fill whole, or that `admits` says it cannot
-        trade with; the cost grows with those.
+        All-or-none orders are skipped if they are larger than `leaves_qty`, or if `admits` refuses
+        them. The cost grows with the number of orders skipped.
         """
         if not self.levels:
             return None
@@ -166,13 +176,14 @@ class BookSide:
 
     def views(self, count: int) -> list[LevelView]:
         """The best `count` levels as displayed (0 = all)."""
-        found = []
-        for price in reversed(self.displayed) if self.side == _BUY else iter(self.displayed):
+        prices = reversed(self.displayed) if self.side == _BUY else iter(self.displayed)
+        views = []
+        for price in prices:
             level = self.levels[price]
-            found.append(LevelView(price, level.qty, len(level.queue)))
-            if len(found) == count:
+            views.append(LevelView(price, level.qty, len(level.queue)))
+            if len(views) == count:
                 break
-        return found
+        return views
 
     def _best_of(self, prices: SortedList) -> int:
         if not prices:
@@ -182,14 +193,22 @@ class BookSide:
 
 
 class Book:
-    """Both sides of one instrument.
+    """The lit limit order book of one instrument: its bids, its asks and its parked orders.
 
     Args:
-        instrument_id: whose book it is.
-        dirty: the engine's register of books touched by the running command.
+        instrument_id: the instrument that it belongs to.
+        dirty: the engine's table of the books that the running command has touched.
     """
 
-    __slots__ = ("_bbo_before", "_dirty", "_touched", "asks", "bids", "instrument_id", "parked")
+    __slots__ = (
+        "_bbo_before",
+        "_dirty",
+        "_levels_before",
+        "asks",
+        "bids",
+        "instrument_id",
+        "parked",
+    )
 
     def __init__(self, instrument_id: int, dirty: dict[int, Book]) -> None:
         self.instrument_id = instrument_id
@@ -197,11 +216,10 @@ class Book:
         self.asks = BookSide(_SELL)
         self.parked: dict[int, Order] = {}
         self._dirty = dirty
-        self._touched: dict[tuple[int, int], tuple[int, int]] = {}
+        self._levels_before: dict[tuple[int, int], tuple[int, int]] = {}
         self._bbo_before: Bbo = (0, 0, 0, 0)
 
     def side(self, side: int) -> BookSide:
-        """The levels of a side."""
         return self.bids if side == _BUY else self.asks
 
     def opposite(self, side: int) -> BookSide:
@@ -209,7 +227,7 @@ class Book:
         return self.asks if side == _BUY else self.bids
 
     def touch(self) -> None:
-        """Have the follow-on effects of the running command look at this book."""
+        """Mark this book as changed, so that the command's follow-on effects examine it."""
         self._dirty[self.instrument_id] = self
 
     def add(self, order: Order) -> None:
@@ -220,7 +238,7 @@ class Book:
         self.put(order)
 
     def put(self, order: Order) -> None:
-        """Put an order at the back of its queue, an iceberg with the tranche that it has."""
+        """Put an order at the back of its queue. An iceberg keeps its present tranche."""
         side = self.side(order.side)
         price = order.price
         if not price:
@@ -230,16 +248,18 @@ class Book:
             order.is_resting = True
             return
         level = side.levels.get(price)
-        self._touch(side, price, level)
+        self._record_before(side, price, level)
         if level is None:
-            level = side.levels[price] = Level(price)
+            level = Level(price)
+            side.levels[price] = level
             side.prices.add(price)
         order.is_resting = True
         if order.is_auctioned():
             side.gather(level, order.leaves_qty)
         if order.is_dark():
             level.dark[order.order_id] = order
-            level.whole_count += bool(order.flags & _ALL_OR_NONE)
+            if order.flags & _ALL_OR_NONE:
+                level.whole_count += 1
             return
         if not level.queue:
             side.displayed.add(price)
@@ -251,11 +271,13 @@ class Book:
             level.anchor_count += 1
 
     def queued_ids(self) -> Iterator[int]:
-        """All resting orders: by side and rising price, each queue from its front; then parked."""
+        """The ids of all resting orders: by side, rising price and priority; parked ones last."""
         for side in (self.bids, self.asks):
             yield from side.market
             for price in side.prices:
-                yield from (*side.levels[price].queue, *side.levels[price].dark)
+                level = side.levels[price]
+                yield from level.queue
+                yield from level.dark
         yield from self.parked
 
     def park(self, order: Order) -> None:
@@ -264,9 +286,10 @@ class Book:
         order.is_resting = True
 
     def remove(self, order: Order) -> None:
-        """Take an order out of its queue, with what it still has open."""
+        """Take an order out of its queue, and its open quantity out of the sums."""
         order.is_resting = False
-        if self.parked.pop(order.order_id, None) is not None:
+        if order.order_id in self.parked:
+            del self.parked[order.order_id]
             return
         side = self.side(order.side)
         if not order.price:
@@ -275,27 +298,28 @@ class Book:
             side.gather_market(order, -order.leaves_qty)
             return
         level = side.levels[order.price]
-        self._touch(side, order.price, level)
+        self._record_before(side, order.price, level)
         if order.is_auctioned():
             side.gather(level, -order.leaves_qty)
         if order.is_dark():
             del level.dark[order.order_id]
-            level.whole_count -= bool(order.flags & _ALL_OR_NONE)
+            if order.flags & _ALL_OR_NONE:
+                level.whole_count -= 1
         else:
             del level.queue[order.order_id]
             level.qty -= order.meets_qty()
-            self._hide(side, level, order)
+            self._update_displayed_prices(side, level, order)
         if not level.queue and not level.dark:
             del side.levels[order.price]
             side.prices.remove(order.price)
 
     def execute(self, order: Order, qty: int) -> None:
-        """Display what an execution of `qty` leaves; the order itself is filled by the caller.
+        """Update the book for an execution of `qty` of a resting order. The caller fills the order.
 
         An iceberg trades its tranche first. If that is used up it shows the next one, at the back
         of the queue (R4.5). In an auction one execution may be larger than the tranche.
         """
-        level = self._lower(order, qty)
+        level = self._subtract_qty(order, qty)
         if level is None or order.is_dark():
             return
         display_qty = order.terms.display_qty
@@ -310,17 +334,18 @@ class Book:
         level.qty += order.shown_qty
 
     def reduce(self, order: Order, qty: int) -> None:
-        """Show a resting order with `qty` less; the caller lowers its leaves by as much.
+        """Update the book for a resting order that shrinks by `qty`. The caller lowers its leaves.
 
-        An iceberg gives from what it does not show first; the place in the queue stays.
+        The order keeps its place in the queue. An iceberg loses its reserve first.
         """
-        level = self._lower(order, qty)
+        level = self._subtract_qty(order, qty)
         if level is None or order.is_dark():
             return
         if order.terms.display_qty:
-            less = max(order.shown_qty - (order.leaves_qty - qty), 0)
-            order.shown_qty -= less
-            level.qty -= less
+            new_leaves_qty = order.leaves_qty - qty
+            tranche_cut = max(order.shown_qty - new_leaves_qty, 0)
+            order.shown_qty -= tranche_cut
+            level.qty -= tranche_cut
         else:
             level.qty -= qty
 
@@ -329,11 +354,14 @@ class Book:
         best = self.opposite(side).best_open_price()
         if not best:
             return False
-        return ord_type == _MARKET or (best <= price if side == _BUY else best >= price)
+        if ord_type == _MARKET:
+            return True
+        return best <= price if side == _BUY else best >= price
 
     def is_crossed(self) -> bool:
         """Whether the best bid displayed reaches the best ask (R4.9: never in CONTINUOUS)."""
-        bid, ask = self.bids.best_price(), self.asks.best_price()
+        bid = self.bids.best_price()
+        ask = self.asks.best_price()
         return bool(bid and ask and bid >= ask)
 
     def has_market_orders(self) -> bool:
@@ -342,37 +370,39 @@ class Book:
 
     def bbo(self) -> Bbo:
         """Best bid and offer as displayed."""
-        bid, ask = self.bids.best_price(), self.asks.best_price()
-        return (
-            bid,
-            self.bids.levels[bid].qty if bid else 0,
-            ask,
-            self.asks.levels[ask].qty if ask else 0,
-        )
+        bid = self.bids.best_price()
+        ask = self.asks.best_price()
+        bid_qty = self.bids.levels[bid].qty if bid else 0
+        ask_qty = self.asks.levels[ask].qty if ask else 0
+        return bid, bid_qty, ask, ask_qty
 
     def shown(self) -> Bbo:
-        """The same as it was told last: when a command began, until it is done."""
-        return self._bbo_before if self._touched else self.bbo()
+        """The best bid and offer as last published, so without the running command's changes."""
+        return self._bbo_before if self._levels_before else self.bbo()
 
     def changes(self) -> tuple[list[LevelChanged], BboChanged | None]:
-        """What the command changed in the display, bids best first, then asks best first.
+        """The events for what the command changed in the display: bids, then asks, best first.
 
-        Ends the noting for this command; a level that is as it was before gives no event.
+        This ends the recording for the command. A level that is as it was gives no event.
         """
-        if not self._touched:
+        if not self._levels_before:
             return [], None
         changed = []
-        for key in sorted(self._touched, key=_display_order):
+        for key in sorted(self._levels_before, key=_display_order):
             side, price = key
             level = self.side(side).levels.get(price)
-            now = (level.qty, len(level.queue)) if level else (0, 0)
-            if now != self._touched[key]:
-                changed.append(LevelChanged(self.instrument_id, side, price, *now))
-        self._touched.clear()
+            qty = level.qty if level else 0
+            order_count = len(level.queue) if level else 0
+            if (qty, order_count) != self._levels_before[key]:
+                changed.append(LevelChanged(self.instrument_id, side, price, qty, order_count))
+        self._levels_before.clear()
         bbo = self.bbo()
-        return changed, BboChanged(self.instrument_id, *bbo) if bbo != self._bbo_before else None
+        if bbo == self._bbo_before:
+            return changed, None
+        return changed, BboChanged(self.instrument_id, *bbo)
 
-    def _hide(self, side: BookSide, level: Level, order: Order) -> None:
+    def _update_displayed_prices(self, side: BookSide, level: Level, order: Order) -> None:
+        """Update the side's lists of prices after a displayed order has left its level."""
         if order.ord_type != _PEGGED:
             level.anchor_count -= 1
             if not level.anchor_count:
@@ -382,8 +412,8 @@ class Book:
                 raise InvariantViolation("level_qty_is_what_it_shows", order_id=order.order_id)
             side.displayed.remove(level.price)
 
-    def _lower(self, order: Order, qty: int) -> Level | None:
-        """Take `qty` of an order out of the sums; its level, None where it has no price."""
+    def _subtract_qty(self, order: Order, qty: int) -> Level | None:
+        """Subtract `qty` of an order from the auction sums. Returns its level, if it is in one."""
         if order.order_id in self.parked:
             return None
         side = self.side(order.side)
@@ -392,18 +422,19 @@ class Book:
             side.gather_market(order, -qty)
             return None
         level = side.levels[order.price]
-        self._touch(side, order.price, level)
+        self._record_before(side, order.price, level)
         if order.is_auctioned():
             side.gather(level, -qty)
         return level
 
-    def _touch(self, side: BookSide, price: int, level: Level | None) -> None:
-        if not self._touched:
+    def _record_before(self, side: BookSide, price: int, level: Level | None) -> None:
+        """Record what a level displayed before the running command first changes it."""
+        if not self._levels_before:
             self._bbo_before = self.bbo()
             self.touch()
         key = (side.side, price)
-        if key not in self._touched:
-            self._touched[key] = (level.qty, len(level.queue)) if level else (0, 0)
+        if key not in self._levels_before:
+            self._levels_before[key] = (level.qty, len(level.queue)) if level else (0, 0)
 
 
 def _display_order(key: tuple[int, int]) -> tuple[int, int]:

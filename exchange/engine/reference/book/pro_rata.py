@@ -1,4 +1,4 @@
-"""R4.10: sharing an incoming order among the displayed orders of one price by size."""
+"""R4.10: pro-rata allocation of an incoming order among the displayed orders of one price."""
 
 from __future__ import annotations
 
@@ -13,69 +13,93 @@ from exchange.model.money.risk import BASIS_POINTS
 
 
 def note_top_order(listing: Listing, order: Order) -> None:
-    """An order is about to rest. If it improves its side's price, it is the top order."""
-    rules, top = listing.matching.rules, listing.matching.top(order.side)
+    """Make an order that is about to rest the top order, if it improves its side's price."""
+    rules = listing.matching.rules
+    top = listing.matching.top(order.side)
     if not rules.top_order:
         return
     if top.order_id == order.order_id:
-        top.order_id = top.allowance = 0
+        top.order_id = 0
+        top.allowance = 0
     is_parked = order.time_in_force == TimeInForce.AT_THE_CLOSE
     if listing.phase != Phase.CONTINUOUS or is_parked or order.is_dark():
         return
-    best = listing.book.side(order.side).best_price()
-    if not best or (order.price > best if order.side == Side.BUY else order.price < best):
-        shown = min(order.terms.display_qty or order.leaves_qty, order.leaves_qty)
-        top.order_id = order.order_id if shown >= rules.top_min_qty else 0
-        top.allowance = min(shown, rules.top_max_qty or shown) if top.order_id else 0
+    best_price = listing.book.side(order.side).best_price()
+    is_better = order.price > best_price if order.side == Side.BUY else order.price < best_price
+    if best_price and not is_better:
+        return
+    shown_qty = min(order.terms.display_qty or order.leaves_qty, order.leaves_qty)
+    if shown_qty >= rules.top_min_qty:
+        top.order_id = order.order_id
+        top.allowance = min(shown_qty, rules.top_max_qty or shown_qty)
+    else:
+        # An order too small for priority still ends that of the order whose price it betters.
+        top.order_id = 0
+        top.allowance = 0
 
 
 def share_level(state: State, out: Emitter, incoming: Order, level: Level, qty: int) -> bool:
-    """Execute each order's share of `qty`, in whole lots; say whether anything traded.
+    """Execute each order's share of `qty`, in whole lots. Returns whether anything traded.
 
-    What rounding leaves over is matched in time priority by the caller.
+    The caller matches in time priority what rounding leaves over.
     """
-    others = [order for order in level.queue.values() if not is_prevented(incoming, order)]
-    total = sum(order.meets_qty() for order in others)
-    listing, before = state.listings[incoming.instrument_id], incoming.cum_qty
-    shares = _shares(listing, others, min(qty, total))
-    if qty >= total or (_must_fill(incoming) and any(map(_may_vanish, others))):
+    orders = [order for order in level.queue.values() if not is_prevented(incoming, order)]
+    level_qty = sum(order.meets_qty() for order in orders)
+    listing = state.listings[incoming.instrument_id]
+    filled_before = incoming.cum_qty
+    # This also uses up the top order's allowance, so it runs even if time priority takes over.
+    shares = _allocate(listing, orders, min(qty, level_qty))
+    if qty >= level_qty:
         return False
-    for order, share in zip(others, shares, strict=True):
-        if traded := min(share, order.meets_qty(), incoming.leaves_qty):
+    if _must_fill(incoming) and any(map(_may_vanish, orders)):
+        return False
+    for order, share in zip(orders, shares, strict=True):
+        trade_qty = min(share, order.meets_qty(), incoming.leaves_qty)
+        if trade_qty:
             buy, sell = (incoming, order) if incoming.side == Side.BUY else (order, incoming)
-            execute(state, out, Print(buy, sell, level.price, traded, incoming.side))
-    return incoming.cum_qty > before
+            execute(state, out, Print(buy, sell, level.price, trade_qty, incoming.side))
+    return incoming.cum_qty > filled_before
 
 
-def _shares(listing: Listing, orders: list[Order], qty: int) -> list[int]:
-    """First the top order, then the lead market maker in time priority, then all by size."""
-    rules, lot = listing.matching.rules, listing.instrument.lot_size
+def _allocate(listing: Listing, orders: list[Order], qty: int) -> list[int]:
+    """Each order's share of `qty`: first the top order, then the lead market maker, then by size.
+
+    The lead market maker's orders are served in time priority.
+    """
+    rules = listing.matching.rules
+    lot = listing.instrument.lot_size
     shares = [0] * len(orders)
-    for at, order in enumerate(orders):
+    for index, order in enumerate(orders):
         top = listing.matching.top(order.side)
         if order.order_id == top.order_id:
-            shares[at] = min(qty, order.meets_qty(), top.allowance) // lot * lot
-            top.allowance -= shares[at]
-            qty -= shares[at]
+            top_share = min(qty, order.meets_qty(), top.allowance) // lot * lot
+            shares[index] = top_share
+            top.allowance -= top_share
+            qty -= top_share
     lead_qty = qty * rules.lead_bp // BASIS_POINTS // lot * lot
-    for at, order in enumerate(orders):
+    for index, order in enumerate(orders):
         if order.member_id == rules.lead_member_id:
-            more = min(lead_qty, order.meets_qty() - shares[at])
-            shares[at] += more
-            lead_qty -= more
-            qty -= more
-    total = sum(order.meets_qty() for order in orders) - sum(shares)
-    for at, order in enumerate(orders if total else ()):
-        more = qty * (order.meets_qty() - shares[at]) // total // lot * lot
-        shares[at] += more if more >= rules.min_allocation_qty else 0
+            lead_share = min(lead_qty, order.meets_qty() - shares[index])
+            shares[index] += lead_share
+            lead_qty -= lead_share
+            qty -= lead_share
+    unallocated_qty = sum(order.meets_qty() for order in orders) - sum(shares)
+    if not unallocated_qty:
+        return shares
+    for index, order in enumerate(orders):
+        open_qty = order.meets_qty() - shares[index]
+        pro_rata_share = qty * open_qty // unallocated_qty // lot * lot
+        if pro_rata_share >= rules.min_allocation_qty:
+            shares[index] += pro_rata_share
     return shares
 
 
 def _must_fill(order: Order) -> bool:
+    """Whether a dry run has promised the order a certain quantity (`availability.py`)."""
     is_whole = order.time_in_force == TimeInForce.FOK or order.flags & OrderFlag.ALL_OR_NONE
     return bool(is_whole or order.terms.min_qty)
 
 
 def _may_vanish(order: Order) -> bool:
-    """Whether another execution can cancel it, which would void the trial in time priority."""
+    """Whether another execution can cancel the order. The dry run assumed time priority."""
     return bool(order.linked_id or order.flags & OrderFlag.REDUCE_ONLY)

@@ -1,7 +1,7 @@
 """R5: self-trade prevention.
 
-Whether two orders are of one owner, and what happens when they meet. The incoming order's mode
-rules; it acts at the moment the incoming order meets the own resting order:
+It acts when an incoming order is about to trade with a resting order of the same owner. The
+incoming order's mode decides what happens:
 
 | mode                 | what happens                                                           |
 |----------------------|------------------------------------------------------------------------|
@@ -12,11 +12,12 @@ rules; it acts at the moment the incoming order meets the own resting order:
 | DECREMENT_AND_CANCEL | the smaller is canceled, then the larger is restated: order_qty and    |
 |                      | leaves less by as much, place kept; equal: both canceled, resting first |
 
-Scope: all orders of an independent account, or all other orders of the member; or,
-where the incoming order names an `stp_group`, those of them that name the same group.
-A group never reaches another member's orders: its number is the member's own choice.
-The two orders of an OCO never trade with each other, whatever their mode:
-ALLOW acts as CANCEL_RESTING between them.
+The owner is an independent account, or else the member with its other accounts. If the incoming
+order names an `stp_group`, only that owner's orders in the same group count. A group never includes
+another member's orders, because each member chooses its own numbers.
+
+The two orders of an OCO never trade with each other, whatever their mode. Between them, ALLOW acts
+as CANCEL_RESTING.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _STP = CancelReason.SELF_TRADE_PREVENTION
 
 
 def is_prevented(incoming: Order, resting: Order) -> bool:
-    """Whether these two must not trade with each other."""
+    """Whether self-trade prevention keeps these two orders from trading with each other."""
     if incoming.owner != resting.owner:
         return False
     if incoming.linked_id == resting.order_id:
@@ -45,12 +46,12 @@ def is_prevented(incoming: Order, resting: Order) -> bool:
 
 
 def passes_own(incoming: Order) -> bool:
-    """Whether an own resting order goes and the incoming order goes on."""
+    """Whether a prevented self-trade cancels only the resting order, so that matching goes on."""
     return incoming.stp in (_ALLOW, StpMode.CANCEL_RESTING)
 
 
 def prevent_self_trade(state: State, out: Emitter, incoming: Order, resting: Order) -> None:
-    """Do what the incoming order's mode says (module docstring)."""
+    """Cancel or decrement the two orders, as the incoming order's mode says."""
     match incoming.stp:
         case StpMode.CANCEL_INCOMING:
             cancel(state, out, incoming, _STP)
@@ -64,6 +65,7 @@ def prevent_self_trade(state: State, out: Emitter, incoming: Order, resting: Ord
 
 
 def _decrement(state: State, out: Emitter, incoming: Order, resting: Order) -> None:
+    """Cancel the smaller order, and reduce the larger one by its quantity."""
     surplus = incoming.leaves_qty - resting.leaves_qty
     if not surplus:
         cancel(state, out, resting, _STP)

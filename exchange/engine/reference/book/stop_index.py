@@ -1,8 +1,9 @@
-"""The waiting stops of one instrument, sorted by the price that moves them (R4.7).
+"""R4.7: the index of one instrument's waiting stop orders, sorted by the prices that affect them.
 
-Indexes; what happens to a stop that is found is in `stops.py`. A print finds the stops that it
-triggers, and the trailing stops that it moves, in O(log n) each: no other stop is looked at.
-Invariant: a waiting stop is either under its stop price or among the triggered.
+A trade's price finds the stops that it triggers, and the trailing stops that it moves, in O(log n)
+each. No other stop is examined. `orders/stops.py` decides what happens to them.
+
+Invariant: each indexed stop is either listed under its stop price, or among the triggered ones.
 """
 
 from __future__ import annotations
@@ -20,7 +21,10 @@ from exchange.model.units import PRICE_MAX
 _BUY = Side.BUY.value
 _BASIS_POINTS = TrailUnit.BASIS_POINTS.value
 IF_TOUCHED = frozenset({OrdType.MARKET_IF_TOUCHED.value, OrdType.LIMIT_IF_TOUCHED.value})
-ON_TRADE, ON_MARK, ON_INDEX = 0, OrderFlag.TRIGGER_ON_MARK.value, OrderFlag.TRIGGER_ON_INDEX.value
+# The price that a stop watches, as the bits of its flags.
+ON_TRADE = 0
+ON_MARK = OrderFlag.TRIGGER_ON_MARK.value
+ON_INDEX = OrderFlag.TRIGGER_ON_INDEX.value
 TRIGGER_FLAGS = ON_MARK | ON_INDEX
 
 
@@ -30,10 +34,10 @@ def waits_for_rise(order: Order) -> bool:
 
 
 class Triggered(NamedTuple):
-    """A stop that was triggered and is not released yet, in the order of release (R4.7).
+    """A triggered stop order that waits for its release. These sort in release order (R4.7).
 
-    `passed` is the distance by which the command's prints passed the stop price, negative: the
-    greatest distance comes first.
+    `passed` is the distance by which the command's trades passed the stop price. It is negated, so
+    that the greatest distance comes first.
     """
 
     passed: int
@@ -42,21 +46,24 @@ class Triggered(NamedTuple):
 
 
 def trailed(side: int, tick_size: int, price: int, trail: int, unit: int) -> int:
-    """The stop price `trail` away from `price`, on the tick that is further away."""
+    """A trailing stop's price: `trail` away from `price`, rounded to the tick further away."""
     if unit == _BASIS_POINTS:
         if side == _BUY:
-            away = -(-price * (WHOLE_BP + trail) // WHOLE_BP)
+            stop_price = -(-price * (WHOLE_BP + trail) // WHOLE_BP)
         else:
-            away = price * (WHOLE_BP - trail) // WHOLE_BP
+            stop_price = price * (WHOLE_BP - trail) // WHOLE_BP
     else:
-        away = price + trail if side == _BUY else price - trail
+        stop_price = price + trail if side == _BUY else price - trail
     if side == _BUY:
-        return -(-away // tick_size) * tick_size
-    return away // tick_size * tick_size
+        return -(-stop_price // tick_size) * tick_size
+    return stop_price // tick_size * tick_size
 
 
 def moving_price(order: Order, tick_size: int) -> int:
-    """The print that moves a trailing stop: lowest for a sell, highest for a buy (may be < 1)."""
+    """The nearest trade price that activates a trailing stop, or moves it by a tick.
+
+    Higher prices also move a sell, and lower ones a buy. For a buy, the result may be below 1.
+    """
     terms = order.terms
     if terms.activation_price:
         return terms.activation_price
@@ -72,46 +79,54 @@ def moving_price(order: Order, tick_size: int) -> int:
 
 
 def trigger_level(order: Order) -> int:
-    """The price that triggers a stop. None reaches that of one that is not activated."""
+    """The price that triggers a stop; an unreachable one while it waits for its activation."""
     if order.terms.activation_price:
         return PRICE_MAX + 1 if order.side == _BUY else 0
     return order.terms.stop_price
 
 
 class StopIndex:
-    """Waiting stops by stop price, trailing ones also by the print that moves them."""
+    """One instrument's stop orders by stop price, and trailing ones by the price that moves them.
 
-    __slots__ = ("_falling", "_keys", "_rising", "_waiting", "orders", "triggered")
+    Attributes:
+        orders: the waiting and the triggered stops, by order id.
+        triggered: the stops that wait only for their release, in release order.
+    """
+
+    __slots__ = ("_keys", "_trailing_buys", "_trailing_sells", "_waiting", "orders", "triggered")
 
     def __init__(self) -> None:
         self.orders: dict[int, Order] = {}
         self.triggered: SortedList = SortedList()
+        # Pairs of stop price and order id, by the price source and by `waits_for_rise`.
         self._waiting: defaultdict[tuple[int, bool], SortedList] = defaultdict(SortedList)
-        self._falling: SortedList = SortedList()
-        self._rising: SortedList = SortedList()
+        # Pairs of `moving_price` and order id.
+        self._trailing_buys: SortedList = SortedList()
+        self._trailing_sells: SortedList = SortedList()
+        # Under which prices each stop is listed, so that it can be removed.
         self._keys: dict[int, tuple[int, int | None] | Triggered] = {}
 
     def add(self, order: Order, tick_size: int) -> None:
         """Begin to watch a waiting stop."""
-        order_id, stop_price = order.order_id, trigger_level(order)
-        moving = moving_price(order, tick_size) if order.terms.trail else None
+        order_id = order.order_id
+        stop_price = trigger_level(order)
+        moves_at = moving_price(order, tick_size) if order.terms.trail else None
         self.orders[order_id] = order
-        self._keys[order_id] = (stop_price, moving)
-        buying = order.side == _BUY
-        self._waiting[order.flags & TRIGGER_FLAGS, waits_for_rise(order)].add(
-            (stop_price, order_id)
-        )
-        if moving is not None:
-            (self._falling if buying else self._rising).add((moving, order_id))
+        self._keys[order_id] = (stop_price, moves_at)
+        waiting = self._waiting[order.flags & TRIGGER_FLAGS, waits_for_rise(order)]
+        waiting.add((stop_price, order_id))
+        if moves_at is not None:
+            trailing = self._trailing_buys if order.side == _BUY else self._trailing_sells
+            trailing.add((moves_at, order_id))
 
     def add_triggered(self, order: Order, triggered: Triggered) -> None:
-        """Let a stop wait for its release."""
+        """Queue a triggered stop for its release."""
         self.orders[order.order_id] = order
         self._keys[order.order_id] = triggered
         self.triggered.add(triggered)
 
     def discard(self, order: Order) -> None:
-        """Forget a stop; one that is not here is fine."""
+        """Remove a stop. One that is not indexed is ignored."""
         order_id = order.order_id
         if self.orders.pop(order_id, None) is None:
             return
@@ -119,13 +134,12 @@ class StopIndex:
         if isinstance(key, Triggered):
             self.triggered.remove(key)
             return
-        stop_price, moving = key
-        buying = order.side == _BUY
-        self._waiting[order.flags & TRIGGER_FLAGS, waits_for_rise(order)].remove(
-            (stop_price, order_id)
-        )
-        if moving is not None:
-            (self._falling if buying else self._rising).remove((moving, order_id))
+        stop_price, moves_at = key
+        waiting = self._waiting[order.flags & TRIGGER_FLAGS, waits_for_rise(order)]
+        waiting.remove((stop_price, order_id))
+        if moves_at is not None:
+            trailing = self._trailing_buys if order.side == _BUY else self._trailing_sells
+            trailing.remove((moves_at, order_id))
 
     def is_triggered(self, order: Order) -> bool:
         """Whether a stop waits only for its release."""
@@ -133,20 +147,21 @@ class StopIndex:
 
     def reached_by(self, price: int, source: int) -> list[Order]:
         """The waiting stops that a price from one source reaches."""
-        rises, falls = self._waiting[source, True], self._waiting[source, False]
-        found = [self.orders[order_id] for _, order_id in rises.irange(None, (price + 1, 0))]
-        found += [self.orders[order_id] for _, order_id in falls.irange((price, 0), None)]
-        return found
+        reached_by_rise = self._waiting[source, True].irange(None, (price + 1, 0))
+        reached_by_fall = self._waiting[source, False].irange((price, 0), None)
+        stops = [self.orders[order_id] for _, order_id in reached_by_rise]
+        stops += [self.orders[order_id] for _, order_id in reached_by_fall]
+        return stops
 
     def take_triggered_by(self, price: int, source: int = ON_TRADE) -> list[Order]:
         """Stop watching, and return, the stops that a price from one source reaches."""
-        found = self.reached_by(price, source)
-        for order in found:
+        stops = self.reached_by(price, source)
+        for order in stops:
             self.discard(order)
-        return found
+        return stops
 
     def moved_by(self, price: int) -> list[Order]:
-        """The trailing stops that a print moves, by order_id."""
-        ids = [order_id for _, order_id in self._falling.irange((price, 0), None)]
-        ids += [order_id for _, order_id in self._rising.irange(None, (price + 1, 0))]
+        """The trailing stops that a trade at `price` moves, by order_id."""
+        ids = [order_id for _, order_id in self._trailing_buys.irange((price, 0), None)]
+        ids += [order_id for _, order_id in self._trailing_sells.irange(None, (price + 1, 0))]
         return [self.orders[order_id] for order_id in sorted(ids)]

@@ -1,10 +1,11 @@
 """Apply one execution, in continuous matching or an auction (R4.2, R6.3).
 
-Updates fills, queues and the last price, emits the event and books the trade.
+It fills both orders, updates their queues and the last price, books the trade and emits its event.
 
-What follows from an execution happens right after its Trade, before the next: the other order of an
-OCO is canceled (R3.3), the incoming order's first (in an auction the buyer's); then reduce-only
-orders of the two accounts are brought into line (`reduce_only.py`), buyer first.
+The consequences of an execution follow right after its Trade, before the next execution. First the
+other order of an OCO is canceled (R3.3): that of the incoming order, or in an auction the buyer's,
+comes first. Then the reduce-only orders of both accounts are trimmed (`reduce_only.py`), the
+buyer's first.
 """
 
 from __future__ import annotations
@@ -25,15 +26,20 @@ from exchange.model.market.dark import is_dark
 from exchange.model.versions.rules_version import RULES_10
 
 NO_AGGRESSOR = 0
-"""`Trade.aggressor` where nobody comes in and all orders are there: in an auction, and between
-dark orders that rest."""
+"""`Trade.aggressor` if neither order is incoming: in an auction, or between resting dark orders."""
 
 _FILLED = OrdStatus.FILLED.value
 _QUOTE = OrderFlag.QUOTE.value
+# The places in a pair of `SessionState.trail`.
+_TIME = 0
+_PRICE = 1
 
 
 class Print(NamedTuple):
-    """A trade that is to happen; `aggressor` is the side of the incoming order, or NO_AGGRESSOR."""
+    """A match between a buy and a sell order that is about to be executed.
+
+    `aggressor` is the side of the incoming order, or NO_AGGRESSOR.
+    """
 
     buy: Order
     sell: Order
@@ -43,14 +49,15 @@ class Print(NamedTuple):
 
 
 def execute(state: State, out: Emitter, trade: Print) -> None:
-    """Carry out a trade. Filled orders are done and leave queues and indexes.
+    """Execute a trade. A filled order leaves its queue and the indexes.
 
-    A trade of the dark book settles like any other, but is no print: last price, stops, dynamic
-    band and closing price do not see it.
+    A trade in the dark book is booked like any other, but sets no price: the last price, stops, the
+    dynamic band and the closing price ignore it.
     """
     buy, sell, price, qty, aggressor = trade
     listing = state.listings[buy.instrument_id]
     incoming, resting = (sell, buy) if sell.side == aggressor else (buy, sell)
+    # A filled order loses its OCO link when it leaves, so read the links first.
     linked_ids = (incoming.linked_id, resting.linked_id)
     for order in (resting, incoming):
         _fill(state, listing, order, price, qty)
@@ -58,7 +65,8 @@ def execute(state: State, out: Emitter, trade: Print) -> None:
         if not order.leaves_qty:
             state.leave(order, _FILLED)
     state.last_trade_id += 1
-    trade_id, instrument_id = state.last_trade_id, buy.instrument_id
+    trade_id = state.last_trade_id
+    instrument_id = buy.instrument_id
     if not is_dark(buy.flags):
         listing.record_print(price, qty)
         state.note_price(listing, price)
@@ -66,11 +74,11 @@ def execute(state: State, out: Emitter, trade: Print) -> None:
         if not listing.hours.extended_from:
             least_qty = listing.session.rules.min_closing_qty
             note_late_trade(listing.session.late, state.now_ns, trade_id, (price, qty), least_qty)
-        _trail(state, listing, price)
+        _record_for_dynamic_band(state, listing, price)
     settle(state, out, listing, Execution(trade_id, price, qty, aggressor, buy, sell))
     for order, linked_id in zip((incoming, resting), linked_ids, strict=True):
         if linked_id and state.orders[linked_id].leaves_qty:
-            _follow_link(state, out, order, state.orders[linked_id], qty)
+            _cancel_or_shrink_linked(state, out, order, state.orders[linked_id], qty)
     if state.reduce_only:
         trim(state, out, buy.account_id, instrument_id)
         trim(state, out, sell.account_id, instrument_id)
@@ -87,11 +95,15 @@ def _fill(state: State, listing: Listing, order: Order, price: int, qty: int) ->
         state.quotes.count(order, qty, state.now_ns)
 
 
-def _follow_link(state: State, out: Emitter, executed: Order, other: Order, qty: int) -> None:
+def _cancel_or_shrink_linked(
+    state: State, out: Emitter, executed: Order, other: Order, qty: int
+) -> None:
     """Cancel the other order of an OCO. The other exit of a bracket shrinks instead."""
-    shrinks = bool(executed.terms.parent_cl_ord_id and executed.leaves_qty)
-    if executed.terms.parent_cl_ord_id and state.rules_version >= RULES_10:
-        shrinks, qty = True, state.brackets.take_due(other, qty)
+    is_bracket_exit = bool(executed.terms.parent_cl_ord_id)
+    shrinks = is_bracket_exit and executed.leaves_qty > 0
+    if is_bracket_exit and state.rules_version >= RULES_10:
+        shrinks = True
+        qty = state.brackets.take_due(other, qty)
         if not qty:
             return
     if shrinks and other.leaves_qty > qty:
@@ -101,20 +113,20 @@ def _follow_link(state: State, out: Emitter, executed: Order, other: Order, qty:
         cancel(state, out, other, CancelReason.LINKED_ORDER_EXECUTED)
 
 
-def _trail(state: State, listing: Listing, price: int) -> None:
-    """R7.2: note the trade for the dynamic reference.
+def _record_for_dynamic_band(state: State, listing: Listing, price: int) -> None:
+    """R7.2: record a trade's time and price, from which the dynamic band takes its reference.
 
-    Equal prices in a row are one step of it; trades that can never be the reference again go.
+    Equal prices in a row share one entry. Those that cannot be the reference again are dropped.
     """
     session = listing.session
     session.has_traded = True
     if not session.rules.dynamic_band_bp:
         return
     trail = session.trail
-    if trail and trail[-1][0] == state.now_ns:
+    if trail and trail[-1][_TIME] == state.now_ns:
         trail.pop()
-    if not trail or trail[-1][1] != price:
+    if not trail or trail[-1][_PRICE] != price:
         trail.append((state.now_ns, price))
-    old = state.now_ns - session.rules.dynamic_window_ns
-    while len(trail) > 1 and trail[1][0] <= old:
+    window_start_ns = state.now_ns - session.rules.dynamic_window_ns
+    while len(trail) > 1 and trail[1][_TIME] <= window_start_ns:
         trail.popleft()
