@@ -14,7 +14,9 @@ class LentLog:
     """The replica's `Machine`. Only the journal's one writer may `begin` and `run` it."""
 
     def __init__(self, loop: Loop, journal: LmdbJournal) -> None:
-        self.end, self.renew, self.is_noting = loop.end, loop.renew, loop.is_noting
+        self.end = loop.end
+        self.renew = loop.renew
+        self.is_writing_durable_mark = loop.is_writing_durable_mark
         self._loop, self._journal = loop, journal
         self._adopting = threading.Lock()
 

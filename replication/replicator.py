@@ -452,7 +452,7 @@ class Replicator(GuardedReplica):
                         effects += self._replica.on_relinking(now_ns)
                     if self._vitals:
                         effects += self._replica.on_vitals(now_ns, self._vitals.pop())
-                    waits = self._lent.is_noting() if self._lent else False
+                    waits = self._lent.is_writing_durable_mark() if self._lent else False
                     waits |= self._writer.is_waited_for
                     effects += self._replica.on_tick(now_ns, write_waits=waits)
                     self._take(effects)

@@ -1,4 +1,4 @@
-"""Compile an edited copy of the native log machine, so that production has no mutant switch."""
+"""Compile an edited copy of the native replication machine, so production has no mutant switch."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Edit = tuple[str, str]
 """A text that the header has once, and its replacement."""
 
 FOLDERS = [Path(__file__).parents[2] / "exchange" / folder for folder in LOOP_SOURCES]
-HEADER = "log/machine.hpp"
+HEADER = "log/replication_machine.hpp"
 
 MODULE = """
 #include "log/bindings.cpp"
@@ -28,7 +28,7 @@ PyMODINIT_FUNC PyInit_edited() {
   static PyModuleDef definition = {PyModuleDef_HEAD_INIT, "edited", nullptr, -1};
   return lockstep::py::guarded([] {
     lockstep::py::Ref module(PyModule_Create(&definition));
-    lockstep::loop::bind_log_machine(module);
+    lockstep::loop::bind_replication_machine(module);
     return module.release();
   });
 }
@@ -44,7 +44,7 @@ def edited_header(edit: Edit) -> str:
 
 
 @cache
-def edited_machine(edit: Edit) -> type[LOOP.LogMachine]:
+def edited_machine(edit: Edit) -> type[LOOP.ReplicationMachine]:
     """The machine's class after an edit. Compiles for a few seconds, with $CXX or g++."""
     with tempfile.TemporaryDirectory() as folder:
         header, built = Path(folder, HEADER), f"{folder}/edited.so"
@@ -55,5 +55,5 @@ def edited_machine(edit: Edit) -> type[LOOP.LogMachine]:
         command += [f"-I{one}" for one in (folder, *FOLDERS, sysconfig.get_path("include"))]
         subprocess.run([*command, "-xc++", "-"], input=MODULE, text=True, check=True)
         spec = ModuleSpec("edited", ExtensionFileLoader("edited", built), origin=built)
-        machine: type[LOOP.LogMachine] = module_from_spec(spec).LogMachine
+        machine: type[LOOP.ReplicationMachine] = module_from_spec(spec).ReplicationMachine
         return machine

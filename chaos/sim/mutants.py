@@ -81,10 +81,10 @@ class Mutant(NamedTuple):
         """Whether only a native run can show it."""
         return self.name in MACHINE_EDITS or any(one[0] is Grantor for one in self.patches)
 
-    def machine(self) -> type[LOOP.LogMachine]:
+    def machine(self) -> type[LOOP.ReplicationMachine]:
         """The class of the native log machine."""
         edit = MACHINE_EDITS.get(self.name)
-        return edited_machine(edit) if edit else LOOP.LogMachine
+        return edited_machine(edit) if edit else LOOP.ReplicationMachine
 
     def prepare(self, node: SimNode) -> None:
         """Damage a node before it starts."""
@@ -215,23 +215,29 @@ def _only_the_lease_is_renewed(self: Grantor) -> None:
 
 
 MACHINE_EDITS: dict[str, Edit] = {
-    "native-early-ack": ("ready = std::min(ready, peer.match);", ";"),
-    "native-one-ack-is-enough": ("std::min(ready, peer.match)", "std::min(ready, peers_[0].match)"),
-    "native-commit-before-flush": ("ready = durable_index_;", "ready = last_index_;"),
+    "native-early-ack": ("flushed_by_all = std::min(flushed_by_all, peer.match_index);", ";"),
+    "native-one-ack-is-enough": (
+        "std::min(flushed_by_all, peer.match_index)",
+        "std::min(flushed_by_all, peers_[0].match_index)",
+    ),
+    "native-commit-before-flush": (
+        "flushed_by_all = durable_index_;",
+        "flushed_by_all = last_index_;",
+    ),
     "native-ack-before-flush": (
         "primary.is_heard = true;",
-        "primary.is_heard = true, flushed(last_index_, last_digest_);",
+        "primary.is_heard = true; flushed(last_index_, last_digest_);",
     ),
-    "native-follower-commits-all": ("std::min(m->committed, last_index_)", "last_index_"),
+    "native-follower-commits-all": ("std::min(message->committed, last_index_)", "last_index_"),
     "native-no-epoch-check": ("!frame.starts_with(envelope_)", "frame.size() < envelope_.size()"),
-    "native-no-end": ("if (is_on()) ended_ =", "if (false) ended_ ="),
-    "native-flush-after-end": ("if (!is_on()) return;", ""),
-    "native-frame-after-end": ("if (!is_on()) return false;", ""),
-    "native-no-ack-digest": ("ack->durable_digest != digest.view()", "false"),
-    "native-no-previous-digest": ("m->prev_digest != last_digest_.view()", "false"),
-    "native-no-append-digest": ("digests.back().view() != m->last_digest", "false"),
-    "native-no-ack-sync-id": ("ack->sync_id != peer.sync_id", "false"),
-    "native-no-append-sync-id": ("m->sync_id != primary.sync_id", "false"),
+    "native-no-end": ("if (is_active()) end_reason_ =", "if (false) end_reason_ ="),
+    "native-flush-after-end": ("if (!is_active()) return;", ""),
+    "native-frame-after-end": ("if (!is_active()) return false;", ""),
+    "native-no-ack-digest": ("ack->durable_digest != expected_digest.view()", "false"),
+    "native-no-previous-digest": ("message->prev_digest != last_digest_.view()", "false"),
+    "native-no-append-digest": ("digests.back().view() != message->last_digest", "false"),
+    "native-no-ack-sync-id": ("ack->sync_id != follower.sync_id", "false"),
+    "native-no-append-sync-id": ("message->sync_id != primary.sync_id", "false"),
 }
 
 MUTANTS: dict[str, Mutant] = {

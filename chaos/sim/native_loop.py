@@ -1,4 +1,4 @@
-"""Drive the real native log machine for one grant, as `native/loop/io/loop.hpp` does.
+"""Drive the real native replication machine for one grant, as `native/loop/io/loop.hpp` does.
 
 The loop's thread wakes late, reads no link during a flush, and may run in the middle of one of the
 replica's inputs.
@@ -66,7 +66,9 @@ class Host(Protocol):
 class SimLoop:
     """The replica's `Machine`."""
 
-    def __init__(self, world: World, host: Host, machine: LOOP.LogMachine, grant: Grant) -> None:
+    def __init__(
+        self, world: World, host: Host, machine: LOOP.ReplicationMachine, grant: Grant
+    ) -> None:
         self._world, self._host, self._machine, self.grant = world, host, machine, grant
         self.shadow = Shadow(host.replica, host.disk, grant)
         self.is_on = True
@@ -82,7 +84,7 @@ class SimLoop:
         since = self._flushing_since
         if since is not None and self._world.now - since > HELD_UP_NS:
             self._read_links()
-        return Advance(*self._machine.take())
+        return Advance(*self._machine.take_progress())
 
     def end(self, why: str, /) -> None:
         """End the grant. The thread may get to the lock first."""
@@ -150,7 +152,7 @@ class SimLoop:
     # Check and perform the machine's response to an input.
     def _settle(self, given: Input | None) -> None:
         host, machine, links = self._host, self._machine, self.grant.links
-        frames, committed = machine.frames(), machine.committed()
+        frames, committed = machine.take_outbox(), machine.committed()
         named = [(links[at][0], frame) for at, frame in frames]
         self.shadow.compare(given if self.is_on else None, named, committed)
         host.figures["frames compared"] += len(frames)
@@ -159,7 +161,7 @@ class SimLoop:
         if self.grant.leads and committed > self._committed:
             self._committed = committed
             host.on_native_commit(committed)
-        if why := machine.ended():
+        if why := machine.end_reason():
             self._end(why)
         elif given:
             self._end_at_random()
@@ -176,7 +178,7 @@ class SimLoop:
         self.is_on = False
         self._machine.end(why)
         self._world.note(f"{host.name} ends its grant: {why}")
-        if not self._machine.ended():
+        if not self._machine.end_reason():
             raise Violation("I16", f"{host.name}: the machine goes on after its end")
         self._read_links()
         unwritten = self._machine.begin_write()

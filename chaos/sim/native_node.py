@@ -48,7 +48,7 @@ class NativeNode(SimNode):
     def __init__(
         self,
         *arguments: Any,
-        make_machine: Callable[[], LOOP.LogMachine],
+        make_machine: Callable[[], LOOP.ReplicationMachine],
         strikes: Callable[[str, float], bool],
         figures: Counter[str],
         **options: Any,

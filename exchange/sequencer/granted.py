@@ -16,7 +16,7 @@ from exchange.sequencer.submission import Submission
 from storage.platform import monotonic_ns
 
 if TYPE_CHECKING:
-    from exchange.native._loop import DraftRow, Loop, Market
+    from exchange.native._loop import DraftRow, Loop, MarketContext
 
 READING_NS, READINGS = 50_000, 4
 """A slower reading of the clock was interrupted, and is repeated."""
@@ -76,7 +76,7 @@ class NativeSide(Protocol):
     """The node's native path, as the committer's threads call it. No call blocks."""
 
     @property
-    def market(self) -> Market:
+    def market(self) -> MarketContext:
         """What outlasts a grant, with the lock of the engine."""
 
     @property

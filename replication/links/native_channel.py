@@ -48,7 +48,7 @@ class NativeChannel:
 
     def start_writer(self, name: str) -> None:
         """Begin to drain the queue on a thread of its own."""
-        self._writer = threading.Thread(target=self.wire.write_on, name=name, daemon=True)
+        self._writer = threading.Thread(target=self.wire.run_writer, name=name, daemon=True)
         self._writer.start()
 
     def release(self) -> None:

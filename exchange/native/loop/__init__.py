@@ -14,8 +14,10 @@ __all__ = ["EXTENSION", "LOOP", "Wires", "give_way", "new_loop", "why_unavailabl
 
 EXTENSION = "exchange.native._loop"
 PYTHON_SLICE_NS = 6_000_000
+"""The scheduler time slice of Python's threads, ten times that of the loop's thread."""
+
 RECORDS_PER_KEY = 1 << 22
-"""TLS records of any size, so at most 64 GiB. RFC 8446, 5.5 allows 2^24.5 under one key."""
+"""TLS records under one key, so at most 64 GiB. RFC 8446, section 5.5 allows 2^24.5 records."""
 
 if TYPE_CHECKING:
     from exchange.native import _loop as LOOP  # noqa: N812
@@ -24,7 +26,7 @@ else:
 
 
 def why_unavailable() -> str:
-    """What to do to get the extension; "" if it is loaded."""
+    """Why the extension is missing and how to get it, or "" if it is loaded."""
     if bool(LOOP):
         return ""
     if not sys.platform.startswith("linux"):
@@ -44,16 +46,16 @@ def give_way() -> None:
 
 
 def new_loop(busy_poll_us: int) -> LOOP.Loop:
-    """The driver of one grant. Raises OSError if no descriptor is free."""
+    """Create the native event loop for one grant. Raises OSError if no descriptor is free."""
     loop = LOOP.Loop()
     loop.open(busy_poll_us * 1000)
     return loop
 
 
 class Wires:
-    """Makes connections with one TLS identity, or without TLS. Raises OSError for bad files.
+    """Factory of native TCP connections (`Wire`) that share one TLS identity, or use no TLS.
 
-    With `ca`, peers must show a certificate of it.
+    With `ca`, peers must present a certificate from that CA. Unusable files raise OSError.
     """
 
     def __init__(
@@ -61,10 +63,10 @@ class Wires:
     ) -> None:
         self._context = LOOP.TlsContext() if certificate else None
         if self._context is not None:
-            self._context.open(*map(os.fsencode, (certificate, key, ca)))
+            self._context.open(os.fsencode(certificate), os.fsencode(key), os.fsencode(ca))
 
     def __call__(self, sock: socket.socket, *, server_side: bool, queue_bytes: int) -> LOOP.Wire:
-        """Take a connected socket over."""
+        """Take ownership of a connected socket, which leaves `sock` closed."""
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         wire = LOOP.Wire()
         wire.open(sock.detach(), self._context, server_side, queue_bytes, RECORDS_PER_KEY)

@@ -1,7 +1,7 @@
-// The CPython module `_loop`. exchange/native/_loop.pyi describes its classes.
+// The CPython module `_loop`, and the bindings of most of its classes. exchange/native/_loop.pyi describes them.
 //
-// Nothing below these bindings calls Python, so a caller may wait for their locks with the GIL.
-#include "handle.hpp"
+// Nothing below these bindings calls Python, so a caller may hold the GIL while it waits for their locks.
+#include "python_handle.hpp"
 
 #include "io/loop.hpp"
 
@@ -12,55 +12,88 @@
 namespace lockstep::loop {
 namespace {
 
-namespace tls {
+namespace tls_context_class {
 using Self = Handle<SSL_CTX>;
 
-Ref open(Self& self, View certificate, View key, View ca) {
-  self.held = perform(true, [&] { return tls_context(std::string(certificate), std::string(key), std::string(ca)); });
+Ref open(Self& self, View certificate_path, View key_path, View ca_path) {
+  self.target = call_native(Gil::kRelease, [&] {
+    return load_tls_context(std::string(certificate_path), std::string(key_path), std::string(ca_path));
+  });
   return py::none();
 }
 
 PyMethodDef methods[] = {py::def<open>("open"), {}};
-}  // namespace tls
+}  // namespace tls_context_class
 
-namespace socket {
+namespace wire_class {
 using Self = Handle<Wire>;
 
+// A send of up to this size keeps the GIL.
+constexpr size_t kShortSendBytes = 4096;
+
 Ref open(Self& self, int fd, PyObject* context, bool is_server, size_t queue_bytes_max, size_t records_per_key) {
-  TlsContext tls = context == Py_None ? nullptr : Handle<SSL_CTX>::of(context);
-  self.held =
-      perform(false, [&] { return std::make_shared<Wire>(fd, tls, is_server, queue_bytes_max, records_per_key); });
+  TlsContext tls = context == Py_None ? nullptr : Handle<SSL_CTX>::unwrap(context);
+  self.target = call_native(
+      Gil::kKeep, [&] { return std::make_shared<Wire>(fd, tls, is_server, queue_bytes_max, records_per_key); });
   return py::none();
 }
+
 Ref fileno(Self& self) { return py::make(self->fd()); }
+
 Ref handshake(Self& self) {
-  return py::make(perform(true, [&] { return self->handshake(); }));
+  bool is_complete = call_native(Gil::kRelease, [&] { return self->handshake(); });
+  return py::make(is_complete);
 }
-Ref peer(Self& self) {
-  auto [certificate, uris] = perform(false, [&] { return self->peer(); });
-  return py::tuple(py::bytes(certificate), py::list(uris, py::bytes));
+
+Ref peer_certificate(Self& self) {
+  PeerCertificate certificate = call_native(Gil::kKeep, [&] { return self->peer_certificate(); });
+  return py::tuple(py::bytes(certificate.der), py::list(certificate.uris, py::bytes));
 }
+
 Ref send(Self& self, View data) {
-  return py::make(perform(data.size() > 4096, [&] { return self->send(data); }));
+  Gil gil = data.size() > kShortSendBytes ? Gil::kRelease : Gil::kKeep;
+  bool is_accepted = call_native(gil, [&] { return self->send(data); });
+  return py::make(is_accepted);
 }
-Ref flush(Self& self) { return self->flush(), py::none(); }
+
+Ref flush(Self& self) {
+  self->flush();
+  return py::none();
+}
+
 Ref read(Self& self) {
   std::string data;
   bool is_open = self->read(data);
   return py::tuple(py::bytes(data), is_open);
 }
+
 Ref receive_frames(Self& self, int timeout_ms) {
-  auto data = perform(true, [&] { return self->receive_frames(timeout_ms); });
+  std::optional<std::string> data = call_native(Gil::kRelease, [&] { return self->receive_frames(timeout_ms); });
   return data ? py::bytes(*data) : py::none();
 }
-Ref write_on(Self& self) {
-  return perform(true, [&] { self->write_on(); }), py::none();
+
+Ref run_writer(Self& self) {
+  call_native(Gil::kRelease, [&] { self->run_writer(); });
+  return py::none();
 }
-Ref say_goodbye(Self& self) { return self->say_goodbye(), py::none(); }
-Ref close(Self& self, Utf8 why) { return self->close(why), py::none(); }
-Ref release(Self& self) { return self->release(), py::none(); }
-Ref closed(Self& self) { return py::text(self->closed()); }
-Ref queued(Self& self) { return py::make(self->queued()); }
+
+Ref send_close_notify(Self& self) {
+  self->send_close_notify();
+  return py::none();
+}
+
+Ref close(Self& self, Utf8 reason) {
+  self->close(reason);
+  return py::none();
+}
+
+Ref release(Self& self) {
+  self->release();
+  return py::none();
+}
+
+Ref close_reason(Self& self) { return py::text(self->close_reason()); }
+Ref queued_bytes(Self& self) { return py::make(self->queued_bytes()); }
 Ref sent_ns(Self& self) { return py::make(self->sent_ns.load()); }
 Ref received_ns(Self& self) { return py::make(self->received_ns.load()); }
 Ref loop_bytes(Self& self) { return py::tuple(self->loop_sent_bytes.load(), self->loop_received_bytes.load()); }
@@ -69,189 +102,278 @@ PyMethodDef methods[] = {
     py::def<open>("open"),
     py::def<fileno>("fileno"),
     py::def<handshake>("handshake"),
-    py::def<peer>("peer"),
+    py::def<peer_certificate>("peer"),
     py::def<send>("send"),
     py::def<flush>("flush"),
     py::def<read>("read"),
-    py::def<write_on>("write_on"),
     py::def<receive_frames>("receive_frames"),
+    py::def<run_writer>("run_writer"),
+    py::def<run_writer>("write_on"),  // Its released name.
+    py::def<send_close_notify>("send_close_notify"),
     py::def<close>("close"),
     py::def<release>("release"),
-    py::def<say_goodbye>("say_goodbye"),
-    py::def<closed>("closed"),
-    py::def<queued>("queued"),
-    py::def<received_ns>("received_ns"),
+    py::def<close_reason>("closed"),
+    py::def<queued_bytes>("queued"),
     py::def<sent_ns>("sent_ns"),
+    py::def<received_ns>("received_ns"),
     py::def<loop_bytes>("loop_bytes"),
     {},
 };
-}  // namespace socket
+}  // namespace wire_class
 
-namespace session {
-using Self = Handle<Session>;
+namespace ouch_session_class {
+using Self = Handle<OuchSession>;
 
-// The loop has the other reference while the session is lent.
-Session& at_home(Self& self) {
-  return self.held.use_count() == 1 ? *self.held : throw std::logic_error("the session is lent or not open");
+constexpr size_t kPrefixLengthMax = 12;
+
+// Returns the session if Python may use it. While it is lent, the loop holds a second reference.
+OuchSession& unlent_session(Self& self) {
+  if (self.target.use_count() != 1) throw std::logic_error("the session is lent or not open");
+  return *self.target;
 }
 
-Ref open(Self& self, uint32_t id, uint32_t member_id, Utf8 prefix, bool is_strict) {
-  if (prefix.size() > 12) py::raise(PyExc_ValueError, "a login's prefix has at most 12 characters");
-  self.held = std::make_shared<Session>();
-  self->id = id, self->member_id = member_id, self->prefix = prefix, self->is_strict = is_strict;
+OuchSession::Templates& templates_of(Self& self, bool is_report) {
+  OuchSession& session = unlent_session(self);
+  return is_report ? session.report_templates : session.order_templates;
+}
+
+Ref open(Self& self, uint32_t session_id, uint32_t member_id, Utf8 prefix, bool is_strict) {
+  if (prefix.size() > kPrefixLengthMax) py::raise(PyExc_ValueError, "a login's prefix has at most 12 characters");
+  self.target = std::make_shared<OuchSession>();
+  self->id = session_id;
+  self->member_id = member_id;
+  self->prefix = prefix;
+  self->is_strict = is_strict;
   return py::none();
 }
-Ref learn(Self& self, bool is_report, View key, View value) {
-  (is_report ? at_home(self).report_templates : at_home(self).order_templates)[std::string(key)] = value;
+
+Ref add_template(Self& self, bool is_report, View key, View content) {
+  templates_of(self, is_report)[std::string(key)] = content;
   return py::none();
 }
-Ref forget(Self& self, bool is_report) {
-  return (is_report ? at_home(self).report_templates : at_home(self).order_templates).clear(), py::none();
-}
-Ref prepare(Self& self, py::Buffer input, uint64_t cancels, bool checks_replaces) {
-  at_home(self).input = input.bytes(), self->cancels = cancels, self->checks_replaces = checks_replaces;
+
+Ref clear_templates(Self& self, bool is_report) {
+  templates_of(self, is_report).clear();
   return py::none();
 }
+
+Ref prepare(Self& self, py::Buffer input, uint64_t cancel_count, bool checks_replaces) {
+  OuchSession& session = unlent_session(self);
+  session.input = input.bytes();
+  session.cancel_count = cancel_count;
+  session.checks_replaces = checks_replaces;
+  return py::none();
+}
+
 Ref take_back(Self& self) {
-  Session& one = at_home(self);
-  auto doubtful = std::exchange(one.doubtful, {});
-  return py::tuple(py::bytes(std::exchange(one.input, {})), one.cancels,
-                   std::exchange(one.doubts_all, false) ? py::none() : py::list(doubtful, py::bytes),
-                   py::bytes(std::exchange(one.missing, {})));
+  OuchSession& session = unlent_session(self);
+  std::string input = std::exchange(session.input, {});
+  std::unordered_set<std::string> doubtful_tokens = std::exchange(session.doubtful_tokens, {});
+  bool are_all_tokens_doubtful = std::exchange(session.are_all_tokens_doubtful, false);
+  std::string missing_template_key = std::exchange(session.missing_template_key, {});
+  Ref doubtful = are_all_tokens_doubtful ? py::none() : py::list(doubtful_tokens, py::bytes);
+  return py::tuple(py::bytes(input), session.cancel_count, doubtful, py::bytes(missing_template_key));
 }
 
 PyMethodDef methods[] = {
-    py::def<open>("open"),       py::def<learn>("learn"),         py::def<forget>("forget"),
-    py::def<prepare>("prepare"), py::def<take_back>("take_back"), {},
+    py::def<open>("open"),       py::def<add_template>("add_template"), py::def<clear_templates>("clear_templates"),
+    py::def<prepare>("prepare"), py::def<take_back>("take_back"),       {},
 };
-}  // namespace session
+}  // namespace ouch_session_class
 
-namespace market {
-using Self = Handle<Market>;
+namespace market_context_class {
+using Self = Handle<MarketContext>;
+
+// An entry must fit one flush together with the heads of the entry, the Append and the frame.
+constexpr size_t kEntryBodyBytesMax = kFlushBytesMax - 1024;
 
 Ref open(Self& self, PyObject* engine, PyObject* settings) {
-  void* port = PyCapsule_GetPointer(Ref(PyObject_CallMethod(engine, "port", nullptr)), EnginePort::kCapsule);
+  Ref capsule(PyObject_CallMethod(engine, "port", nullptr));
+  void* port = PyCapsule_GetPointer(capsule, EnginePort::kCapsule);
   if (!port) throw py::Raised();
-  self.held = std::make_shared<Market>(), self.owner = py::make(engine);
+  self.target = std::make_shared<MarketContext>();
+  self.owner = py::make(engine);
   self->engine = static_cast<EnginePort*>(port);
-  self->entry_commands = field<size_t>(settings, "entry_commands");
-  self->entry_bytes = std::min(field<size_t>(settings, "entry_bytes"), kWriteBytes - 1024);  // room for the heads
-  self->session_commands = field<size_t>(settings, "session_commands");
-  self->command_s = py::real(py::attribute(settings, "command_s"));
+  self->entry_commands_max = read_field<size_t>(settings, "entry_commands");
+  self->entry_bytes_max = std::min(read_field<size_t>(settings, "entry_bytes"), kEntryBodyBytesMax);
+  self->session_commands_max = read_field<size_t>(settings, "session_commands");
+  self->command_cost_s = py::real(py::attribute(settings, "command_s"));
   self->burst_s = py::real(py::attribute(settings, "burst_s"));
-  self->latencies.bounds_ns = numbers<uint64_t>(py::attribute(settings, "bounds_ns"));
-  auto table = [&](const char* name) { return field<std::string>(settings, name); };
-  self->tables = {table("cancel_codes"), table("reject_codes"), table("reported_kinds"), table("recalling_kinds")};
+  self->latencies.bounds_ns = read_numbers(settings, "bounds_ns");
+  self->tables = {.cancel_codes = read_field<std::string>(settings, "cancel_codes"),
+                  .reject_codes = read_field<std::string>(settings, "reject_codes"),
+                  .reported_kinds = read_field<std::string>(settings, "reported_kinds"),
+                  .recalling_kinds = read_field<std::string>(settings, "recalling_kinds")};
   return py::none();
 }
-Ref enter(Self& self) {
-  if (!self->engine_lock.try_lock()) perform(true, [&] { self->engine_lock.lock(); });
+
+// The GIL is released only if the call has to wait.
+Ref lock_engine(Self& self) {
+  bool is_locked = self->engine_mutex.try_lock();
+  if (!is_locked) call_native(Gil::kRelease, [&] { self->engine_mutex.lock(); });
   return py::none();
 }
-Ref exit(Self& self, PyObject*, PyObject*, PyObject*) { return self->engine_lock.unlock(), py::none(); }
+
+Ref unlock_engine(Self& self, PyObject*, PyObject*, PyObject*) {
+  self->engine_mutex.unlock();
+  return py::none();
+}
+
 Ref charge(Self& self, int64_t meter, PyObject* now_s, PyObject* cost_s) {
-  return py::make(self->meters.charge(meter, py::real(now_s), py::real(cost_s)));
+  double ahead_s = self->meters.charge(meter, py::real(now_s), py::real(cost_s));
+  return py::make(ahead_s);
 }
+
 Ref take_latencies(Self& self) {
-  return py::list(self->latencies.take(), [](const auto& pair) {
-    const Histograms::Histogram& one = pair.second;
-    return py::tuple(pair.first, py::list(one.counts), one.sum_ns, one.min_ns, one.max_ns);
+  return py::list(self->latencies.take(), [](const auto& key_and_histogram) {
+    const auto& [key, histogram] = key_and_histogram;
+    return py::tuple(key, py::list(histogram.counts), histogram.sum_ns, histogram.min_ns, histogram.max_ns);
   });
 }
 
 PyMethodDef methods[] = {
-    py::def<open>("open"),
-    py::def<enter>("__enter__"),
-    py::def<exit>("__exit__"),
-    py::def<charge>("charge"),
-    py::def<take_latencies>("take_latencies"),
-    {},
+    py::def<open>("open"),     py::def<lock_engine>("__enter__"),         py::def<unlock_engine>("__exit__"),
+    py::def<charge>("charge"), py::def<take_latencies>("take_latencies"), {},
 };
-}  // namespace market
+}  // namespace market_context_class
 
-namespace driver {
+namespace loop_class {
 using Self = Handle<Loop>;
 
 Ref open(Self& self, uint64_t busy_poll_ns) {
-  return self.held = perform(false, [&] { return std::make_shared<Loop>(busy_poll_ns); }), py::none();
+  self.target = call_native(Gil::kKeep, [&] { return std::make_shared<Loop>(busy_poll_ns); });
+  return py::none();
 }
 
 Ref lead(Self& self, PyObject* market, uint64_t epoch, uint64_t last_ts_ns) {
-  self->lead(Handle<Market>::of(market), epoch, last_ts_ns);
+  self->lead(Handle<MarketContext>::unwrap(market), epoch, last_ts_ns);
   self.owner = py::make(market);
   return py::none();
 }
 
-Ref begin(Self& self, PyObject* grant, PyObject* wires, PyObject* wal) {
+// `wal_loan` is a `WalLoan` of storage/journal.py.
+WalFramer make_wal_framer(PyObject* wal_loan) {
+  WalFramer::Position position{.lap = read_field<uint64_t>(wal_loan, "lap"),
+                               .frame_count = read_field<uint64_t>(wal_loan, "frames"),
+                               .end_offset = read_field<uint64_t>(wal_loan, "end"),
+                               .entry_count = read_field<uint64_t>(wal_loan, "entries")};
+  LogRecordEncoder encoder(read_field<std::string>(wal_loan, "key_name"), read_field<std::string>(wal_loan, "key"));
+  return WalFramer(position, read_field<std::string>(wal_loan, "salt"), std::move(encoder));
+}
+
+Ref begin(Self& self, PyObject* grant, PyObject* wires, PyObject* wal_loan) {
   Loop::Wires links;
-  for (Py_ssize_t at = 0; at < py::size(wires); ++at)
-    links.push_back(py::item(wires, at) == Py_None ? nullptr : Handle<Wire>::of(py::item(wires, at)));
-  auto number = [&](const char* name) { return field<uint64_t>(wal, name); };
-  auto text = [&](const char* name) { return field<std::string>(wal, name); };
-  WalFramer framer({number("lap"), number("frames"), number("end"), number("entries")}, text("salt"),
-                   RecordSealer(text("key_name"), text("key")));
-  self->begin(grant_of(grant), links, field<int>(wal, "fd"), std::move(framer));
+  for (Py_ssize_t i = 0; i < py::size(wires); ++i) {
+    PyObject* wire = py::item(wires, i);
+    links.push_back(wire == Py_None ? nullptr : Handle<Wire>::unwrap(wire));
+  }
+  WalFramer framer = make_wal_framer(wal_loan);
+  self->begin(read_grant(grant), links, read_field<int>(wal_loan, "fd"), std::move(framer));
   return py::none();
 }
 
 Ref run(Self& self) {
-  return to_python(perform(true, [&] { return self->run(); }));
+  std::vector<LogEntry> unwritten = call_native(Gil::kRelease, [&] { return self->run(); });
+  return to_python(unwritten);
 }
-Ref end(Self& self, Utf8 why) { return self->end(why), py::none(); }
-Ref is_noting(Self& self) { return py::make(self->is_noting()); }
-Ref free_lap(Self& self, uint64_t lap) { return self->free_lap(lap), py::none(); }
+
+Ref end(Self& self, Utf8 reason) {
+  self->end(reason);
+  return py::none();
+}
+
 Ref renew(Self& self, uint64_t lease_until_ns, uint64_t echo_ns, uint64_t applied_index) {
-  return self->renew(lease_until_ns, echo_ns, applied_index), py::none();
+  self->renew(lease_until_ns, echo_ns, applied_index);
+  return py::none();
 }
+
+Ref is_writing_durable_mark(Self& self) { return py::make(self->is_writing_durable_mark()); }
+
+Ref free_lap(Self& self, uint64_t lap) {
+  self->free_lap(lap);
+  return py::none();
+}
+
+Ref written_to_python(const WalFramer::WrittenRecords& written) {
+  const WalFramer::Position& position = written.position;
+  return py::tuple(position.lap, position.frame_count, position.end_offset, py::list(written.records, py::bytes),
+                   py::bytes(written.digest.view()), written.committed);
+}
+
 Ref take_progress(Self& self) {
-  auto [progress, written] = self->take_progress();
-  return py::tuple(to_python(progress), py::list(written, [](const WalFramer::Written& one) {
-                     return py::tuple(one.place.lap, one.place.frames, one.place.end, py::list(one.records, py::bytes),
-                                      py::bytes(one.digest.view()), one.committed);
-                   }));
+  Loop::Progress progress = self->take_progress();
+  return py::tuple(to_python(progress.replication), py::list(progress.written, written_to_python));
 }
 
 Ref serve(Self& self, PyObject* gateways) {
-  return perform(false, [&] { self->serve(Handle<Gateways>::of(gateways)); }), py::none();
+  call_native(Gil::kKeep, [&] { self->serve(Handle<GatewayLinks>::unwrap(gateways)); });
+  return py::none();
 }
+
 Ref ring_fd(Self& self) { return py::make(self->ring_fd()); }
-Ref set_clock(Self& self, int64_t offset_ns) { return self->set_clock(offset_ns), py::none(); }
-Ref submit(Self& self, View body, uint32_t count) { return self->submit(body, count), py::none(); }
-Ref recall(Self& self, uint32_t session_id) { return self->recall(session_id), py::none(); }
+
+Ref set_clock(Self& self, int64_t unix_minus_boot_ns) {
+  self->set_clock(unix_minus_boot_ns);
+  return py::none();
+}
+
+Ref submit(Self& self, View records, uint32_t count) {
+  self->submit(records, count);
+  return py::none();
+}
+
 Ref lend(Self& self, PyObject* session, PyObject* wire) {
-  return py::make(self->lend(Handle<Session>::of(session), Handle<Wire>::of(wire)));
+  bool is_lent = self->lend(Handle<OuchSession>::unwrap(session), Handle<Wire>::unwrap(wire));
+  return py::make(is_lent);
 }
 
-Ref draft_of(const OrderMachine::Draft& one) {
-  const StageTimes& times = one.times;
-  return py::tuple(one.index, one.ts_ns, py::bytes(one.entry), one.count, one.submissions,
-                   one.submissions ? py::tuple(times.sequenced, times.written, times.committed, times.matched)
-                                   : Ref(PyTuple_New(0)));
+Ref recall(Self& self, uint32_t session_id) {
+  self->recall(session_id);
+  return py::none();
 }
 
-// The gateways' rows have no session, and reach the access log through `Gateways`.
-Ref rows_of(std::vector<Origin> origins) {
-  std::erase_if(origins, [](const Origin& one) { return !one.session_id; });
-  return py::packed(origins);
+// Python needs the stage times only to measure its own submissions.
+Ref stage_times_to_python(const OrderEntryMachine::Draft& draft) {
+  if (draft.submission_count == 0) return Ref(PyTuple_New(0));
+  const StageTimes& times = draft.times;
+  return py::tuple(times.sequenced_ns, times.written_ns, times.committed_ns, times.matched_ns);
+}
+
+Ref draft_to_python(const OrderEntryMachine::Draft& draft) {
+  return py::tuple(draft.index, draft.ts_ns, py::bytes(draft.entry), draft.command_count, draft.submission_count,
+                   stage_times_to_python(draft));
+}
+
+// The gateways' rows have no session. They are left out here, and reach the access log through `GatewayLinks`.
+Ref access_rows_to_python(std::vector<AccessLogRow> rows) {
+  std::erase_if(rows, [](const AccessLogRow& row) { return row.session_id == 0; });
+  return py::packed(rows);
 }
 
 Ref take_page(Self& self) {
-  OrderMachine::Page page = self->take_page();
-  if (page.entries.empty() && page.returned.empty()) return py::none();
-  std::vector<Origin> origins;
-  Ref entries = py::list(page.entries, [&](const OrderMachine::Applied& one) {
-    origins.insert(origins.end(), one.draft.origins.begin(), one.draft.origins.end());
-    return py::tuple(draft_of(one.draft), py::bytes(one.batch), py::bytes(one.events_digest.view()), one.rules_version);
+  OrderEntryMachine::RingPage page = self->take_page();
+  if (page.entries.empty() && page.returned_sessions.empty()) return py::none();
+  Ref entries = py::list();
+  std::vector<AccessLogRow> access_rows;
+  for (const OrderEntryMachine::AppliedEntry& applied : page.entries) {
+    access_rows.insert(access_rows.end(), applied.draft.access_rows.begin(), applied.draft.access_rows.end());
+    py::append(entries, py::tuple(draft_to_python(applied.draft), py::bytes(applied.batch),
+                                  py::bytes(applied.events_digest.view()), applied.rules_version));
+  }
+  Ref returned_sessions = py::list(page.returned_sessions, [](const OrderEntryMachine::ReturnedSession& returned) {
+    return py::tuple(returned.position, returned.session_id, returned.commands_in_flight);
   });
-  return py::tuple(
-      entries, py::list(page.returned, [](auto one) { return py::tuple(one.place, one.session_id, one.in_flight); }),
-      py::list(page.packets, [](auto one) { return py::tuple(one.first, one.second); }), rows_of(std::move(origins)));
+  Ref packets_sent = py::list(page.packets_sent, [](const auto& session_and_count) {
+    return py::tuple(session_and_count.first, session_and_count.second);
+  });
+  return py::tuple(entries, returned_sessions, packets_sent, access_rows_to_python(std::move(access_rows)));
 }
 
 Ref remainder(Self& self) {
-  auto [submissions, last_ts_ns, draft] = self->remainder();
-  return py::tuple(submissions, last_ts_ns, draft ? draft_of(*draft) : py::none(),
-                   draft ? rows_of(draft->origins) : py::bytes(""));
+  Loop::Remainder rest = self->remainder();
+  Ref draft = rest.in_flight ? draft_to_python(*rest.in_flight) : py::none();
+  Ref access_rows = rest.in_flight ? access_rows_to_python(rest.in_flight->access_rows) : py::bytes("");
+  return py::tuple(rest.drafted_submissions, rest.last_ts_ns, draft, access_rows);
 }
 
 PyMethodDef methods[] = {
@@ -260,45 +382,52 @@ PyMethodDef methods[] = {
     py::def<begin>("begin"),
     py::def<run>("run"),
     py::def<end>("end"),
-    py::def<free_lap>("free_lap"),
     py::def<renew>("renew"),
-    py::def<ring_fd>("ring_fd"),
+    py::def<is_writing_durable_mark>("is_writing_durable_mark"),
+    py::def<is_writing_durable_mark>("is_noting"),  // Its released name.
+    py::def<free_lap>("free_lap"),
     py::def<take_progress>("take_progress"),
-    py::def<submit>("submit"),
-    py::def<recall>("recall"),
+    py::def<serve>("serve"),
+    py::def<ring_fd>("ring_fd"),
     py::def<set_clock>("set_clock"),
+    py::def<submit>("submit"),
     py::def<lend>("lend"),
+    py::def<recall>("recall"),
     py::def<take_page>("take_page"),
     py::def<remainder>("remainder"),
-    py::def<serve>("serve"),
-    py::def<is_noting>("is_noting"),
     {},
 };
-}  // namespace driver
+}  // namespace loop_class
 
-PyObject* use_time_slice(PyObject*, PyObject* slice_ns) {
-  uint64_t value = PyLong_AsUnsignedLongLong(slice_ns);
-  return PyErr_Occurred() ? nullptr : PyLong_FromUnsignedLongLong(set_time_slice(value));
+PyObject* set_time_slice_binding(PyObject*, PyObject* argument) {
+  uint64_t slice_ns = PyLong_AsUnsignedLongLong(argument);
+  if (PyErr_Occurred()) return nullptr;
+  uint64_t previous_ns = set_time_slice(slice_ns);
+  return PyLong_FromUnsignedLongLong(previous_ns);
 }
 
-PyMethodDef functions[] = {{"set_time_slice", use_time_slice, METH_O, nullptr}, {}};
+PyMethodDef functions[] = {{"set_time_slice", set_time_slice_binding, METH_O, nullptr}, {}};
+
+void bind_classes(PyObject* module) {
+  Handle<SSL_CTX>::add_class(module, "exchange.native._loop.TlsContext", tls_context_class::methods);
+  Handle<Wire>::add_class(module, "exchange.native._loop.Wire", wire_class::methods);
+  Handle<OuchSession>::add_class(module, "exchange.native._loop.OuchSession", ouch_session_class::methods);
+  Handle<MarketContext>::add_class(module, "exchange.native._loop.MarketContext", market_context_class::methods);
+  Handle<Loop>::add_class(module, "exchange.native._loop.Loop", loop_class::methods);
+  bind_replication_machine(module);
+  bind_gateway_links(module);
+}
 
 }  // namespace
 }  // namespace lockstep::loop
 
 PyMODINIT_FUNC PyInit__loop() {
   using namespace lockstep;
-  using namespace lockstep::loop;
-  static PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_loop", nullptr, -1, functions, {}, {}, {}, {}};
+  static PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_loop", nullptr, -1, loop::functions, {}, {}, {}, {}};
   return py::guarded([] {
     py::Ref module(PyModule_Create(&definition));
     py::check(PyModule_AddStringConstant(module, "SOURCES_ID", SOURCES_ID));
-    tls::Self::add(module, "exchange.native._loop.TlsContext", tls::methods);
-    loop::socket::Self::add(module, "exchange.native._loop.Wire", loop::socket::methods);
-    session::Self::add(module, "exchange.native._loop.Session", session::methods);
-    market::Self::add(module, "exchange.native._loop.Market", market::methods);
-    driver::Self::add(module, "exchange.native._loop.Loop", driver::methods);
-    bind_log_machine(module), bind_gateways(module);
+    loop::bind_classes(module);
     return module.release();
   });
 }

@@ -36,7 +36,7 @@ REVIEW_S = 0.25
 
 
 class MarketSettings(NamedTuple):
-    """The fields of `Market` in exchange/native/loop/orders/machine.hpp."""
+    """The limits and OUCH tables of the native loop, which its `MarketContext` reads by name."""
 
     entry_commands: int
     entry_bytes: int
@@ -71,7 +71,7 @@ class NativePath:
     def __init__(
         self, engine: Engine, settings: MarketSettings, inbox: Inbox, core: CoreCalls, poll_us: int
     ) -> None:
-        self.market = LOOP.Market()
+        self.market = LOOP.MarketContext()
         self.market.open(engine, settings)
         self._inbox, self._core, self._poll_us = inbox, core, poll_us
         self._loop = asyncio.get_running_loop()

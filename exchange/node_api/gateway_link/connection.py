@@ -150,20 +150,20 @@ class Connection(asyncio.Protocol):
         self._gateways.follow(self._number, lane, member_id, source_prefix)
         return lambda: self._gateways.unfollow(self._number, lane, member_id)
 
-    def tell_positions(self) -> None:
+    def send_positions(self) -> None:
         """Send each tail a heartbeat."""
-        self._gateways.tell_positions(self._number)
+        self._gateways.send_positions(self._number)
 
     def owed_lanes(self) -> set[int]:
         """Those with commands that are unanswered, and unknown to Python."""
         self._gateways.pass_input(HELD_UP_NS)
-        in_flight, passed = self._gateways.waiting(self._number)
+        in_flight, passed = self._gateways.pending_lanes(self._number)
         return {*in_flight, *passed}
 
     def stop(self) -> bool:
         """Take no more commands. Returns whether all that the loop took are answered."""
         self._gateways.stop(self._number)
-        return not self._gateways.waiting(self._number)[0]
+        return not self._gateways.pending_lanes(self._number)[0]
 
     def close(self) -> None:
         """Close the socket after what is queued."""

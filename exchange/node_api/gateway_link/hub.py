@@ -54,7 +54,7 @@ class Hub:
         header = pb.OrderSessionResponse()
         header.header.cluster_id, header.header.node = core.cluster_id, core.node_name
         position = core.applied_index, core.last_seq
-        self.gateways = LOOP.Gateways()
+        self.gateways = LOOP.GatewayLinks()
         self.gateways.open(_Settings(*position, frame_bytes_max, header.SerializeToString()))
         self.on_news: dict[int, Callable[[list[int], bool], None]] = {}
         self._loop = asyncio.get_running_loop()
@@ -63,9 +63,9 @@ class Hub:
         self._keys = (number % _KEYS for number in count())
         self._named_count = 0
         for reason, text in TEXT.items():
-            self.gateways.reason(int(reason), text)
+            self.gateways.set_reason_text(int(reason), text)
         self._learn_names()
-        self._loop.add_reader(self.gateways.news_fd(), self._take_news)
+        self._loop.add_reader(self.gateways.notification_fd(), self._take_news)
 
     @property
     def count(self) -> int:
@@ -74,7 +74,7 @@ class Hub:
 
     def close(self) -> None:
         """Stop reading."""
-        self._loop.remove_reader(self.gateways.news_fd())
+        self._loop.remove_reader(self.gateways.notification_fd())
         self._loop.remove_reader(self.gateways.input_fd())
 
     def new_key(self, lane: Lane, origin: Origin) -> int:
@@ -105,7 +105,7 @@ class Hub:
                     adopted = [(self._adopt(key, nos), first) for key, first, nos in left]
                     self._shutdown.finish(self._answer(batch, adopted))
         if self._holders or self.on_news:
-            rows, in_flight = self.gateways.take_origins()
+            rows, in_flight = self.gateways.take_access_rows()
             record_rows(rows, lambda key: self._holders[key][1])
             for key in self._retired.difference(in_flight):
                 self._retired.remove(key)
@@ -131,11 +131,11 @@ class Hub:
     def _learn_names(self) -> None:
         for one in self.core.directory.named_from(self._named_count):
             if isinstance(one, Instrument):
-                self.gateways.instrument(one.instrument_id, one.symbol, one.is_scaled)
+                self.gateways.set_instrument(one.instrument_id, one.symbol, one.is_scaled)
             else:
-                self.gateways.account(one.account_id, one.member_id, one.name)
+                self.gateways.set_account(one.account_id, one.member_id, one.name)
             self._named_count += 1
 
     def _take_news(self) -> None:
-        for link, cut_tails, has_ended in self.gateways.take_news():
+        for link, cut_tails, has_ended in self.gateways.take_notifications():
             self.on_news[link](cut_tails, has_ended)

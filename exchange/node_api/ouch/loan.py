@@ -46,7 +46,7 @@ class Loan:
         stream: Stream,
     ) -> None:
         self.session_id, self.origin = requests.session_id, connection.origin
-        self.session, self.wire = LOOP.Session(), transport.wire
+        self.session, self.wire = LOOP.OuchSession(), transport.wire
         self.session.open(self.session_id, *reports.port, reports.is_strict)
         requests.template.share(self.session, 0)
         reports.template.share(self.session, 1)

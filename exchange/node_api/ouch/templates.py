@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from exchange.native._loop import Session
+    from exchange.native._loop import OuchSession
 
 TEMPLATES = 4096
 
@@ -18,7 +18,7 @@ class Templates(dict[bytes, bytes]):
 
     def __init__(self, make: Callable[[bytes], bytes]) -> None:
         self._make = make
-        self._session: Session | None = None
+        self._session: OuchSession | None = None
         self._table = 0
 
     def __missing__(self, key: bytes) -> bytes:
@@ -26,10 +26,10 @@ class Templates(dict[bytes, bytes]):
             self.cache_clear()
         made = self[key] = self._make(key)
         if self._session is not None:
-            self._session.learn(self._table, key, made)
+            self._session.add_template(self._table, key, made)
         return made
 
-    def share(self, session: Session, table: int) -> None:
+    def share(self, session: OuchSession, table: int) -> None:
         """Keep a copy in a session of the native loop, which cannot call Python."""
         self._session, self._table = session, table
         self.cache_clear()
@@ -38,4 +38,4 @@ class Templates(dict[bytes, bytes]):
         """Forget all, because reference data has changed."""
         self.clear()
         if self._session is not None:
-            self._session.forget(self._table)
+            self._session.clear_templates(self._table)

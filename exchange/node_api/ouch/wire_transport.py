@@ -88,7 +88,7 @@ class WireTransport(asyncio.Transport):
         if not self._is_closing:
             self._is_closing = True
             self.pause_reading()
-            self.wire.say_goodbye()
+            self.wire.send_close_notify()
             self.watch_queue()
             self._flush()
 

@@ -265,7 +265,7 @@ class OrderChannel:
                     await asyncio.sleep(0)
             if trunk.link and now() >= told_at + HEARTBEAT_S:
                 told_at = now()
-                trunk.link.tell_positions()
+                trunk.link.send_positions()
 
     async def _wait_a_tick(self) -> None:
         """Meanwhile end the lanes that wait for what an isolated node cannot give."""

@@ -1,6 +1,7 @@
 """Reports of ordinary acknowledgements, fills, cancels and replaces as fixed records.
 
-They can be read like the API's messages. exchange/native/loop/gateway_link/records.hpp writes them.
+They can be read like the API's messages. exchange/native/loop/gateway_link/fixed_records.hpp writes
+them.
 """
 
 from __future__ import annotations

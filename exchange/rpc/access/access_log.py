@@ -67,7 +67,7 @@ _Row = tuple[Origin, int, int, int, int, int]
 """With the entry's index and time, the time of arrival, the first command and the count."""
 
 ROW = struct.Struct("<QqqI4xII")
-"""`Origin` in exchange/native/loop/orders/machine.hpp, and a row of PackedAccessEvents."""
+"""The layout of the native loop's `AccessLogRow`, and of a row of PackedAccessEvents."""
 
 _ORIGIN_WORDS = slice(6, None, ROW.size // 4)
 

@@ -39,7 +39,8 @@ def test_each_native_mutant_still_applies_to_the_header() -> None:
 
 @pytest.mark.slow
 def test_a_harmless_edit_of_the_machine_changes_no_run(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(MACHINE_EDITS, "harmless", ("class LogMachine {", "struct LogMachine {"))
+    edit = "class ReplicationMachine {", "struct ReplicationMachine {"
+    monkeypatch.setitem(MACHINE_EDITS, "harmless", edit)
     mutant = Mutant("harmless", "no bug")
     skip_unless_runnable(mutant)
     assert run(7, mutant) == run(7, native=True)

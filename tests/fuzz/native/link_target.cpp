@@ -1,4 +1,4 @@
-// libFuzzer target of a link under a grant: frames, with Append and Ack, into `LogMachine`.
+// libFuzzer target of a link under a grant: frames, with Append and Ack, into `ReplicationMachine`.
 //
 // The input is a byte whose lowest bit says whether the node leads, then steps (u8 kind, u8 length,
 // bytes). Every byte of the stream must reach either Python or the machine, in order.
@@ -15,7 +15,7 @@ constexpr uint64_t kSyncId = 7;
 
 struct Link {
   bool leads;
-  LogMachine log{{leads, kEnvelope, {kSyncId}, 0, {}, 0}};
+  ReplicationMachine log{{leads, kEnvelope, {kSyncId}, 0, {}, 0}};
   LinkFrames frames{};
   std::string sent{}, divided{};
   size_t arrived = 0;
@@ -26,7 +26,7 @@ struct Link {
   std::string sound(View entry) {
     std::string body = kEnvelope;
     if (leads && !log.may_propose(0)) return encode(body, Ack{kSyncId, index, digest.view(), 1, 0}), body;
-    Digest before = std::exchange(digest, digest.then(entry));
+    Digest before = std::exchange(digest, digest.chained_with(entry));
     if (leads)
       log.propose(entry), encode(body, Ack{kSyncId, index + 1, digest.view(), 1, index});
     else
@@ -37,7 +37,7 @@ struct Link {
   void receive(size_t size) {
     View part = View(sent).substr(arrived, size);
     frames.received += part, arrived += part.size();
-    View why = !log.is_on() ? View() : frames.offer([&](View frame) {
+    View why = !log.is_active() ? View() : frames.offer([&](View frame) {
       if (!log.on_frame(0, frame)) return false;
       if (leads)
         acknowledged = std::max(acknowledged, decode_ack(frame.substr(kEnvelope.size())).value().durable_index);
@@ -45,26 +45,26 @@ struct Link {
       return true;
     });
     if (!why.empty()) log.end(why);
-    if (!log.is_on()) frames.pass_on();
+    if (!log.is_active()) frames.pass_to_python();
   }
 
   void flush() {
-    for (const Entry& one : log.begin_write()) {
-      flushed_digest = flushed_digest.then(one.bytes);
+    for (const LogEntry& one : log.begin_write()) {
+      flushed_digest = flushed_digest.chained_with(one.bytes);
       require(one.digest.view() == flushed_digest.view(), "the entries form no chain");
       log.flushed(one.index, one.digest);
     }
   }
 
   void take(int kind, View bytes) {
-    bool was_on = log.is_on();
+    bool was_on = log.is_active();
     uint64_t committed = log.committed();
     if (kind == kBytes) sent += bytes;
     if (kind == kBody) sent += LinkFrames::pack(bytes);
     if (kind == kSound) sent += LinkFrames::pack(sound(bytes));
     if (kind == kReceive) receive(bytes.empty() ? View::npos : bytes.size());
     if (kind == kFlush) flush();
-    uint64_t limit = leads ? std::min(acknowledged, log.take().durable_index) : log.last_index();
+    uint64_t limit = leads ? std::min(acknowledged, log.take_progress().durable_index) : log.last_index();
     require(committed <= log.committed() && log.committed() <= limit, "a wrong commit index");
     require(was_on || (log.outbox.empty() && log.committed() == committed), "it acts after the grant's end");
     for (const auto& frame : std::exchange(log.outbox, {})) {

@@ -1,9 +1,9 @@
-// libFuzzer target of lent OUCH sessions: clients' bytes through `Session` and `OrderMachine`.
+// libFuzzer target of lent OUCH sessions: clients' bytes through `OuchSession` and `OrderEntryMachine`.
 //
 // The input is a byte of settings, then steps (u8 kind, u8 length, bytes), where the kind's lowest
 // bit picks one of two members. Nothing may throw, since that would stop the node; entries must
 // decode and keep their bounds; and the ring must count the packets that were sent.
-#include "orders/machine.hpp"
+#include "orders/order_entry_machine.hpp"
 #include "steps.hpp"
 
 using namespace lockstep;
@@ -28,9 +28,9 @@ class Desk final : public EnginePort {
     uint32_t count = 0;
     ouch::each_event(entry, [&](size_t at, View content) {  // commands are framed as events are
       auto take = [&](auto command) {
-        In in(raw(content), raw(content) + content.size());
+        In in(as_uint8(content), as_uint8(content) + content.size());
         require(get(in, command) && !in.left(), "a malformed command");
-        require(kRecordHead + content.size() <= OrderMachine::kCommandBytes, "a command is too long");
+        require(kRecordHead + content.size() <= OrderEntryMachine::kCommandBytesMax, "a command is too long");
         require(command.member_id == ouch::little<uint32_t>(entry, at + 4), "a command of another member");
         answer(command), ++count;
       };
@@ -92,8 +92,8 @@ class Desk final : public EnginePort {
 };
 
 // Python's part: it takes the packet that the loop stopped at, and makes the templates.
-void serve_in_python(Session& one) {
-  if (!one.missing.empty()) one.report_templates[std::exchange(one.missing, {})].resize(69);
+void serve_in_python(OuchSession& one) {
+  if (!one.missing_template_key.empty()) one.report_templates[std::exchange(one.missing_template_key, {})].resize(69);
   auto learn = [&](const std::string& key) {
     return one.order_templates[key] = Desk::record(CommandKind::NEW_ORDER_, one.id, NewOrder{one.member_id});
   };
@@ -119,24 +119,27 @@ uint64_t count_packets(View packets) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!size) return 0;
   Desk desk;
-  Market market{.engine = &desk, .entry_commands = 6, .entry_bytes = data[0] & 4 ? 200u : 4096u, .session_commands = 4};
+  MarketContext market{.engine = &desk,
+                       .entry_commands_max = 6,
+                       .entry_bytes_max = data[0] & 4 ? 200u : 4096u,
+                       .session_commands_max = 4};
   market.tables = {std::string(256, 'U'), {'\0', 'O', 'Z'}, std::string(256, 1), std::string(256, 0)};
-  market.command_s = data[0] & 8 ? 0.1 : 0, market.burst_s = 1;
-  OrderMachine orders(market, 1, 0);
-  std::shared_ptr<Session> sessions[2];
+  market.command_cost_s = data[0] & 8 ? 0.1 : 0, market.burst_s = 1;
+  OrderEntryMachine orders(market, 1, 0);
+  std::shared_ptr<OuchSession> sessions[2];
   for (uint32_t at : {0u, 1u}) {
-    Session& one = *(sessions[at] = std::make_shared<Session>());
+    OuchSession& one = *(sessions[at] = std::make_shared<OuchSession>());
     one.id = one.member_id = at + 1, one.prefix = kPrefixes[at], one.is_strict = data[0] & 1,
     one.checks_replaces = data[0] & 2;
   }
   uint64_t index = 0, uncounted[3] = {};
   auto take_page = [&] {
-    for (auto [id, count] : orders.take().packets) uncounted[id] -= count;
+    for (auto [id, count] : orders.take_page().packets_sent) uncounted[id] -= count;
     require(!uncounted[1] && !uncounted[2], "the ring miscounts packets");
   };
   each_step(data + 1, size - 1, [&](int kind, View bytes) {
     const auto& session = sessions[kind & 1];
-    OrderMachine::Lent* lent = orders.find(session->id);
+    OrderEntryMachine::LentSession* lent = orders.find(session->id);
     int step = kind / 2 % kSteps;
     if (step == kInput) session->input += bytes;
     if (step == kInput && lent && !lent->is_ready) orders.on_input(*lent, 0);
@@ -145,13 +148,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       take_page(), serve_in_python(*session), require(orders.lend(session, 0), "a loan is refused");
     if (step != kTurn) return;
     if (const auto& draft = orders.in_flight()) {
-      require(draft->count <= market.entry_commands && draft->entry.size() <= kBatchHead + market.entry_bytes,
+      require(draft->command_count <= market.entry_commands_max &&
+                  draft->entry.size() <= kBatchHead + market.entry_bytes_max,
               "an entry is too large");
       auto send = [&](uint32_t id, View packets) { return uncounted[id] += count_packets(packets), bytes.empty(); };
       orders.answer(desk.apply(draft->entry), send, [] { return uint64_t{0}; });
     }
     auto no_gateways = [](auto&, uint64_t) {};
-    require(orders.draft(++index, 0, 0, no_gateways) || !orders.has_work(), "the loop would spin");
+    require(orders.draft_entry(++index, 0, 0, no_gateways) || !orders.has_work(), "the loop would spin");
   });
   orders.give_back_all(), take_page();
   return 0;

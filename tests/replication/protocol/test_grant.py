@@ -19,7 +19,7 @@ class Racing:
     """The machine of primary "a". It takes the frames in `late` just before a recall."""
 
     def __init__(self, lab: Lab) -> None:
-        self.native = LOOP.LogMachine()
+        self.native = LOOP.ReplicationMachine()
         self.renew = self.native.renew
         self.late: list[bytes] = []
         assert lab["a"].replica.grant(lab.now, self.begin)
@@ -30,7 +30,7 @@ class Racing:
         return self
 
     def take(self) -> Advance:
-        return Advance(*self.native.take())
+        return Advance(*self.native.take_progress())
 
     def end(self, why: str) -> None:
         while self.late:
@@ -76,4 +76,4 @@ def test_a_repeated_ack_with_another_digest_is_left_to_the_replica() -> None:
     machine = Racing(lab)
     assert machine.native.on_frame(0, machine.ack(2, machine.grant.last_digest))
     assert not machine.native.on_frame(0, machine.ack(2, bytes(16)))
-    assert machine.native.ended() == "a follower's log differs"
+    assert machine.native.end_reason() == "a follower's log differs"

@@ -1,391 +1,545 @@
-// Drives the state machines for the time of one grant: sockets, disk and engine on one thread.
+// The native loop itself: one thread that does the socket I/O, disk writes and engine calls for the state machines.
 //
-// `run` is that thread; any other may call the rest. One lock guards both machines. It is never held
-// during a wait, a disk write or the engine's work, so `end` returns at once whatever hangs. Frames
-// and reports are sent under it, so none leaves after `end`.
-//
-// Lock order: engine, this, the gateways, a wire.
+// Lock order: the engine, the loop, the gateway links, a wire.
 #pragma once
 
-#include "io/gateways.hpp"
-#include "log/wal.hpp"
-#include "orders/machine.hpp"
+#include "io/gateway_links.hpp"
+#include "log/wal_framer.hpp"
+#include "orders/order_entry_machine.hpp"
 
 namespace lockstep::loop {
 
+// The event loop of one grant. It drives the replication machine and, on a primary, the order entry machine.
+//
+// One thread calls `run`, and any other may call the rest. One lock guards both machines. It is never held during a
+// wait, a disk write or the engine's work, so `end` returns at once whatever hangs. Frames and reports are sent under
+// the lock, so none leaves after `end`.
 class Loop {
  public:
   using Wires = std::vector<std::shared_ptr<Wire>>;
-  struct Remainder {
-    uint64_t drafted_submissions, last_ts_ns;
-    std::optional<OrderMachine::Draft> in_flight;
+
+  // What the replica and the journal have yet to adopt.
+  struct Progress {
+    ReplicationMachine::Progress replication;
+    std::vector<WalFramer::WrittenRecords> written;
   };
 
-  explicit Loop(uint64_t busy_poll_ns) : busy_poll_ns_(busy_poll_ns) {
-    if (!everything_.add(wake_.fd(), kWake) || !only_links_.add(wake_.fd(), kWake)) throw_errno();
-  }
-  ~Loop() { let_go(); }
+  // The state of order entry at the end of a grant, from which Python's sequencer continues.
+  struct Remainder {
+    uint64_t drafted_submissions;
+    uint64_t last_ts_ns;
+    std::optional<OrderEntryMachine::Draft> in_flight;
+  };
 
-  // On a primary, before `begin`.
-  void lead(std::shared_ptr<Market> market, uint64_t epoch, uint64_t last_ts_ns) {
-    Lock held(lock_);
+  // After each flush, the loop polls for `busy_poll_ns` before it sleeps.
+  explicit Loop(uint64_t busy_poll_ns) : busy_poll_ns_(busy_poll_ns) {
+    if (!all_inputs_.add(wakeup_signal_.fd(), kWakeupKey)) throw_errno();
+    if (!link_inputs_.add(wakeup_signal_.fd(), kWakeupKey)) throw_errno();
+  }
+
+  ~Loop() {
+    return_links();
+    return_sessions();
+  }
+
+  // Sets up order entry. A primary calls this before `begin`.
+  void lead(std::shared_ptr<MarketContext> market, uint64_t epoch, uint64_t last_ts_ns) {
+    Lock lock(mutex_);
     market_ = std::move(market);
     orders_.emplace(*market_, epoch, last_ts_ns);
   }
 
-  // `links` has a wire for each peer of the grant. If one cannot be lent, the grant ends.
-  void begin(const LogMachine::Grant& grant, const Wires& links, int wal_fd, WalFramer wal) {
-    Lock held(lock_);
-    if (log_ || links.size() != grant.sync_ids.size() || grant.leads != orders_.has_value())
+  // Starts the grant. `links` has a wire for each of its peers. If one cannot be borrowed, the grant ends at once.
+  void begin(const ReplicationMachine::Grant& grant, const Wires& links, int wal_fd, WalFramer wal) {
+    Lock lock(mutex_);
+    if (replication_ || links.size() != grant.sync_ids.size() || grant.is_primary != orders_.has_value())
       throw std::logic_error("the grant does not fit this loop");
-    log_.emplace(grant), wal_.emplace(std::move(wal));
-    wal_fd_ = wal_fd, envelope_ = grant.envelope, is_replicated_ = !envelope_.empty();
-    for (const auto& link : links) {
-      uint64_t key = kFirstLink + links_.size();
-      bool is_lent = link && link->lend();
-      if (is_lent) links_.push_back(link);
-      if (!is_lent || !everything_.add(link->fd(), key) || !only_links_.add(link->fd(), key))
-        log().end("a link is busy");
+    replication_.emplace(grant);
+    wal_.emplace(std::move(wal));
+    wal_fd_ = wal_fd;
+    envelope_ = grant.envelope;
+    is_clustered_ = !envelope_.empty();
+    for (const std::shared_ptr<Wire>& link : links) {
+      if (!try_borrow_link(link)) replication().end("a link is busy");
     }
-    settle();
+    flush_outputs();
   }
 
-  // Serves until the grant has ended and no write is under way. Returns the entries left to write.
-  std::vector<Entry> run() {
-    ShortSlice prompt;
-    Lock held(lock_);
+  // Serves until the grant has ended and no write is under way. Returns the entries that remain to be written.
+  std::vector<LogEntry> run() {
+    ShortTimeSlice short_slice;
+    Lock lock(mutex_);
     try {
-      away_since_ns_ = 0;
+      blocked_since_ns_ = kNotBlocked;
       read_links();
-      while (log().is_on()) {
-        if (!write(held) && !apply(held)) {
-          wait(held);
-          draft(held);
+      while (replication().is_active()) {
+        bool has_advanced = advance_wal(lock);
+        if (!has_advanced) has_advanced = apply_committed_entry(lock);
+        if (!has_advanced) {
+          wait_and_read(lock);
+          propose_next_entry(lock);
         }
-        settle();
+        flush_outputs();
       }
     } catch (...) {
-      if (!held) held.lock();
-      log().end("a fault");
-      settle();
+      if (!lock.owns_lock()) lock.lock();
+      replication().end("a fault");
+      flush_outputs();
       throw;
     }
-    return log().begin_write();
+    return replication().begin_write();
   }
 
-  // --- for the replica and the journal ---
+  // --- Calls from the replica and the journal ---
 
-  void end(View why) {
-    change([&] { log().end(why); });
+  void end(View reason) {
+    update([&] { replication().end(reason); });
   }
+
   void renew(uint64_t lease_until_ns, uint64_t echo_ns, uint64_t applied_index) {
-    Lock held(lock_);
-    log().renew(lease_until_ns, echo_ns, applied_index);
+    Lock lock(mutex_);
+    replication().renew(lease_until_ns, echo_ns, applied_index);
   }
-  // Whether it writes a note, in which the disk can hang with no entry in flight.
-  bool is_noting() {
-    Lock held(lock_);
-    return is_noting_;
+
+  // The replica asks because the disk can hang in this write while no entry is in flight.
+  bool is_writing_durable_mark() {
+    Lock lock(mutex_);
+    return is_writing_durable_mark_;
   }
+
   void free_lap(uint64_t lap) {
-    change([&] { wal_.value().free_lap(lap); });
+    update([&] { wal_.value().free_lap(lap); });
   }
 
-  // While the thread is held up, this call reads the links for it, so heartbeats and fencing go on.
-  std::pair<LogMachine::Progress, std::vector<WalFramer::Written>> take_progress() {
-    Lock held(lock_);
-    if (away_since_ns_ && monotonic_ns() - away_since_ns_ > kHeldUpNs) read_links();
-    return {log().take(), std::exchange(written_, {})};
+  // While the loop's thread is blocked, this call reads the links in its place, so heartbeats and fencing go on.
+  Progress take_progress() {
+    Lock lock(mutex_);
+    bool is_stalled = blocked_since_ns_ != kNotBlocked && monotonic_ns() - blocked_since_ns_ > kStalledAfterNs;
+    if (is_stalled) read_links();
+    return {.replication = replication().take_progress(), .written = std::exchange(written_, {})};
   }
 
-  // --- for the market ---
+  // --- Calls from the market ---
 
-  int ring_fd() const { return news_.fd(); }
+  // Readable when Python should call `take_page`.
+  int ring_fd() const { return ring_signal_.fd(); }
 
   void set_clock(int64_t unix_minus_boot_ns) {
-    Lock held(lock_);
-    if (std::abs(unix_minus_boot_ns - clock_offset_ns_) > 1'000'000) wake();  // a timer may be due
-    clock_offset_ns_ = unix_minus_boot_ns;
+    Lock lock(mutex_);
+    // After a step of the clock, one of the engine's timers may be due.
+    if (std::abs(unix_minus_boot_ns - unix_minus_boot_ns_) > kClockStepNs) wake();
+    unix_minus_boot_ns_ = unix_minus_boot_ns;
   }
 
-  void submit(View body, uint32_t count) {
-    change([&] {
-      if (log().is_on() && !orders_.value().submit(body, count)) log().end("large batches");
+  // Queues `count` command records from Python. If they do not fit, the grant ends.
+  void submit(View records, uint32_t count) {
+    update([&] {
+      if (!replication().is_active()) return;
+      bool is_queued = orders_.value().submit(records, count);
+      if (!is_queued) replication().end("large batches");
     });
   }
 
   // Reads and answers the gateway links from now on.
-  void serve(std::shared_ptr<Gateways> gateways) {
-    change([&] {
-      if (!everything_.add(gateways->input_fd(), kGateways)) throw_errno();
+  void serve(std::shared_ptr<GatewayLinks> gateways) {
+    update([&] {
+      if (!all_inputs_.add(gateways->input_fd(), kGatewaysKey)) throw_errno();
       gateways_ = std::move(gateways);
     });
   }
 
-  bool lend(std::shared_ptr<Session> session, std::shared_ptr<Wire> wire) {
-    Lock held(lock_);
-    if (!log().is_on() || !wire->lend()) return false;
-    if (!everything_.add(wire->fd(), session->id) || !orders_.value().lend(session, monotonic_ns())) {
-      everything_.remove(wire->fd());
-      return wire->give_back(), false;
+  // Lends an OUCH session and its socket to the loop. Returns false if Python has to keep them.
+  bool lend(std::shared_ptr<OuchSession> session, std::shared_ptr<Wire> wire) {
+    Lock lock(mutex_);
+    if (!replication().is_active()) return false;
+    if (!wire->try_lend()) return false;
+    bool is_accepted = all_inputs_.add(wire->fd(), session->id);
+    if (is_accepted) is_accepted = orders_.value().lend(session, monotonic_ns());
+    if (!is_accepted) {
+      all_inputs_.remove(wire->fd());
+      wire->give_back();
+      return false;
     }
-    sockets_[session->id] = std::move(wire);
+    session_wires_[session->id] = std::move(wire);
     wake();
     return true;
   }
 
+  // Returns an OUCH session to Python, if it is lent.
   void recall(uint32_t session_id) {
-    change([&] {
-      if (auto* lent = orders_.value().find(session_id)) orders_->give_back(*lent);
+    update([&] {
+      OrderEntryMachine::LentSession* lent = orders_.value().find(session_id);
+      if (lent) orders_->give_back(*lent);
     });
   }
 
-  // After an empty page, the next entry makes `ring_fd` readable. Otherwise only an urgent one does.
-  OrderMachine::Page take_page() {
-    Lock held(lock_);
+  // Empties the ring. After an empty page, the next entry makes `ring_fd` readable. After any other page Python comes
+  // back on a timer, so only an urgent entry does.
+  OrderEntryMachine::RingPage take_page() {
+    Lock lock(mutex_);
     if (orders_.value().is_ring_full()) wake();
-    is_reader_idle_ = !orders_->has_news();
-    news_.clear();
-    return orders_->take();
+    was_last_page_empty_ = orders_->is_ring_empty();
+    ring_signal_.clear();
+    return orders_->take_page();
   }
 
-  // After `run`.
+  // Call this after `run` has returned.
   Remainder remainder() {
-    Lock held(lock_);
-    return {orders_.value().drafted_submissions(), orders_->last_ts_ns(), orders_->in_flight()};
+    Lock lock(mutex_);
+    return {.drafted_submissions = orders_.value().drafted_submissions(),
+            .last_ts_ns = orders_->last_ts_ns(),
+            .in_flight = orders_->in_flight()};
   }
 
  private:
   using Lock = std::unique_lock<std::mutex>;
-  static constexpr uint64_t kWake = uint64_t{1} << 32, kGateways = kWake + 1,
-                            kFirstLink = kWake + 2;  // lower keys are sessions
-  static constexpr uint64_t kHeldUpNs = 5'000'000, kNoteAfterNs = 25'000'000, kLongestWaitNs = 1'000'000'000;
 
-  LogMachine& log() { return log_.value(); }
+  // The keys in the pollers. An OUCH session's key is its id, which is below all of these.
+  static constexpr uint64_t kWakeupKey = uint64_t{1} << 32;
+  static constexpr uint64_t kGatewaysKey = kWakeupKey + 1;
+  static constexpr uint64_t kFirstLinkKey = kWakeupKey + 2;
+
+  static constexpr uint64_t kNsPerMs = 1'000'000;
+  static constexpr uint64_t kStalledAfterNs = 5 * kNsPerMs;
+  static constexpr uint64_t kDurableMarkDelayNs = 25 * kNsPerMs;
+  static constexpr uint64_t kLongestWaitNs = 1000 * kNsPerMs;
+  static constexpr int64_t kClockStepNs = kNsPerMs;
+
+  // Special values of `blocked_since_ns_`. Until `run` starts, the thread counts as blocked since long ago.
+  static constexpr uint64_t kNotBlocked = 0;
+  static constexpr uint64_t kNotStarted = 1;
+
+  // Throws before `begin`.
+  ReplicationMachine& replication() { return replication_.value(); }
+
   uint64_t unix_ns() const {
-    return static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(boot_ns()) + clock_offset_ns_, 0));
+    int64_t now_ns = static_cast<int64_t>(boot_ns()) + unix_minus_boot_ns_;
+    return static_cast<uint64_t>(std::max<int64_t>(now_ns, 0));
   }
+
   void wake() {
-    if (is_waiting_) wake_.set();
+    if (is_waiting_) wakeup_signal_.set();
   }
-  void change(auto&& work) {
-    Lock held(lock_);
+
+  // Changes the machines from another thread, performs their output, and wakes the loop's thread.
+  void update(auto&& work) {
+    Lock lock(mutex_);
     work();
-    settle();
+    flush_outputs();
     wake();
   }
 
-  // Runs work that may block without the lock.
-  void away(Lock& held, auto&& work) {
-    away_since_ns_ = monotonic_ns();
-    held.unlock();
+  // Runs work that may block. If that throws, the lock stays released.
+  void run_unlocked(Lock& lock, auto&& work) {
+    blocked_since_ns_ = monotonic_ns();
+    lock.unlock();
     work();
-    held.lock();
-    away_since_ns_ = 0;
+    lock.lock();
+    blocked_since_ns_ = kNotBlocked;
   }
 
-  // Performs what the machines have asked for.
-  void settle() {
-    for (const LogMachine::Frame& frame : log().outbox) {
+  // Does what the machines have asked for: sends their frames, returns sockets to Python, and signals the ring.
+  void flush_outputs() {
+    for (const ReplicationMachine::OutgoingFrame& frame : replication().outbox) {
       Wire& link = *links_.at(frame.peer);
       link.loop_sent_bytes += frame.bytes.size();
-      if (!link.send(LinkFrames::pack(frame.bytes))) log().end("a link closed");
+      bool is_accepted = link.send(LinkFrames::pack(frame.bytes));
+      if (!is_accepted) replication().end("a link closed");
     }
-    log().outbox.clear();
-    if (!log().is_on()) let_go();
+    replication().outbox.clear();
+    if (!replication().is_active()) {
+      return_links();
+      return_sessions();
+    }
     if (!orders_) return;
-    release_sockets();
-    if (orders_->has_news() && (orders_->is_urgent || is_reader_idle_)) news_.set();
+    return_released_wires();
+    if (!orders_->is_ring_empty() && (orders_->is_ring_urgent || was_last_page_empty_)) ring_signal_.set();
   }
 
-  void let_go() {
-    for (const auto& link : std::exchange(links_, {})) {
-      everything_.remove(link->fd()), only_links_.remove(link->fd());
+  // --- Borrowing and returning sockets ---
+
+  // `link` is null if its connection is gone.
+  bool try_borrow_link(const std::shared_ptr<Wire>& link) {
+    if (!link || !link->try_lend()) return false;
+    uint64_t key = kFirstLinkKey + links_.size();
+    links_.push_back(link);
+    if (!all_inputs_.add(link->fd(), key)) return false;
+    return link_inputs_.add(link->fd(), key);
+  }
+
+  void return_links() {
+    for (const std::shared_ptr<Wire>& link : std::exchange(links_, {})) {
+      all_inputs_.remove(link->fd());
+      link_inputs_.remove(link->fd());
       link->give_back();
     }
-    if (orders_) orders_->give_back_all(), release_sockets();
   }
 
-  void release_sockets() {
-    for (uint32_t id : std::exchange(orders_->released, {})) {
-      std::shared_ptr<Wire> wire = sockets_.extract(id).mapped();
-      everything_.remove(wire->fd());
+  void return_sessions() {
+    if (!orders_) return;
+    orders_->give_back_all();
+    return_released_wires();
+  }
+
+  // Returns the sockets of the sessions that the order entry machine has given back.
+  void return_released_wires() {
+    for (uint32_t session_id : std::exchange(orders_->released_session_ids, {})) {
+      std::shared_ptr<Wire> wire = session_wires_.extract(session_id).mapped();
+      all_inputs_.remove(wire->fd());
       wire->give_back();
     }
   }
 
-  // These are for the replica, and do not end the grant.
+  // --- Reading sockets ---
+
+  // Health reports go to the replica without ending the grant.
   bool is_health_report(View frame) const {
-    constexpr uint64_t kHealth = 16;
     return frame.starts_with(envelope_) && tag_of(frame.substr(envelope_.size())) == kHealth;
   }
 
   void read_link(size_t peer) {
     Wire& link = *links_[peer];
-    View why = link.offer_frames([&](View frame) {
-      bool is_taken = !is_health_report(frame) && log().on_frame(peer, frame);
+    View stop_reason = link.offer_frames([&](View frame) {
+      if (is_health_report(frame)) return false;
+      bool is_taken = replication().on_frame(peer, frame);
       if (is_taken) link.loop_received_bytes += frame.size();
       return is_taken;
     });
-    if (!why.empty()) log().end(why);
-  }
-  void read_links() {
-    for (size_t peer = 0; peer < links_.size(); ++peer) read_link(peer);
-    settle();
+    if (!stop_reason.empty()) replication().end(stop_reason);
   }
 
-  void read_session(uint32_t id, uint64_t now_ns) {
-    OrderMachine::Lent* lent = orders_->find(id);
+  void read_links() {
+    for (size_t peer = 0; peer < links_.size(); ++peer) read_link(peer);
+    flush_outputs();
+  }
+
+  void read_session(uint32_t session_id, uint64_t now_ns) {
+    OrderEntryMachine::LentSession* lent = orders_->find(session_id);
     if (!lent || lent->is_ready) return;
-    if (sockets_.at(id)->read(lent->session->input))
+    bool is_open = session_wires_.at(session_id)->read(lent->session->input);
+    if (is_open)
       orders_->on_input(*lent, now_ns);
     else
       orders_->give_back(*lent);
   }
 
-  void put(const WalFramer::Write& part) const {
-    ssize_t size;
-    do size = pwrite(wal_fd_, part.bytes.data(), part.bytes.size(), static_cast<off_t>(part.offset));
-    while (size < 0 && errno == EINTR);
-    if (size != std::ssize(part.bytes)) throw_errno(size < 0 ? errno : EIO);
-  }
-
-  // One step of the write-ahead log; false if there is none to take now.
-  bool write(Lock& held) {
-    const std::vector<Entry>& unwritten = log().unwritten();
-    if (unwritten.empty() || !wal_->fits(unwritten)) {
-      if (!wal_->needs_note()) return !unwritten.empty() && wal_->begin_lap();
-      if (unwritten.empty() && monotonic_ns() < note_due_ns_) return false;
-      is_noting_ = true;
-      away(held, [this, note = wal_->note_durable()] { put(note); });
-      is_noting_ = false;
-      return true;
-    }
-    std::vector<Entry> entries = log().begin_write();
-    auto made = wal_->frame(entries, is_replicated_ ? log().committed() : 0);
-    away(held, [&] {
-      put(made.first);
-      while (fdatasync(wal_fd_))
-        if (errno != EINTR) throw_errno();
-    });
-    uint64_t now_ns = monotonic_ns();
-    note_due_ns_ = now_ns + kNoteAfterNs, poll_until_ns_ = now_ns + busy_poll_ns_;
-    if (orders_) orders_->in_flight()->times.written = now_ns;
-    keep(std::move(made.second));
-    log().flushed(entries.back().index, entries.back().digest);
-    if (wal_->is_key_used_up()) log().end("a new encryption salt");
-    return true;
-  }
-
-  void keep(WalFramer::Written more) {
-    if (!written_.empty() && written_.back().place.lap == more.place.lap) {
-      std::ranges::move(more.records, std::back_inserter(written_.back().records));
-      more.records = std::move(written_.back().records);
-      written_.pop_back();
-    }
-    written_.push_back(std::move(more));
-  }
-
-  // The engine stays locked until the ring has the events, so no query is ahead of them.
-  bool apply(Lock& held) {
-    if (!orders_ || !orders_->in_flight() || log().committed() < orders_->in_flight()->index) return false;
-    OrderMachine::Draft& entry = *orders_->in_flight();
-    Lock engine(market_->engine_lock, std::defer_lock);
-    EnginePort::Result result;
-    away(held, [&] {
-      engine.lock();
-      entry.times.committed = monotonic_ns();
-      result = market_->engine->apply(entry.entry);
-      entry.times.matched = monotonic_ns();
-    });
-    timer_ns_ = market_->engine->next_timer_ns();
-    auto send = [&](uint32_t id, View packets) {
-      Wire& wire = *sockets_.at(id);
-      if (!wire.send(packets)) wire.close("the client reads too slowly");
-      return !wire.queued();
-    };
-    orders_->answer(result, send, monotonic_ns);
-    if (gateways_) gateways_->change([&](LinkMachine& machine) { answer_gateways(machine); });
-    if (links_.empty()) note_due_ns_ = 0;  // no other copy would show that this entry was acknowledged
-    return true;
-  }
-
-  // Also the ring's earlier entries, if they had to wait for one that Python answered.
-  void answer_gateways(LinkMachine& machine) {
-    const auto& ring = orders_->ring();
-    uint64_t at = machine.answered_index + 1 - ring.front().draft.index;  // it wraps if Python has that entry
-    while (at < ring.size() && log().is_on() && machine.answer(ring[at].batch, nullptr)) ++at;
-    orders_->is_urgent |= at != ring.size();
-  }
-
-  bool has_work() {
+  bool has_waiting_commands() {
     if (orders_->has_work()) return true;
-    return gateways_ && !orders_->is_ring_full() &&
-           gateways_->look([](LinkMachine& machine) { return machine.has_work(); });
+    if (!gateways_ || orders_->is_ring_full()) return false;
+    return gateways_->with_machine([](GatewayLinkMachine& machine) { return machine.has_work(); });
   }
 
-  uint64_t until_timer_ns() const {
-    return timer_ns_ - std::min(timer_ns_, std::max(unix_ns(), orders_->last_ts_ns()));
+  // Returns 0 if the engine's next timer is due.
+  uint64_t ns_until_timer() const {
+    uint64_t log_time_ns = std::max(unix_ns(), orders_->last_ts_ns());
+    return next_timer_ns_ - std::min(next_timer_ns_, log_time_ns);
   }
 
-  void wait(Lock& held) {
-    bool may_draft = orders_ && !orders_->in_flight(), has_room = may_draft && !orders_->is_ring_full();
-    uint64_t now_ns = monotonic_ns(), wait_ns = kLongestWaitNs;
-    if (wal_->needs_note()) wait_ns = note_due_ns_ - std::min(note_due_ns_, now_ns);
-    if (has_room) wait_ns = std::min(wait_ns, until_timer_ns());
-    bool is_polling = now_ns < poll_until_ns_;
-    if (is_polling || (may_draft && has_work())) wait_ns = 0;
+  // Sleeps until there is input or something falls due, and reads that input.
+  void wait_and_read(Lock& lock) {
+    bool may_draft = orders_ && !orders_->in_flight();
+    // Clients' sockets are watched only while their commands could go into an entry.
+    bool takes_orders = may_draft && !orders_->is_ring_full();
+    uint64_t now_ns = monotonic_ns();
+    uint64_t wait_ns = kLongestWaitNs;
+    if (wal_->needs_durable_mark()) wait_ns = durable_mark_due_ns_ - std::min(durable_mark_due_ns_, now_ns);
+    if (takes_orders) wait_ns = std::min(wait_ns, ns_until_timer());
+    bool is_busy_polling = now_ns < busy_poll_until_ns_;
+    if (is_busy_polling || (may_draft && has_waiting_commands())) wait_ns = 0;
+    int wait_ms = static_cast<int>((wait_ns + kNsPerMs - 1) / kNsPerMs);
+    Poller& poller = takes_orders ? all_inputs_ : link_inputs_;
+
     is_waiting_ = true;
-    held.unlock();
-    auto events = (has_room ? everything_ : only_links_).wait(static_cast<int>((wait_ns + 999'999) / 1'000'000));
-    if (is_polling && events.empty()) sched_yield();
-    held.lock();
+    lock.unlock();
+    std::span<const epoll_event> events = poller.wait(wait_ms);
+    if (is_busy_polling && events.empty()) sched_yield();
+    lock.lock();
     is_waiting_ = false;
-    wake_.clear();
-    now_ns = monotonic_ns();
+    wakeup_signal_.clear();
+
+    read_inputs(events);
+    flush_outputs();
+  }
+
+  void read_inputs(std::span<const epoll_event> events) {
+    uint64_t now_ns = monotonic_ns();
     for (const epoll_event& event : events) {
+      if (!replication().is_active()) break;
       uint64_t key = event.data.u64;
-      if (!log().is_on()) break;
-      if (key >= kFirstLink)
-        read_link(key - kFirstLink);
-      else if (key == kGateways)
-        gateways_->read();
-      else if (key != kWake)
+      if (key >= kFirstLinkKey)
+        read_link(key - kFirstLinkKey);
+      else if (key == kGatewaysKey)
+        gateways_->read_for_loop();
+      else if (key != kWakeupKey)
         read_session(static_cast<uint32_t>(key), now_ns);
     }
-    settle();
   }
 
-  void draft(Lock& held) {
-    if (!orders_ || orders_->in_flight() || !log().is_on() || (!has_work() && until_timer_ns())) return;
-    Lock engine(market_->engine_lock, std::try_to_lock);
-    if (!engine) away(held, [&] { engine.lock(); });
-    timer_ns_ = market_->engine->next_timer_ns();
-    uint64_t log_ns = unix_ns(), now_ns = monotonic_ns();
-    auto admit_gateways = [&](OrderMachine::Draft& next, uint64_t epoch) {
-      if (gateways_)
-        gateways_->change([&](LinkMachine& machine) { machine.admit(*market_, next, epoch, log_ns, now_ns); });
+  // --- Drafting an entry ---
+
+  // Drafts and proposes an entry if none is in flight, and commands wait or a timer is due.
+  void propose_next_entry(Lock& lock) {
+    if (!orders_ || orders_->in_flight() || !replication().is_active()) return;
+    if (!has_waiting_commands() && ns_until_timer() > 0) return;
+    // The engine comes first in the lock order, so the loop's lock has to be released to wait for it.
+    Lock engine_lock(market_->engine_mutex, std::try_to_lock);
+    if (!engine_lock.owns_lock()) run_unlocked(lock, [&] { engine_lock.lock(); });
+    next_timer_ns_ = market_->engine->next_timer_ns();
+    uint64_t unix_now_ns = unix_ns();
+    uint64_t now_ns = monotonic_ns();
+    if (!replication().may_propose(boot_ns())) return;
+
+    auto admit_gateways = [&](OrderEntryMachine::Draft& draft, uint64_t epoch) {
+      if (!gateways_) return;
+      gateways_->update(
+          [&](GatewayLinkMachine& machine) { machine.admit(*market_, draft, epoch, unix_now_ns, now_ns); });
     };
-    if (log().may_propose(boot_ns()) && orders_->draft(log().last_index() + 1, log_ns, now_ns, admit_gateways))
-      log().propose(orders_->in_flight()->entry);
+    bool is_drafted = orders_->draft_entry(replication().last_index() + 1, unix_now_ns, now_ns, admit_gateways);
+    if (is_drafted) replication().propose(orders_->in_flight()->entry);
   }
 
-  std::mutex lock_;
-  Signal wake_, news_;
-  Poller everything_, only_links_;
-  std::optional<LogMachine> log_;
+  // --- The write-ahead log ---
+
+  // Writes a frame or a durable mark, or begins a lap. Returns false if none of these can be done now.
+  bool advance_wal(Lock& lock) {
+    bool has_entries = !replication().unwritten().empty();
+    if (has_entries && wal_->fits(replication().unwritten())) {
+      write_entries(lock);
+      return true;
+    }
+    if (wal_->needs_durable_mark()) {
+      // A full lap gets its mark at once. Otherwise the mark waits, since a next frame would have the same effect.
+      if (!has_entries && monotonic_ns() < durable_mark_due_ns_) return false;
+      write_durable_mark(lock);
+      return true;
+    }
+    if (!has_entries) return false;
+    return wal_->try_begin_lap();
+  }
+
+  void write_entries(Lock& lock) {
+    std::vector<LogEntry> entries = replication().begin_write();
+    uint64_t committed = is_clustered_ ? replication().committed() : 0;
+    WalFramer::Frame frame = wal_->next_frame(entries, committed);
+    run_unlocked(lock, [&] {
+      write_to_wal(frame.write);
+      sync_wal();
+    });
+    uint64_t now_ns = monotonic_ns();
+    durable_mark_due_ns_ = now_ns + kDurableMarkDelayNs;
+    busy_poll_until_ns_ = now_ns + busy_poll_ns_;
+    if (orders_) orders_->in_flight()->times.written_ns = now_ns;
+    queue_for_journal(std::move(frame.written));
+    replication().flushed(entries.back().index, entries.back().digest);
+    if (wal_->is_key_used_up()) replication().end("a new encryption salt");
+  }
+
+  void write_durable_mark(Lock& lock) {
+    is_writing_durable_mark_ = true;
+    WalFramer::FileWrite mark = wal_->mark_durable();
+    run_unlocked(lock, [&] { write_to_wal(mark); });
+    is_writing_durable_mark_ = false;
+  }
+
+  // A full disk can cause a short write without an error, which counts as a failure too.
+  void write_to_wal(const WalFramer::FileWrite& write) const {
+    ssize_t size;
+    do {
+      size = pwrite(wal_fd_, write.bytes.data(), write.bytes.size(), static_cast<off_t>(write.offset));
+    } while (size < 0 && errno == EINTR);
+    if (size != std::ssize(write.bytes)) throw_errno(size < 0 ? errno : EIO);
+  }
+
+  void sync_wal() const {
+    while (fdatasync(wal_fd_) != 0) {
+      if (errno != EINTR) throw_errno();
+    }
+  }
+
+  // Records of the same lap are merged, so that the journal adopts them in one call.
+  void queue_for_journal(WalFramer::WrittenRecords newest) {
+    if (!written_.empty() && written_.back().position.lap == newest.position.lap) {
+      std::vector<std::string>& lap_records = written_.back().records;
+      std::ranges::move(newest.records, std::back_inserter(lap_records));
+      newest.records = std::move(lap_records);
+      written_.pop_back();
+    }
+    written_.push_back(std::move(newest));
+  }
+
+  // --- Applying and answering an entry ---
+
+  // Applies the entry in flight and sends its reports. Returns false if there is none, or it is not committed yet.
+  // The engine stays locked until the ring has the events, so that no query is ahead of them.
+  bool apply_committed_entry(Lock& lock) {
+    if (!orders_ || !orders_->in_flight()) return false;
+    OrderEntryMachine::Draft& draft = *orders_->in_flight();
+    if (replication().committed() < draft.index) return false;
+
+    Lock engine_lock(market_->engine_mutex, std::defer_lock);
+    EnginePort::Result result;
+    run_unlocked(lock, [&] {
+      engine_lock.lock();
+      draft.times.committed_ns = monotonic_ns();
+      result = market_->engine->apply(draft.entry);
+      draft.times.matched_ns = monotonic_ns();
+    });
+    next_timer_ns_ = market_->engine->next_timer_ns();
+
+    auto send_packets = [&](uint32_t session_id, View packets) {
+      Wire& wire = *session_wires_.at(session_id);
+      bool is_accepted = wire.send(packets);
+      if (!is_accepted) wire.close("the client reads too slowly");
+      return wire.queued_bytes() == 0;
+    };
+    orders_->answer(result, send_packets, monotonic_ns);
+    if (gateways_) gateways_->update([&](GatewayLinkMachine& machine) { answer_gateways(machine); });
+    // Without a follower, no other copy would show that this entry was acknowledged. So the mark is due at once.
+    if (links_.empty()) durable_mark_due_ns_ = 0;
+    return true;
+  }
+
+  // Answers the newest entry of the ring, after any earlier ones that had to wait for an entry that Python answered.
+  void answer_gateways(GatewayLinkMachine& machine) {
+    const std::vector<OrderEntryMachine::AppliedEntry>& ring = orders_->ring_entries();
+    // If Python has already taken the next entry to answer, this wraps around to a position beyond the ring.
+    uint64_t position = machine.answered_index + 1 - ring.front().draft.index;
+    while (position < ring.size() && replication().is_active()) {
+      bool is_answered = machine.answer(ring[position].batch, /*left_to_python=*/nullptr);
+      if (!is_answered) break;
+      ++position;
+    }
+    orders_->is_ring_urgent |= position != ring.size();
+  }
+
+  std::mutex mutex_;
+  EventFd wakeup_signal_;  // Interrupts the wait of the loop's thread.
+  EventFd ring_signal_;
+  Poller all_inputs_;
+  Poller link_inputs_;  // Has only the replication links and the wakeup.
+
+  std::optional<ReplicationMachine> replication_;
   std::optional<WalFramer> wal_;
-  std::vector<WalFramer::Written> written_;
-  std::shared_ptr<Market> market_;
-  std::shared_ptr<Gateways> gateways_;
-  std::optional<OrderMachine> orders_;
-  Wires links_;
+  std::vector<WalFramer::WrittenRecords> written_;  // The journal has yet to adopt these.
+  std::shared_ptr<MarketContext> market_;
+  std::shared_ptr<GatewayLinks> gateways_;
+  std::optional<OrderEntryMachine> orders_;  // Only a primary has one.
+  Wires links_;  // The replication links, in the order of the grant's peers.
   std::string envelope_;
-  std::unordered_map<uint32_t, std::shared_ptr<Wire>> sockets_;
+  std::unordered_map<uint32_t, std::shared_ptr<Wire>> session_wires_;  // By the id of a lent OUCH session.
   int wal_fd_ = -1;
-  int64_t clock_offset_ns_ = 0;
-  uint64_t timer_ns_ = 0, note_due_ns_ = 0, busy_poll_ns_ = 0, poll_until_ns_ = 0, away_since_ns_ = 1;
-  bool is_waiting_ = false, is_noting_ = false, is_reader_idle_ = true, is_replicated_ = false;
+
+  int64_t unix_minus_boot_ns_ = 0;
+  uint64_t next_timer_ns_ = 0;  // In log time. It starts as due, so that the first pass asks the engine.
+  uint64_t durable_mark_due_ns_ = 0;
+  uint64_t busy_poll_ns_ = 0;
+  uint64_t busy_poll_until_ns_ = 0;
+  uint64_t blocked_since_ns_ = kNotStarted;
+
+  bool is_waiting_ = false;
+  bool is_writing_durable_mark_ = false;
+  bool was_last_page_empty_ = true;
+  bool is_clustered_ = false;
 };
 
 }  // namespace lockstep::loop

@@ -1,7 +1,4 @@
-// A connected socket, with or without TLS, that Python and the loop share. Thread-safe.
-//
-// Anybody may send, and what the kernel does not take is queued. Only one side reads: the loop while
-// the wire is lent, otherwise Python. No call blocks under the lock.
+// The TCP connection that Python and the native loop share, for replication links, OUCH sessions and gateway links.
 #pragma once
 
 #include <poll.h>
@@ -17,191 +14,268 @@
 
 namespace lockstep::loop {
 
+// A connected socket with its send queue and optional TLS session. Thread-safe; no call blocks under the lock.
+//
+// Any thread may send, and what the kernel does not take is queued. Only one side reads: the loop while the wire is
+// lent to it, and otherwise Python.
 class Wire {
  public:
-  std::atomic<uint64_t> sent_ns = monotonic_ns(), received_ns = monotonic_ns();
-  std::atomic<uint64_t> loop_sent_bytes = 0, loop_received_bytes = 0;
+  // The times of the last send and the last receipt, on the monotonic clock.
+  std::atomic<uint64_t> sent_ns = monotonic_ns();
+  std::atomic<uint64_t> received_ns = monotonic_ns();
+  // The bytes of the replication messages that the loop has handled, which Python does not see.
+  std::atomic<uint64_t> loop_sent_bytes = 0;
+  std::atomic<uint64_t> loop_received_bytes = 0;
 
-  Wire(int owned, const TlsContext& context, bool is_server, size_t queue_bytes_max, size_t records_per_key)
-      : fd_(owned), queue_bytes_max_(queue_bytes_max) {
+  // Takes ownership of `fd`. A null `context` means no TLS.
+  Wire(int fd, const TlsContext& context, bool is_server, size_t queue_bytes_max, size_t records_per_key)
+      : fd_(fd), queue_bytes_max_(queue_bytes_max) {
     if (context) tls_.emplace(context, is_server, records_per_key);
   }
 
-  int fd() { return Lock{lock_}, fd_; }
-  std::string closed() { return Lock{lock_}, closed_; }
-  size_t queued() { return Lock{lock_}, unsent_.size() - unsent_at_; }
-  auto peer() { return Lock{lock_}, tls_ ? tls_->peer() : decltype(tls_->peer()){}; }
+  int fd() {
+    Lock lock(mutex_);
+    return fd_;
+  }
 
-  // One step of it; true once it is complete. A failure closes the wire.
+  // Empty unless this side has closed the wire.
+  std::string close_reason() {
+    Lock lock(mutex_);
+    return close_reason_;
+  }
+
+  size_t queued_bytes() {
+    Lock lock(mutex_);
+    return unsent_bytes();
+  }
+
+  PeerCertificate peer_certificate() {
+    Lock lock(mutex_);
+    if (!tls_) return {};
+    return tls_->peer_certificate();
+  }
+
+  // Advances the TLS handshake, and returns true once it is complete. A failure closes the wire.
   bool handshake() {
-    Lock held(lock_);
+    Lock lock(mutex_);
     if (!tls_) return true;
-    fill(frames_.received);
-    if (is_at_end_ && !tls_->is_established()) fail("closed by the peer during the greeting");
+    read_socket(frames_.received);
+    if (is_at_eof_ && !tls_->is_established()) shut_down("closed by the peer during the greeting");
     return tls_->is_established();
   }
 
-  // False if the wire is closed or its queue is full.
+  // Returns false if the wire is closed or its queue is full.
   bool send(View data) {
-    Lock held(lock_);
-    if (!closed_.empty() || unsent_.size() - unsent_at_ + data.size() > queue_bytes_max_) return false;
+    Lock lock(mutex_);
+    if (is_closed() || unsent_bytes() + data.size() > queue_bytes_max_) return false;
     sent_ns = monotonic_ns();
     if (tls_)
       with_tls([&] { tls_->encrypt(data); });
     else
-      unsent_ += data;
-    push();
-    return closed_.empty();
+      send_queue_ += data;
+    write_socket();
+    return !is_closed();
   }
 
-  void flush() { Lock{lock_}, push(); }
+  // Sends as much of the queue as the kernel takes.
+  void flush() {
+    Lock lock(mutex_);
+    write_socket();
+  }
 
-  // Appends what has arrived. False if nothing more will.
-  bool read(std::string& to) {
-    Lock held(lock_);
-    if (!frames_.received.empty()) to += std::exchange(frames_.received, {});  // it came with the handshake
-    fill(to);
+  // Appends what has arrived. Returns false if nothing more will.
+  bool read(std::string& out) {
+    Lock lock(mutex_);
+    // Data can arrive together with the end of the handshake.
+    if (!frames_.received.empty()) out += std::exchange(frames_.received, {});
+    read_socket(out);
     return is_open();
   }
 
-  void say_goodbye() {
-    Lock held(lock_);
-    if (tls_ && closed_.empty()) with_tls([&] { tls_->say_goodbye(); });
-    push();
+  // Ends the TLS session in an orderly way, if there is one, and flushes the queue.
+  void send_close_notify() {
+    Lock lock(mutex_);
+    if (tls_ && !is_closed()) with_tls([&] { tls_->queue_close_notify(); });
+    write_socket();
   }
 
-  // The first reason counts.
-  void close(View why) { Lock{lock_}, fail(why); }
+  // Shuts the socket down and drops the queue. Only the first reason is kept.
+  void close(View reason) {
+    Lock lock(mutex_);
+    shut_down(reason);
+  }
 
-  // Python needs the descriptor no more.
+  // Python calls this when it no longer needs the descriptor. A lent descriptor stays open until `give_back`.
   void release() {
-    Lock held(lock_);
-    fail("released");
+    Lock lock(mutex_);
+    shut_down("released");
     is_released_ = true;
-    lending_.reset();
+    loan_signal_.reset();
     if (!is_lent_) fd_.close();
   }
 
-  bool lend() {
-    Lock held(lock_);
+  // Makes the loop the reader. Returns false if the wire is lent or closed, or Python is in the middle of a frame.
+  bool try_lend() {
+    Lock lock(mutex_);
     if (is_lent_ || !is_open() || !frames_.is_between_frames()) return false;
-    if (lending_) lending_->set();
-    return is_lent_ = true;
+    if (loan_signal_) loan_signal_->set();
+    is_lent_ = true;
+    return true;
   }
+
+  // Makes Python the reader again.
   void give_back() {
-    Lock held(lock_);
+    Lock lock(mutex_);
     is_lent_ = false;
     if (is_released_) fd_.close();
-    readable_.notify_all();
+    reader_wakeup_.notify_all();
   }
 
-  // The loop's read of a link. Returns why it cannot go on, if so.
+  // Reads a replication link for the loop, and offers its frames to `take`. Returns the reason why the loop cannot
+  // go on reading, or an empty view if it can.
   View offer_frames(auto&& take) {
-    Lock held(lock_);
-    fill(frames_.received);
-    View why = frames_.offer(take);
-    if (!frames_.for_python.empty()) readable_.notify_all();
-    return is_open() ? why : "a link closed";
+    Lock lock(mutex_);
+    read_socket(frames_.received);
+    View stop_reason = frames_.offer(take);
+    if (!frames_.for_python.empty()) reader_wakeup_.notify_all();
+    return is_open() ? stop_reason : "a link closed";
   }
 
-  // Python's read of a link; it may be empty. Nothing once the link has ended.
+  // Reads a replication link for Python. While the wire is lent, this waits for frames that the loop declines.
+  // The result may be empty, and is nullopt once the link has ended.
   std::optional<std::string> receive_frames(int timeout_ms) {
-    std::unique_lock held(lock_);
-    readable_.wait(held, [&] { return !is_lent_ || !frames_.for_python.empty() || !closed_.empty(); });
-    if (!is_lent_) frames_.pass_on();
+    std::unique_lock lock(mutex_);
+    reader_wakeup_.wait(lock, [&] { return !is_lent_ || !frames_.for_python.empty() || is_closed(); });
+    if (!is_lent_) frames_.pass_to_python();
     if (frames_.for_python.empty()) {
-      if (!is_open()) return {};
-      (lending_ ? *lending_ : lending_.emplace()).clear();
-      await(held, {{{fd_, POLLIN, 0}, {lending_->fd(), POLLIN, 0}}}, timeout_ms);
-      if (!is_lent_) fill(frames_.received), frames_.pass_on();
+      if (!is_open()) return std::nullopt;
+      if (!loan_signal_) loan_signal_.emplace();
+      loan_signal_->clear();
+      pollfd watched[] = {{fd_, POLLIN, 0}, {loan_signal_->fd(), POLLIN, 0}};
+      poll_unlocked(lock, watched, timeout_ms);
+      if (!is_lent_) {
+        read_socket(frames_.received);
+        frames_.pass_to_python();
+      }
     }
     return std::exchange(frames_.for_python, {});
   }
 
-  // A link's writer thread: sends the queue until the wire closes.
-  void write_on() {
-    std::unique_lock held(lock_);
-    while (writable_.wait(held, [&] { return !unsent_.empty() || !closed_.empty(); }), closed_.empty()) {
-      await(held, {{{fd_, POLLOUT, 0}, {-1, 0, 0}}}, -1);
-      push();
+  // The body of a replication link's writer thread. It sends the queue until the wire closes.
+  void run_writer() {
+    std::unique_lock lock(mutex_);
+    while (true) {
+      writer_wakeup_.wait(lock, [&] { return !send_queue_.empty() || is_closed(); });
+      if (is_closed()) return;
+      pollfd watched[] = {{fd_, POLLOUT, 0}};
+      poll_unlocked(lock, watched, /*timeout_ms=*/-1);
+      write_socket();
     }
   }
 
  private:
   using Lock = std::lock_guard<std::mutex>;
 
-  bool is_open() const { return closed_.empty() && !is_at_end_; }
+  static constexpr size_t kReadBytesMax = 64 << 10;
+  static constexpr size_t kIdleQueueCapacityMax = 4 << 20;
 
-  static void await(std::unique_lock<std::mutex>& held, std::array<pollfd, 2> watched, int timeout_ms) {
-    held.unlock();
+  // The methods below need the lock.
+
+  bool is_closed() const { return !close_reason_.empty(); }
+  bool is_open() const { return !is_closed() && !is_at_eof_; }
+  size_t unsent_bytes() const { return send_queue_.size() - send_offset_; }
+
+  static void poll_unlocked(std::unique_lock<std::mutex>& lock, std::span<pollfd> watched, int timeout_ms) {
+    lock.unlock();
     poll(watched.data(), watched.size(), timeout_ms);
-    held.lock();
+    lock.lock();
   }
 
-  void fail(View why) {
-    if (!closed_.empty()) return;
-    closed_ = why.empty() ? "closed" : why;
-    std::string().swap(unsent_), unsent_at_ = 0;
+  void shut_down(View reason) {
+    if (is_closed()) return;
+    close_reason_ = reason.empty() ? "closed" : reason;
+    std::string().swap(send_queue_);  // Unlike `clear`, this frees the memory.
+    send_offset_ = 0;
     shutdown(fd_, SHUT_RDWR);
-    readable_.notify_all(), writable_.notify_all();
-  }
-  void fail_unless_busy(const char* what) {
-    if (errno != EAGAIN && errno != EINTR) fail(what + std::generic_category().message(errno));
+    reader_wakeup_.notify_all();
+    writer_wakeup_.notify_all();
   }
 
-  void with_tls(auto&& work) {
+  // Closes the wire after a failed system call, unless that can be retried.
+  void on_socket_error(const char* message_prefix) {
+    if (errno != EAGAIN && errno != EINTR) shut_down(message_prefix + std::generic_category().message(errno));
+  }
+
+  // Runs a TLS operation and queues its output. After a failure, it sends the alert and closes the wire.
+  void with_tls(auto&& operation) {
     try {
-      work();
-      tls_->take_output(unsent_);
+      operation();
+      tls_->take_output(send_queue_);
     } catch (const TlsError& error) {
-      tls_->take_output(unsent_);
-      push();
-      fail(error.what());
+      tls_->take_output(send_queue_);
+      write_socket();
+      shut_down(error.what());
     }
   }
 
-  void fill(std::string& to) {
+  // Reads the socket once without blocking, and appends the plaintext.
+  void read_socket(std::string& out) {
     if (!is_open()) return;
-    char chunk[64 << 10];
-    ssize_t size = recv(fd_, chunk, sizeof chunk, MSG_DONTWAIT);
+    char buffer[kReadBytesMax];
+    ssize_t size = recv(fd_, buffer, sizeof buffer, MSG_DONTWAIT);
     if (size < 0)
-      fail_unless_busy("connection lost: ");
-    else if (size)
+      on_socket_error("connection lost: ");
+    else if (size == 0)
+      is_at_eof_ = true;
+    else
       received_ns = monotonic_ns();
-    else
-      is_at_end_ = true;
-    View data(chunk, size < 0 ? 0 : static_cast<size_t>(size));
-    if (!tls_) to += data;
-    if (!tls_ || !is_open() || (data.empty() && tls_->is_established())) return;
-    with_tls([&] { is_at_end_ = !tls_->decrypt(data, to); });
-    push();
-    if (unsent_.size() - unsent_at_ > 2 * queue_bytes_max_) fail("the peer reads no TLS answers");
+    View data(buffer, size < 0 ? 0 : static_cast<size_t>(size));
+    if (!tls_) {
+      out += data;
+      return;
+    }
+    if (!is_open()) return;
+    // A handshake also advances without input, since the client has to send first.
+    if (data.empty() && tls_->is_established()) return;
+    with_tls([&] { is_at_eof_ = !tls_->decrypt(data, out); });
+    write_socket();
+    // What TLS answers by itself bypasses the limit in `send`, so it needs one of its own.
+    if (unsent_bytes() > 2 * queue_bytes_max_) shut_down("the peer reads no TLS answers");
   }
 
-  void push() {
-    if (unsent_.empty()) return;
-    ssize_t size = ::send(fd_, unsent_.data() + unsent_at_, unsent_.size() - unsent_at_, MSG_DONTWAIT | MSG_NOSIGNAL);
+  // Writes the queue to the socket once, without blocking.
+  void write_socket() {
+    if (send_queue_.empty()) return;
+    ssize_t size = ::send(fd_, send_queue_.data() + send_offset_, unsent_bytes(), MSG_DONTWAIT | MSG_NOSIGNAL);
     if (size < 0)
-      fail_unless_busy("cannot send: ");
+      on_socket_error("cannot send: ");
     else
-      unsent_at_ += static_cast<size_t>(size);
-    if (2 * unsent_at_ >= unsent_.size()) unsent_.erase(0, std::exchange(unsent_at_, 0));
-    if (!unsent_.empty())
-      writable_.notify_all();
-    else if (unsent_.capacity() > 4 << 20)
-      unsent_.shrink_to_fit();
+      send_offset_ += static_cast<size_t>(size);
+    // Erasing moves the rest of the queue, so it waits until half is sent.
+    if (2 * send_offset_ >= send_queue_.size()) {
+      send_queue_.erase(0, send_offset_);
+      send_offset_ = 0;
+    }
+    if (!send_queue_.empty())
+      writer_wakeup_.notify_all();
+    else if (send_queue_.capacity() > kIdleQueueCapacityMax)
+      send_queue_.shrink_to_fit();
   }
 
-  std::mutex lock_;
-  std::condition_variable readable_, writable_;
-  Descriptor fd_;
+  std::mutex mutex_;
+  std::condition_variable reader_wakeup_;  // `receive_frames` waits for this.
+  std::condition_variable writer_wakeup_;  // `run_writer` waits for this.
+  FileDescriptor fd_;
   size_t queue_bytes_max_;
   std::optional<TlsSession> tls_;
-  std::optional<Signal> lending_;  // ends the poll of a link's reader
+  std::optional<EventFd> loan_signal_;  // Interrupts the poll in `receive_frames` when a loan begins.
   LinkFrames frames_;
-  std::string unsent_, closed_;
-  size_t unsent_at_ = 0;
-  bool is_at_end_ = false, is_lent_ = false, is_released_ = false;
+  std::string send_queue_;
+  std::string close_reason_;
+  size_t send_offset_ = 0;  // The queue is sent up to here.
+  bool is_at_eof_ = false;
+  bool is_lent_ = false;
+  bool is_released_ = false;
 };
 
 }  // namespace lockstep::loop

@@ -1,50 +1,70 @@
-// The log's state machine by itself, for a driver in Python: the simulator.
-#include "log/convert.hpp"
+// The Python class `ReplicationMachine`: the state machine without its loop, which the cluster simulator drives.
+#include "log/python_conversions.hpp"
 
 namespace lockstep::loop {
 namespace {
 
-using Held = std::optional<LogMachine>;
+using Self = std::optional<ReplicationMachine>;  // Empty until `begin`.
 using py::Ref;
 
-Ref begin(Held& self, PyObject* grant) { return self.emplace(grant_of(grant)), py::none(); }
-Ref end(Held& self, py::Utf8 why) { return self.value().end(why), py::none(); }
-Ref ended(Held& self) { return py::text(self.value().ended()); }
-Ref take(Held& self) { return to_python(self.value().take()); }
-Ref committed(Held& self) { return py::make(self.value().committed()); }
-Ref may_propose(Held& self, uint64_t now_ns) { return py::make(self.value().may_propose(now_ns)); }
-Ref propose(Held& self, View entry) { return self.value().propose(entry), py::none(); }
-Ref on_frame(Held& self, size_t peer, View frame) { return py::make(self.value().on_frame(peer, frame)); }
-Ref begin_write(Held& self) { return to_python(self.value().begin_write()); }
-Ref flushed(Held& self, uint64_t index, View digest) { return self.value().flushed(index, Digest(digest)), py::none(); }
-
-Ref renew(Held& self, uint64_t lease_until_ns, uint64_t echo_ns, uint64_t applied_index) {
-  return self.value().renew(lease_until_ns, echo_ns, applied_index), py::none();
+Ref begin(Self& self, PyObject* grant) {
+  self.emplace(read_grant(grant));
+  return py::none();
 }
 
-Ref frames(Held& self) {
-  return py::list(std::exchange(self.value().outbox, {}),
-                  [](const LogMachine::Frame& one) { return py::tuple(one.peer, py::bytes(one.bytes)); });
+Ref end(Self& self, py::Utf8 reason) {
+  self.value().end(reason);
+  return py::none();
+}
+
+Ref renew(Self& self, uint64_t lease_until_ns, uint64_t echo_ns, uint64_t applied_index) {
+  self.value().renew(lease_until_ns, echo_ns, applied_index);
+  return py::none();
+}
+
+Ref end_reason(Self& self) { return py::text(self.value().end_reason()); }
+Ref take_progress(Self& self) { return to_python(self.value().take_progress()); }
+Ref committed(Self& self) { return py::make(self.value().committed()); }
+Ref may_propose(Self& self, uint64_t now_ns) { return py::make(self.value().may_propose(now_ns)); }
+
+Ref propose(Self& self, View entry) {
+  self.value().propose(entry);
+  return py::none();
+}
+
+Ref on_frame(Self& self, size_t peer, View frame) { return py::make(self.value().on_frame(peer, frame)); }
+Ref begin_write(Self& self) { return to_python(self.value().begin_write()); }
+
+Ref flushed(Self& self, uint64_t index, View digest) {
+  self.value().flushed(index, Digest(digest));
+  return py::none();
+}
+
+Ref take_outbox(Self& self) {
+  std::vector<ReplicationMachine::OutgoingFrame> frames = std::exchange(self.value().outbox, {});
+  return py::list(frames, [](const auto& frame) { return py::tuple(frame.peer, py::bytes(frame.bytes)); });
 }
 
 PyMethodDef methods[] = {
     py::def<begin>("begin"),
     py::def<end>("end"),
-    py::def<take>("take"),
+    py::def<renew>("renew"),
+    py::def<end_reason>("end_reason"),
+    py::def<take_progress>("take_progress"),
     py::def<committed>("committed"),
-    py::def<propose>("propose"),
     py::def<may_propose>("may_propose"),
+    py::def<propose>("propose"),
     py::def<on_frame>("on_frame"),
     py::def<begin_write>("begin_write"),
     py::def<flushed>("flushed"),
-    py::def<renew>("renew"),
-    py::def<frames>("frames"),
-    py::def<ended>("ended"),
+    py::def<take_outbox>("take_outbox"),
     {},
 };
 
 }  // namespace
 
-void bind_log_machine(PyObject* module) { py::add_class<Held>(module, "exchange.native._loop.LogMachine", methods); }
+void bind_replication_machine(PyObject* module) {
+  py::add_class<Self>(module, "exchange.native._loop.ReplicationMachine", methods);
+}
 
 }  // namespace lockstep::loop
