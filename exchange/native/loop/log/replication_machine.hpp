@@ -171,6 +171,9 @@ class ReplicationMachine {
   }
 
  private:
+  // This much holds an Ack, or an Append without its entries, so that a frame need not grow field by field.
+  static constexpr size_t kMessageFieldsBytes = 80;
+
   // Ends the grant, and returns the false with which a handler leaves its frame to the replica.
   bool refuse(View reason) {
     end(reason);
@@ -183,6 +186,7 @@ class ReplicationMachine {
 
   void send(size_t peer, const auto& message) {
     OutgoingFrame& frame = outbox.emplace_back(OutgoingFrame{peer, envelope_});
+    frame.bytes.reserve(envelope_.size() + kMessageFieldsBytes);
     encode(frame.bytes, message);
   }
 

@@ -225,6 +225,7 @@ class OrderEntryMachine {
   }
 
  private:
+  static constexpr size_t kEntryHeadBytes = 40;
   static constexpr uint16_t kEntryFormat = 1;
   static constexpr uint16_t kStatusApplied = 0;
 
@@ -277,6 +278,7 @@ class OrderEntryMachine {
   void prepend_entry_head(Draft& draft) const {
     auto body_size = static_cast<uint32_t>(draft.entry.size());
     std::string head;
+    head.reserve(kEntryHeadBytes);
     append(head, /*crc*/ uint32_t{0}, kEntryFormat, /*reserved*/ uint16_t{0}, draft.index, epoch_, draft.ts_ns,
            draft.command_count, body_size);
     draft.entry.insert(0, head);
