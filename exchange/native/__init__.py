@@ -1,4 +1,4 @@
-"""All C++ but the engine's, and its loaders.
+"""The C++ extensions other than the engine, and their loaders.
 
 `loop` is the node's native path, `auxiliary` has codecs, scans and folds, and `include` has the
 headers that these share with the engine.

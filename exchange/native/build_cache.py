@@ -35,7 +35,7 @@ def cache_key(module: str, inputs: object) -> str:
 
 
 class BuildCache:
-    """Compiled modules by key. A problem with the cache is reported, and never fails a build."""
+    """A folder that caches compiled extension modules. Its errors never fail a build."""
 
     def __init__(self, folder: Path, report: Callable[[str], None]) -> None:
         self._folder = folder

@@ -1,4 +1,4 @@
-"""Load the auxiliary extension, which has one module per folder of `src/`.
+"""Load the auxiliary extension, which has one module per folder of `auxiliary/`.
 
 Each is None if the extension is missing or stale. Python then gives the same results.
 """

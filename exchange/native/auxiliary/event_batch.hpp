@@ -1,4 +1,4 @@
-// The frame of an event batch: its records, one after another.
+// Iteration over the records of an encoded event batch.
 #pragma once
 
 #include <string_view>
@@ -10,6 +10,7 @@ namespace lockstep {
 inline constexpr size_t kBatchHead = 40;
 inline constexpr size_t kRecordHead = 8;
 
+// The head of one event in a batch, and the offsets of its content.
 struct Record {
   int kind;
   uint32_t command_no;
@@ -17,6 +18,7 @@ struct Record {
   size_t begin, end;
 };
 
+// A read-only view of an encoded event batch, which checks the framing as it iterates.
 class Batch {
  public:
   explicit Batch(std::string_view raw) : data_(reinterpret_cast<const uint8_t*>(raw.data())), size_(raw.size()) {}

@@ -1,5 +1,5 @@
-// Each topic is one translation unit, and fills one module of the extension. They share a library, so
-// what a topic defines belongs in a namespace of its own: the linker merges equal names silently.
+// The entry points of the auxiliary extension's topics. Each topic is one translation unit, and fills one module. They
+// share a library, so each needs a namespace of its own: the linker silently merges equal names.
 #pragma once
 
 #include "python/binding.hpp"

@@ -1,17 +1,18 @@
-// Results of the commands of one message: parts of an OrderSessionResponse.
+// Encodes the results of one request's commands as the parts of an OrderSessionResponse.
 #pragma once
 
 #include "reports.hpp"
 
 namespace lockstep::codec {
 
-// A command that never reached the log.
+// The refusal of a command that never reached the log.
 struct Fault {
   uint32_t position = 0;
   std::string_view reason, message, field;
   uint32_t retry_after_ms = 0;
 };
 
+// The input for encoding a response: the request's numbers, its refusals, and the batch with its events.
 struct Answer {
   const uint64_t* request_nos = nullptr;
   size_t count = 0;
@@ -54,7 +55,7 @@ inline void write_fault(const Fault& fault, Out& out) {
 }
 
 // Writes the results one after the other into `out`; `ends` gets where each part ends.
-// False: something in it is not told here.
+// Returns false if the answer has an event that this codec does not report.
 inline bool write_answer(const Answer& answer, ReportWriter& reports, Out& out, std::vector<size_t>& ends) {
   auto fault = answer.faults.begin();
   auto mass = answer.mass_cancels.begin();

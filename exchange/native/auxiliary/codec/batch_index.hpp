@@ -1,4 +1,4 @@
-// Where the events of each command stand in an event batch.
+// Random access to the events of one command in an event batch.
 #pragma once
 
 #include "event_batch.hpp"
@@ -7,6 +7,7 @@ namespace lockstep::codec {
 
 constexpr uint32_t kTimer = 0xFFFFFFFF;
 
+// An index of an event batch, from a command's number to its events.
 class BatchIndex {
  public:
   // False where the bytes are not a well-framed batch of rising commands; then `get` is void.
@@ -56,6 +57,7 @@ class BatchIndex {
 
  private:
   static constexpr uint32_t kCommandsMax = 1 << 20;
+  // The offset and sequence number of a command's first event.
   struct Place {
     size_t at;
     uint64_t seq;

@@ -1,5 +1,5 @@
-// The order codec: messages of order sessions in, command records out; event batches in, answers and
-// streams out. The GIL is kept: a call takes microseconds.
+// The Python bindings of the order codec. It decodes order session messages into command records, and encodes event
+// batches as answers and stream messages. It keeps the GIL, since a call takes microseconds.
 #include "topics.hpp"
 
 #include <algorithm>
@@ -17,19 +17,20 @@ namespace {
 
 using py::none, py::Ref, py::Utf8;
 
-// The newest batches that were looked at: the sessions that share an entry share its index.
-struct Slot {
+// A recently used event batch with its index, which the sessions that share an entry can share too.
+struct CachedIndex {
   Ref raw;
   BatchIndex index;
 };
 
-struct State {
+// The state of a Python `Codec` object: names, reject texts, reusable buffers and cached indexes.
+struct CodecState {
   Names names;
   ReasonTexts texts;
   Out body;
   Out results;
   Request request;
-  std::array<Slot, 4> slots;
+  std::array<CachedIndex, 4> slots;
   size_t next_slot = 0;
 };
 
@@ -37,44 +38,45 @@ Ref bytes_of(const Out& out, size_t from, size_t to) {
   return py::bytes({reinterpret_cast<const char*>(out.data()) + from, to - from});
 }
 
-Ref reason(State& state, uint32_t number, Utf8 text) {
+Ref reason(CodecState& state, uint32_t number, Utf8 text) {
   state.texts.set(number, text);
   return none();
 }
 
-Ref instrument(State& state, uint32_t id, Utf8 symbol) {
+Ref instrument(CodecState& state, uint32_t id, Utf8 symbol) {
   state.names.instrument(id, symbol);
   return none();
 }
 
-Ref account(State& state, uint32_t id, uint32_t member_id, Utf8 name) {
+Ref account(CodecState& state, uint32_t id, uint32_t member_id, Utf8 name) {
   state.names.account(id, member_id, name);
   return none();
 }
 
-Ref decode(State& state, py::Buffer raw, uint32_t member_id, uint32_t session_id, bool refers_unknown_symbols) {
+Ref decode(CodecState& state, py::Buffer raw, uint32_t member_id, uint32_t session_id, bool refers_unknown_symbols) {
   Request& request = state.request;
   request.has_logon = request.cancel_on_disconnect = false;
   request.record_count = 0;
   request.request_nos.clear();
-  request.odd.clear();
+  request.invalid_commands.clear();
   request.mass_cancels.clear();
   state.body.clear();
   RequestReader reader(state.names, member_id, session_id, state.body);
   reader.refers_unknown_symbols = refers_unknown_symbols;
   if (!reader.read(raw.bytes(), request)) return none();
   Ref logon = request.has_logon ? py::make(request.cancel_on_disconnect) : none();
-  Ref odd = py::list(request.odd, [](const Odd& one) { return py::tuple(one.position, py::bytes(one.bytes)); });
+  Ref invalid = py::list(request.invalid_commands,
+                         [](const InvalidCommand& one) { return py::tuple(one.position, py::bytes(one.bytes)); });
   Ref mass(PyFrozenSet_New(request.mass_cancels.empty() ? Ref() : py::list(request.mass_cancels)));
   return py::tuple(logon, py::packed(request.request_nos), bytes_of(state.body, 0, state.body.size()),
-                   request.record_count, odd, mass);
+                   request.record_count, invalid, mass);
 }
 
 // The index of a batch; null where the batch is not one for this codec.
-const BatchIndex* index_of(State& state, PyObject* raw) {
-  for (Slot& slot : state.slots)
+const BatchIndex* index_of(CodecState& state, PyObject* raw) {
+  for (CachedIndex& slot : state.slots)
     if (slot.raw.get() == raw) return &slot.index;
-  Slot& slot = state.slots[state.next_slot];
+  CachedIndex& slot = state.slots[state.next_slot];
   state.next_slot = (state.next_slot + 1) % state.slots.size();
   slot.raw = Ref();
   if (!slot.index.build(py::view(raw))) return nullptr;
@@ -99,7 +101,7 @@ void take_positions(PyObject* set, std::vector<uint32_t>& to) {
   std::sort(to.begin(), to.end());
 }
 
-Ref encode(State& state, py::Buffer request_nos, PyObject* refused, PyObject* mass_cancels, PyObject* raw,
+Ref encode(CodecState& state, py::Buffer request_nos, PyObject* refused, PyObject* mass_cancels, PyObject* raw,
            uint32_t first_command_no, uint32_t member_id, size_t bytes_max, uint32_t reports_max) {
   std::vector<uint64_t> copied(request_nos.bytes().size() / 8);  // a buffer of bytes need not be aligned
   if (!copied.empty()) std::memcpy(copied.data(), request_nos.bytes().data(), copied.size() * 8);
@@ -123,22 +125,22 @@ Ref encode(State& state, py::Buffer request_nos, PyObject* refused, PyObject* ma
   return py::list(ends, [&](size_t end) { return bytes_of(state.results, std::exchange(from, end), end); });
 }
 
-Ref executions(State& state, std::string_view raw, uint32_t member_id, uint64_t log_index, uint64_t ts_ns) {
+Ref executions(CodecState& state, std::string_view raw, uint32_t member_id, uint64_t log_index, uint64_t ts_ns) {
   state.results.clear();
   ReportWriter reports(state.names, state.texts, member_id, state.results, UINT32_MAX);
   reports.stand_at(log_index, ts_ns);
   return write_executions(raw, reports) ? bytes_of(state.results, 0, state.results.size()) : none();
 }
 
-Ref trades(State& state, std::string_view raw, uint32_t instrument_id, uint64_t /* log_index */, uint64_t ts_ns) {
+Ref trades(CodecState& state, std::string_view raw, uint32_t instrument_id, uint64_t /* log_index */, uint64_t ts_ns) {
   state.results.clear();
   if (!write_trades(raw, state.names.symbol(instrument_id), ts_ns, state.results)) return none();
   return bytes_of(state.results, 0, state.results.size());
 }
 
-// A Python function from bytes to bytes.
-struct Template {
-  explicit Template(PyObject* callable) : function(callable) {}
+// A Python callable that returns the OUCH template for a key.
+struct TemplateLookup {
+  explicit TemplateLookup(PyObject* callable) : function(callable) {}
   std::string operator()(std::string_view key) const {
     return std::string(py::Buffer(py::call(function, py::bytes(key))).bytes());
   }
@@ -146,7 +148,7 @@ struct Template {
   PyObject* function;
 };
 
-Ref ouch_orders(py::Buffer data, uint32_t limit, Utf8 prefix, Template record_of) {
+Ref ouch_orders(py::Buffer data, uint32_t limit, Utf8 prefix, TemplateLookup record_of) {
   std::string body;
   size_t used = 0;
   uint32_t count = 0;
@@ -158,18 +160,19 @@ Ref ouch_orders(py::Buffer data, uint32_t limit, Utf8 prefix, Template record_of
   return py::tuple(used, py::bytes(body), count);
 }
 
-Ref ouch_reports(py::Buffer batch, uint32_t member_id, Utf8 prefix, Template accepted_of, std::string_view codes) {
+Ref ouch_reports(py::Buffer batch, uint32_t member_id, Utf8 prefix, TemplateLookup accepted_of,
+                 std::string_view codes) {
   Ref list = py::list();
   auto emit = [&](std::string_view packet) { py::append(list, py::bytes(packet)); };
   auto defer = [&](size_t offset) { py::append(list, py::make(offset)); };
-  ouch::Reporter<Template, decltype(emit), decltype(defer)> reporter{member_id,   prefix, codes,
-                                                                     accepted_of, emit,   defer};
+  ouch::Reporter<TemplateLookup, decltype(emit), decltype(defer)> reporter{member_id,   prefix, codes,
+                                                                           accepted_of, emit,   defer};
   reporter.write(batch.bytes());
   return list;
 }
 
-// What one batch gives one login.
-struct Share {
+// The OUCH packets that one event batch produces for one login.
+struct LoginOutput {
   PyObject* receiver = nullptr;
   std::string packets;
   size_t count = 0, event_at = 0;
@@ -178,20 +181,26 @@ struct Share {
 
 Ref ouch_fanout(py::Buffer batch, PyObject* logins, std::string_view codes) {
   if (!PyDict_Check(logins)) py::raise(PyExc_TypeError, "the logins must be a dict");
-  std::deque<Share> shares;
-  std::unordered_map<PyObject*, Share*> by_login;
+  std::deque<LoginOutput> shares;
+  std::unordered_map<PyObject*, LoginOutput*> by_login;
   auto write = [&](PyObject* login, std::string_view prefix, size_t at, std::string_view content) {
     uint32_t member_id = 0;
-    Template accepted_of(nullptr);
+    TemplateLookup accepted_of(nullptr);
     PyObject* receiver = nullptr;
     py::read_tuple(login, "IOO", &member_id, &accepted_of.function, &receiver);
-    Share*& share = by_login[login];
-    if (!share) (share = &shares.emplace_back())->receiver = receiver;
+    LoginOutput*& share = by_login[login];
+    if (!share) {
+      share = &shares.emplace_back();
+      share->receiver = receiver;
+    }
     if (share->is_deferred || std::exchange(share->event_at, at) == at) return;
-    auto emit = [&](std::string_view packet) { share->packets += packet, ++share->count; };
+    auto emit = [&](std::string_view packet) {
+      share->packets += packet;
+      ++share->count;
+    };
     auto defer = [&](size_t) { share->is_deferred = true; };
-    ouch::Reporter<Template, decltype(emit), decltype(defer)> reporter{member_id,   prefix, codes,
-                                                                       accepted_of, emit,   defer};
+    ouch::Reporter<TemplateLookup, decltype(emit), decltype(defer)> reporter{member_id,   prefix, codes,
+                                                                             accepted_of, emit,   defer};
     reporter.write(batch.bytes(), at, content);
   };
   ouch::each_event(batch.bytes(), [&](size_t at, std::string_view content) {
@@ -202,7 +211,7 @@ Ref ouch_fanout(py::Buffer batch, PyObject* logins, std::string_view codes) {
     });
   });
   Ref list = py::list();
-  for (const Share& one : shares)
+  for (const LoginOutput& one : shares)
     if (one.count || one.is_deferred)
       py::append(list, py::tuple(one.receiver, one.is_deferred ? none() : py::bytes(one.packets), one.count));
   return list;
@@ -231,5 +240,5 @@ PyMethodDef methods[] = {
 
 void lockstep::bind_codec(PyObject* module) {
   py::add_functions(module, codec::functions);
-  py::add_class<codec::State>(module, "exchange.native.codec.Codec", codec::methods);
+  py::add_class<codec::CodecState>(module, "exchange.native.codec.Codec", codec::methods);
 }

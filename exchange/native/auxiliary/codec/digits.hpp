@@ -1,4 +1,4 @@
-// The amounts of a report that do not fit a number, as decimal text.
+// Decimal formatting of the amounts in a report that are too wide for a protobuf integer.
 #pragma once
 
 #include <array>
@@ -15,7 +15,7 @@ inline constexpr auto kPairs = [] {
   return pairs;
 }();
 
-// Holds the text that its last call returned.
+// A buffer that formats 128-bit and 256-bit amounts as decimal text. A result is valid until the next call.
 class Digits {
  public:
   Digits() {}  // leaves the buffer uninitialised

@@ -1,4 +1,4 @@
-// Names and ids, as the directory told them.
+// The codec's copy of the directory: symbols and account names, and their ids.
 #pragma once
 
 #include <string>
@@ -10,6 +10,7 @@
 
 namespace lockstep::codec {
 
+// A string hash that allows lookup by string_view without a copy.
 struct TextHash {
   using is_transparent = void;
   size_t operator()(std::string_view text) const { return std::hash<std::string_view>{}(text); }
@@ -17,7 +18,7 @@ struct TextHash {
 
 using IdOf = std::unordered_map<std::string, uint32_t, TextHash, std::equal_to<>>;
 
-// The accounts of one member; "" names the first one.
+// The ids of one member's accounts, by name. The empty name stands for its first account.
 struct Accounts {
   IdOf by_name;
   uint32_t first = 0;
@@ -29,6 +30,7 @@ struct Accounts {
   }
 };
 
+// Lookup tables between the ids and the names of instruments and accounts.
 class Names {
  public:
   void instrument(uint32_t id, std::string_view symbol, bool is_scaled = false) {

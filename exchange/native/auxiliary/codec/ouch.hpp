@@ -1,4 +1,4 @@
-// The frequent OUCH 4.2 messages: SoupBinTCP packets to command records, and events to packets.
+// A codec for the frequent OUCH 4.2 messages: SoupBinTCP packets to command records, and events to packets.
 //
 // What depends on names and code tables comes from templates that node_api/ouch makes and caches;
 // this code frames and fills in token, shares, price and ids. It leaves all other messages to that
@@ -112,8 +112,8 @@ void each_prefix(View content, Visit&& visit) {
   }
 }
 
-// Calls emit(packet), or defer(offset) for an event that may concern the login and is not written
-// here.
+// Encodes events as one login's OUCH reports: Accepted, Executed and Canceled. It calls emit(packet) for each, and
+// defer(offset) for an event that may concern the login but is not written here.
 template <class Template, class Emit, class Defer>
 struct Reporter {
   uint32_t member_id;

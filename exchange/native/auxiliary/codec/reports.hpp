@@ -1,8 +1,7 @@
-// Events into ExecutionReport and MassCancelReport, for one member.
+// Encodes events as the protobuf messages ExecutionReport and MassCancelReport, for one member.
 //
 // exchange/rpc/translate/reports.py defines what a report says; this writes the same bytes.
-// Busts and corrections come from operators alone, and seldom: what is not known here makes the
-// caller take the other codec.
+// It leaves busts and corrections, which are rare and come only from operators, to that Python codec.
 #pragma once
 
 #include "batch_index.hpp"
@@ -16,7 +15,7 @@ constexpr size_t kReportRoom = 4096;  // of a report with everything in it, and 
 constexpr uint64_t kDarkBook = 2;  // BookKind of the API
 constexpr uint8_t kMaker = 1, kTaker = 2;
 
-// The sentence for each reject reason.
+// A table of the message text for each reject reason.
 class ReasonTexts {
  public:
   void set(uint32_t reason, std::string_view text) { texts_[reason] = text; }
@@ -49,6 +48,7 @@ enum class ExecType : uint8_t {
   cancel_rejected = 13
 };
 
+// The fields of an ExecutionReport that come from the event, and not from the order's state.
 struct ReportFields {
   ExecType exec_type{};
   std::string_view cl_ord_id, orig_cl_ord_id, text;
@@ -60,6 +60,7 @@ struct ReportFields {
   const Trade* charged = nullptr;  // a trade with fees
 };
 
+// The fields of a MassCancelReport. They are valid only if `given` is set.
 struct MassReport {
   bool given = false;
   bool poss_dup = false;
@@ -75,6 +76,7 @@ inline uint64_t average_price(const OrderState& o) {
                                    : static_cast<uint64_t>(o.cum_notional / qty);
 }
 
+// Writes one member's execution reports and mass cancel reports in the protobuf wire format.
 class ReportWriter {
  public:
   ReportWriter(const Names& names, ReasonTexts& texts, uint32_t member_id, Out& out, uint32_t reports_max)
@@ -95,7 +97,7 @@ class ReportWriter {
   }
 
   // The member's reports of one event, each as field `field` of the message around it.
-  // False: an event that is not told here, or bytes that are none.
+  // Returns false for malformed bytes, or for an event that this codec does not report.
   template <uint32_t field>
   bool reports(int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end) {
     In in(begin, end);

@@ -1,8 +1,7 @@
-// Messages of an order session into command records of the log.
+// Decodes the messages of an order session into command records for the log.
 //
-// Three outcomes of a command: a record; "odd", a command whose fields are at fault, for the caller
-// to explain; "refused", bytes that this reader does not take at all: the whole message is then
-// read by the generated classes.
+// A command becomes a record, or is invalid, which the caller then explains. If this reader refuses the bytes
+// altogether, the generated classes read the whole message.
 #pragma once
 
 #include "messages.gen.hpp"
@@ -12,24 +11,28 @@ namespace lockstep::codec {
 
 constexpr size_t kCommandRoom = 1024;  // the largest record of an order command is far below
 constexpr size_t kSourceMax = 32, kTagsMax = 200;
-constexpr size_t kOddMax = 4096;  // with more the message is for the Python codec, which counts first
+constexpr size_t kInvalidMax = 4096;  // with more the message is for the Python codec, which counts first
 
-enum class Taken { record, odd, refused };
+// The result of reading one command.
+enum class ReadOutcome { record, invalid, refused };
 
-struct Odd {
+// A command that failed validation: its position in the request, and its bytes.
+struct InvalidCommand {
   uint32_t position;
   std::string_view bytes;
 };
 
+// A decoded OrderSessionRequest, without its command records.
 struct Request {
   bool has_logon = false;
   bool cancel_on_disconnect = false;
   std::vector<uint64_t> request_nos;
   uint32_t record_count = 0;
-  std::vector<Odd> odd;
+  std::vector<InvalidCommand> invalid_commands;
   std::vector<uint32_t> mass_cancels;
 };
 
+// Parses and validates one member's OrderSessionRequest, and writes its command records.
 class RequestReader {
  public:
   // On a shard, Python decides whether an unknown symbol belongs to another one.
@@ -62,7 +65,7 @@ class RequestReader {
     return true;
   }
 
-  Taken put(const WireNewOrder& w) {
+  ReadOutcome put(const WireNewOrder& w) {
     bool dark_flag = w.flags & OrderFlag::DARK_BOOK_;
     bool fine = is_id(w.cl_ord_id) && is_Side(w.side) && is_OrdType(w.ord_type) &&
                 (!w.time_in_force || is_TimeInForce(w.time_in_force)) && (!w.stp_mode || is_StpMode(w.stp_mode)) &&
@@ -70,13 +73,13 @@ class RequestReader {
                 !(w.book == kLit && dark_flag) && is_scope(w.id_scope) && is_id(w.source, kSourceMax) &&
                 w.tags.size() <= kTagsMax;
     NewOrder r;
-    if (!fine || (w.expire_time_given && !expiry(w.expire_time, r.expire_ts_ns))) return Taken::odd;
+    if (!fine || (w.expire_time_given && !expiry(w.expire_time, r.expire_ts_ns))) return ReadOutcome::invalid;
     r.member_id = member_id_;
     r.account_id = accounts_.id(w.account);
     r.instrument_id = instrument_id(w.symbol);
-    if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
+    if (!r.instrument_id && refers_unknown_symbols) return ReadOutcome::invalid;
     if (refers_unscaled_prices && !(w.flags & OrderFlag::PRICE_SCALED_) && names_.is_scaled(r.instrument_id))
-      return Taken::odd;
+      return ReadOutcome::invalid;
     r.side = static_cast<uint8_t>(w.side);
     r.ord_type = static_cast<uint8_t>(w.ord_type);
     r.time_in_force = static_cast<uint8_t>(w.time_in_force ? w.time_in_force : TimeInForce::DAY_);
@@ -90,39 +93,39 @@ class RequestReader {
     r.tags = w.tags;
     if (!w.terms_given) {
       record(CommandKind::NEW_ORDER_, r);
-      return Taken::record;
+      return ReadOutcome::record;
     }
     OrderTerms terms;
-    if (!take(w.terms, terms)) return Taken::odd;
+    if (!take(w.terms, terms)) return ReadOutcome::invalid;
     if (terms == OrderTerms{}) {
       record(CommandKind::NEW_ORDER_, r);
     } else {
       record(CommandKind::NEW_ORDER_WITH_TERMS_, NewOrderWithTerms{r, terms});
     }
-    return Taken::record;
+    return ReadOutcome::record;
   }
 
-  Taken put(const WireCancelOrder& w) {
+  ReadOutcome put(const WireCancelOrder& w) {
     CancelOrder r{member_id_, w.order_id, w.cl_ord_id, w.orig_cl_ord_id};
-    if (!names_an_order(w) || !target(w, r)) return Taken::odd;
+    if (!names_an_order(w) || !target(w, r)) return ReadOutcome::invalid;
     record(CommandKind::CANCEL_ORDER_, r);
-    return Taken::record;
+    return ReadOutcome::record;
   }
 
-  Taken put(const WireReplaceOrder& w) {
+  ReadOutcome put(const WireReplaceOrder& w) {
     ReplaceOrderWithTerms r{{member_id_, w.order_id, w.order_qty, w.price, w.cl_ord_id, w.orig_cl_ord_id}, {}};
     if (!names_an_order(w) || w.order_qty < 0 || w.price < 0 || !take(w.terms, r.terms) || !target(w, r.replace))
-      return Taken::odd;
+      return ReadOutcome::invalid;
     if (r.terms == ChangedTerms{}) {
       record(CommandKind::REPLACE_ORDER_, r.replace);
     } else {
       record(CommandKind::REPLACE_ORDER_WITH_TERMS_, r);
     }
-    return Taken::record;
+    return ReadOutcome::record;
   }
 
-  Taken put(const WireMassCancel& w) {
-    if (!is_id(w.cl_ord_id) || (w.side && !is_Side(w.side)) || !is_scope(w.id_scope)) return Taken::odd;
+  ReadOutcome put(const WireMassCancel& w) {
+    if (!is_id(w.cl_ord_id) || (w.side && !is_Side(w.side)) || !is_scope(w.id_scope)) return ReadOutcome::invalid;
     MassCancel r{member_id_, 0, 0, static_cast<uint8_t>(w.side), w.cl_ord_id, w.quotes_only, w.id_scope};
     if (!w.account.empty()) {
       r.account_id = accounts_.id(w.account);
@@ -130,11 +133,11 @@ class RequestReader {
     }
     if (!w.symbol.empty()) {
       r.instrument_id = instrument_id(w.symbol);
-      if (!r.instrument_id && refers_unknown_symbols) return Taken::odd;
+      if (!r.instrument_id && refers_unknown_symbols) return ReadOutcome::invalid;
       if (!r.instrument_id) r.instrument_id = kUnknownId;
     }
     record(CommandKind::MASS_CANCEL_, r);
-    return Taken::record;
+    return ReadOutcome::record;
   }
 
  private:
@@ -172,16 +175,16 @@ class RequestReader {
       }
     }
     auto position = static_cast<uint32_t>(to.request_nos.size());
-    Taken taken = kind == 2   ? parse<WireNewOrder>(content)
-                  : kind == 3 ? parse<WireCancelOrder>(content)
-                  : kind == 4 ? parse<WireReplaceOrder>(content)
-                  : kind == 5 ? parse<WireMassCancel>(content)
-                              : Taken::odd;
-    if (taken == Taken::refused) return false;
+    ReadOutcome outcome = kind == 2   ? parse<WireNewOrder>(content)
+                          : kind == 3 ? parse<WireCancelOrder>(content)
+                          : kind == 4 ? parse<WireReplaceOrder>(content)
+                          : kind == 5 ? parse<WireMassCancel>(content)
+                                      : ReadOutcome::invalid;
+    if (outcome == ReadOutcome::refused) return false;
     to.request_nos.push_back(request_no);
-    if (taken == Taken::odd) {
-      if (to.odd.size() == kOddMax) return false;
-      to.odd.push_back({position, raw});
+    if (outcome == ReadOutcome::invalid) {
+      if (to.invalid_commands.size() == kInvalidMax) return false;
+      to.invalid_commands.push_back({position, raw});
     } else {
       ++to.record_count;
       if (kind == 5) to.mass_cancels.push_back(position);
@@ -190,9 +193,9 @@ class RequestReader {
   }
 
   template <class Message>
-  Taken parse(std::string_view raw) {
+  ReadOutcome parse(std::string_view raw) {
     Message w;
-    return codec::read(raw, w) ? put(w) : Taken::refused;
+    return codec::read(raw, w) ? put(w) : ReadOutcome::refused;
   }
 
   // What a cancel or replace says about its order. False leaves an unknown name to Python.

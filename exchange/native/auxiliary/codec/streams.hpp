@@ -1,6 +1,6 @@
-// Excerpts (model/batches/excerpt.py) into parts of the messages of streams.
+// Encodes event excerpts (model/batches/excerpt.py) as parts of the messages of the execution and trade streams.
 //
-// False from any of these: an event that is not told here, or bytes that are none.
+// Each function returns false for malformed bytes, or for an event that this codec does not report.
 #pragma once
 
 #include "reports.hpp"
@@ -26,7 +26,7 @@ bool each_of_excerpt(std::string_view raw, Visit&& visit) {
 // `reports` and `mass_cancel_reports` of a SubscribeExecutionsResponse.
 inline bool write_executions(std::string_view raw, ReportWriter& reports) {
   std::vector<MassReport> masses;
-  auto tell = [&](int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end) {
+  auto write_event = [&](int kind, uint64_t seq, const uint8_t* begin, const uint8_t* end) {
     if (kind == EventKind::MASS_CANCELED_ || kind == EventKind::REPEATED_) {
       MassReport mass;
       if (!reports.mass_report(kind, seq, begin, end, false, mass)) return false;
@@ -34,7 +34,7 @@ inline bool write_executions(std::string_view raw, ReportWriter& reports) {
     }
     return reports.reports<2>(kind, seq, begin, end);
   };
-  if (!each_of_excerpt(raw, tell)) return false;
+  if (!each_of_excerpt(raw, write_event)) return false;
   for (const MassReport& mass : masses) reports.write<3>(mass);
   return true;
 }

@@ -1,7 +1,7 @@
 // The protobuf wire format: a strict reader and a writer.
 //
-// The reader takes less than the format allows (no groups, no overlong numbers): what it refuses is
-// read again by the generated classes, whose word counts.
+// The reader accepts less than the format allows: no groups and no overlong numbers. The generated classes read
+// again whatever it refuses, and their result is final.
 #pragma once
 
 #include <bit>
@@ -33,6 +33,7 @@ inline bool is_id(std::string_view text, size_t longest = 36) {
   return text.size() <= longest && is_printable(text.data(), text.size());
 }
 
+// A cursor that reads protobuf fields, and checks every bound.
 class Reader {
  public:
   explicit Reader(std::string_view from)
@@ -147,16 +148,15 @@ class Reader {
   const uint8_t* end_;
 };
 
-// Fields that many messages have in common, up to some 50 bytes.
+// Pre-encoded protobuf fields that many messages have in common, of up to about 50 bytes.
 struct Fields {
   uint8_t bytes[64] = {};
   size_t size = 0;
 };
 
-// Writes fields in the order in which it is called; zero and "" are left out (proto3). It writes
-// where it is told to begin: the caller has made room, for 64 bytes more than it needs, since whole
-// words are written and what is too much is written over. A value of its own, so that the place to
-// write at stays in a register.
+// A cursor that writes protobuf fields in the order of the calls, and leaves out zero and "" (proto3). The caller must
+// provide 64 bytes more than it needs, since whole words are written and the excess is overwritten. Keep it in a local
+// variable, so that its position stays in a register.
 class Pen {
  public:
   explicit Pen(uint8_t* at) : at_(at) {}

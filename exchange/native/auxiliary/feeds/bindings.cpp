@@ -1,4 +1,5 @@
-// `select_plain` of source_filter.py in exchange/feeds.
+// The native filter of a gateway's events by order source: the twin of `select_plain` in
+// exchange/feeds/members/source_filter.py.
 #include "topics.hpp"
 
 namespace lockstep::feeds {

@@ -1,5 +1,5 @@
-// The FIX codec. It knows no message type or tag beyond the frame: the tables come from Python.
-// None or False means "not for this codec", and Python then decides and words errors.
+// The Python bindings of the FIX codec. It knows no message type or tag beyond the frame, since the tables come from
+// Python. A result of None or False leaves the message to Python, which then decides and words the error.
 #include "topics.hpp"
 
 #include <memory>
@@ -92,7 +92,7 @@ Ref frame(PyObject* begin_string, PyObject* fields) {
   return str_of(out.append(trailer, kTrailerBytes));
 }
 
-// A layout, and where a record has the fields of the message.
+// A FIX layout, together with the slots in which a Python record has the message's fields.
 struct Writer : Layout {
   Ref record_class;
   std::vector<std::pair<py::Slot, size_t>> slots;

@@ -1,4 +1,4 @@
-// The formats of field values. `validation.py` is the specification, and judges all that fails here.
+// Format checks for FIX field values. `validation.py` is the specification, and judges every value that fails here.
 #pragma once
 
 #include <algorithm>
@@ -8,7 +8,7 @@
 
 namespace lockstep::fix {
 
-// As `Format` in validation.py.
+// The data type of a FIX field, as `Format` in validation.py.
 enum class Format : long { whole_number, date, decimal, timestamp };
 
 inline bool digits(std::string_view text, size_t least, size_t most) {

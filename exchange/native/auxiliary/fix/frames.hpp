@@ -1,4 +1,4 @@
-// Framing and splitting of tag=value messages. `codec.py` is the specification.
+// Framing and splitting of FIX tag=value messages. `codec.py` is the specification.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +10,7 @@ namespace lockstep::fix {
 inline constexpr char kSoh = '\x01';
 inline constexpr size_t kTrailerBytes = 7;  // 10=NNN and its delimiter
 
+// One tag=value pair of a FIX message.
 struct Field {
   uint32_t tag;
   std::string_view value;

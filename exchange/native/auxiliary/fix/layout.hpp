@@ -1,4 +1,4 @@
-// Writes FIX fields from the fields of a message, by a table that `layout.py` describes.
+// Writes FIX fields from the fields of a protobuf message, by a table that `layout.py` describes.
 #pragma once
 
 #include <algorithm>
@@ -15,12 +15,13 @@
 
 namespace lockstep::fix {
 
-// As `Kind` in layout.py.
+// The way in which a step of a layout formats its value, as `Kind` in layout.py.
 enum class Kind : long { literal, argument, number, text, code, quantity, price, time };
 
 inline constexpr size_t kFields = 64;  // a message with a higher field number is not written here
 inline constexpr size_t kDecimalsMax = 38;
 
+// One row of a FIX layout: which field to write, in what format, and with what text around it.
 struct Step {
   Kind kind{};
   size_t field = 0;
@@ -29,13 +30,14 @@ struct Step {
   std::unordered_map<uint64_t, std::string> codes;
 };
 
+// An instrument's scaling of prices and quantities, for writing them as decimals.
 struct Units {
   size_t price_decimals;
   int64_t price_offset;
   size_t qty_decimals;
 };
 
-// A field is a varint or has a length.
+// The value of one protobuf field: a varint, or length-delimited bytes.
 struct Value {
   uint64_t number = 0;
   std::string_view bytes;
@@ -109,6 +111,7 @@ inline bool add_time(std::string& out, const Value& time) {
   return true;
 }
 
+// The steps that turn one kind of protobuf message into FIX fields.
 struct Layout {
   std::vector<Step> steps;  // each field is below kFields
   uint64_t known = 0;  // a bit for each field that a message may have

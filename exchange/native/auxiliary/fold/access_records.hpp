@@ -1,4 +1,4 @@
-// PackedAccessEvents as serialized AccessEvents. `unpacked` in access_log.py is the specification.
+// Expands PackedAccessEvents into serialized AccessEvents. `unpacked` in access_log.py is the specification.
 #pragma once
 
 #include <string>

@@ -14,7 +14,7 @@ inline constexpr size_t kSalt = 16;
 
 // False if a batch is damaged, or there is not exactly one salt for each record.
 inline bool hash_leaves(const Views& batches, const Views& labels, const Views& access, std::string_view salts,
-                        sha256::Many& hashes) {
+                        sha256::BatchHasher& hashes) {
   uint8_t head[1 + kSalt + 1 + 24] = {0};  // 0 marks a leaf
   auto begin = [&](uint8_t mark) {
     if (salts.size() < kSalt) return false;
@@ -49,7 +49,7 @@ inline bool hash_leaves(const Views& batches, const Views& labels, const Views& 
 }
 
 // An unpaired last hash is left out.
-inline void hash_pairs(std::string_view level, sha256::Many& hashes) {
+inline void hash_pairs(std::string_view level, sha256::BatchHasher& hashes) {
   for (constexpr size_t pair = 2 * sha256::kDigest; level.size() >= pair; level.remove_prefix(pair))
     hashes.add({"\1", level.substr(0, pair)});
 }

@@ -1,4 +1,4 @@
-// The consumers' work per event, one call for a page of batches.
+// The Python bindings of the per-event work of the event stream's consumers. Each call handles a page of batches.
 //
 // Batches come as a tuple of bytes. A function gives None for input that it does not handle; the
 // caller's Python code then does the work, or says what is wrong.
@@ -19,7 +19,7 @@ using py::none, py::Ref, py::Views;
 bool is_long(const Views& batches) { return py::total_size(batches) >= 256 << 10; }
 
 Ref leaf_hashes(Views batches, Views labels, Views access, std::string_view salts) {
-  sha256::Many hashes;
+  sha256::BatchHasher hashes;
   bool fine = false;
   {
     py::Unlocked unlocked(is_long(batches));
@@ -29,13 +29,13 @@ Ref leaf_hashes(Views batches, Views labels, Views access, std::string_view salt
 }
 
 Ref parent_hashes(std::string_view level) {
-  sha256::Many hashes;
+  sha256::BatchHasher hashes;
   audit::hash_pairs(level, hashes);
   return py::bytes(hashes.finish());
 }
 
 Ref planes(Views batches) {
-  history::Planes found;
+  history::BytePlanes found;
   bool fine = false;
   {
     py::Unlocked unlocked(is_long(batches));
@@ -59,7 +59,7 @@ Ref planes(Views batches) {
 }
 
 Ref watch(Views batches, PyObject* parts) {
-  surveillance::Watch watching(parts);
+  surveillance::EventTracker watching(parts);
   for (std::string_view raw : batches)
     if (!watching.feed(raw)) return none();
   return py::make(true);
@@ -73,14 +73,14 @@ Ref tape_rows(Views batches, PyObject* before, PyObject* trade_exec_type) {
 }
 
 Ref order_blocks(Views batches, int64_t id_base) {
-  orders::Touched touched;
+  orders::TouchedBlocks touched;
   if (!touched.scan(batches, id_base)) return none();
   return py::tuple(py::list(touched.orders), py::list(touched.trades));
 }
 
 Ref order_rows(Views batches, Views stored_orders, Views stored_trades, int64_t shard, int64_t id_base,
                int64_t listing_base) {
-  orders::Fold fold(shard, id_base, listing_base);
+  orders::OrderFold fold(shard, id_base, listing_base);
   bool fine = true;
   for (std::string_view block : stored_orders) fine &= fold.orders.load(block, orders::OrderDoc::kLeast);
   for (std::string_view block : stored_trades) fine &= fold.trades.load(block, orders::kTradeHead + kRecordHead + 8);

@@ -1,4 +1,4 @@
-// Event batches as byte planes. `to_planes_plain` in event_planes.py is the specification.
+// Transposes event batches into byte planes. `to_planes_plain` in event_planes.py is the specification.
 #pragma once
 
 #include <string_view>
@@ -10,7 +10,7 @@
 
 namespace lockstep::history {
 
-// Rows of one size. Plane n holds byte n of each.
+// Rows of equal size that are transposed together. Plane n holds byte n of each row.
 struct Group {
   size_t size;
   std::vector<const char*> rows;
@@ -46,8 +46,9 @@ struct Group {
   }
 };
 
-// The batch heads, each record's group number, then the records by length and kind.
-class Planes {
+// Sorts event batches into groups of rows: the batch heads, each record's group number, and then the records by length
+// and kind.
+class BytePlanes {
  public:
   std::vector<Group> groups{{kBatchHead, {}}, {kNumberBytes, {}}};
 

@@ -17,7 +17,7 @@ inline constexpr size_t kDocHead = 10, kOrderHead = kDocHead + 39, kTradeHead = 
 
 inline const uint8_t* begin_of(std::string_view data) { return reinterpret_cast<const uint8_t*>(data.data()); }
 
-// Memory for documents, which keep their addresses.
+// An arena allocator for the order store's documents, which keep their addresses.
 class Arena {
  public:
   // `write` puts the document's content, of less than kDocMax bytes.
@@ -43,7 +43,7 @@ class Arena {
   size_t left_ = 0;
 };
 
-// Documents by key, in blocks of the keys that differ only in their lowest bits.
+// A map of documents by key, stored in blocks of the keys that differ only in their lowest bits.
 template <int kBits>
 class Blocks {
  public:
@@ -72,7 +72,7 @@ class Blocks {
   int64_t last_id_ = 0;
 };
 
-// `Record` of records.py.
+// The order store's document for one order: `Record` in records.py.
 struct OrderDoc {
   uint64_t entry_seq = 0, entry_ns = 0, seq = 0, ts_ns = 0;
   uint32_t first_scope = 0;
@@ -87,9 +87,13 @@ struct OrderDoc {
 
   bool read(std::string_view doc) {
     const uint8_t* at = begin_of(doc) + kDocHead;
-    entry_seq = load<uint64_t>(at), entry_ns = load<uint64_t>(at + 8);
-    seq = load<uint64_t>(at + 16), ts_ns = load<uint64_t>(at + 24);
-    first_scope = load<uint32_t>(at + 32), reason = load<uint16_t>(at + 36), is_triggered = at[38];
+    entry_seq = load<uint64_t>(at);
+    entry_ns = load<uint64_t>(at + 8);
+    seq = load<uint64_t>(at + 16);
+    ts_ns = load<uint64_t>(at + 24);
+    first_scope = load<uint32_t>(at + 32);
+    reason = load<uint16_t>(at + 36);
+    is_triggered = at[38];
     In in(begin_of(doc) + kOrderHead, begin_of(doc) + doc.size());
     if (!get(in, order)) return false;
     for (std::string_view* text : {&first_cl_ord_id, &detail, &arrived_in, &left_in})

@@ -1,4 +1,4 @@
-// The order store's fold of ordinary trading. `_Fold` in its fold.py is the specification.
+// Applies ordinary trading events to the order store. `_Fold` in that service's fold.py is the specification.
 #pragma once
 
 #include <set>
@@ -34,8 +34,8 @@ inline bool each_event(const std::vector<std::string_view>& batches, auto&& visi
   return true;
 }
 
-// The blocks that some batches change.
-struct Touched {
+// The ids of the order store's blocks that a page of batches changes.
+struct TouchedBlocks {
   std::set<int64_t> orders, trades;
 
   bool scan(const std::vector<std::string_view>& batches, int64_t base) {
@@ -45,7 +45,8 @@ struct Touched {
       if constexpr (std::is_same_v<Event, Rejected>) {
         orders.insert(-place >> kOrderBits);
       } else if constexpr (std::is_same_v<Event, Trade>) {
-        add(e.buy.order_id), add(e.sell.order_id);
+        add(e.buy.order_id);
+        add(e.sell.order_id);
         if (trades.empty()) trades.insert(place >> kTradeBits);  // later ones are new
       } else if constexpr (!std::is_same_v<Event, TradeFees>) {
         add(e.order.order_id);
@@ -55,18 +56,22 @@ struct Touched {
   }
 };
 
-class Fold {
+// Applies event batches to the order store's documents, and produces the rows to store.
+class OrderFold {
  public:
   Blocks<kOrderBits> orders;
   Blocks<kTradeBits> trades;
 
   // `base` is the shard's id base, and `listing_base` its part of a listing.
-  Fold(int64_t shard, int64_t base, int64_t listing_base) : shard_(shard), base_(base), listing_base_(listing_base) {}
+  OrderFold(int64_t shard, int64_t base, int64_t listing_base)
+      : shard_(shard), base_(base), listing_base_(listing_base) {}
 
   // False if the batches need the Python fold.
   bool apply(const std::vector<std::string_view>& batches) {
     return each_event(batches, [&](const Batch& batch, const Record& r, const auto& event) {
-      seq_ = r.seq, ts_ns_ = batch.ts_ns(), log_index_ = batch.log_index();
+      seq_ = r.seq;
+      ts_ns_ = batch.ts_ns();
+      log_index_ = batch.log_index();
       first_seq_ = load<uint64_t>(batch.bytes_of(r).data() - (r.begin - kRecordHead) + 24);
       return on(event);
     });
@@ -78,11 +83,12 @@ class Fold {
   }
 
  private:
-  // As in runs.py and names.py.
+  // The numbers of the order store's indexes, as in runs.py and names.py.
   enum Index { kOrdersAt = 0, kFillsAt = 3, kFillsOfOrders = 6, kTrades = 7 };
   static constexpr int kNeighbourBits = 6;
   static constexpr size_t kRunBytes = 38 * 24, kNameBytes = 32 * 26, kSuffix = 2;
 
+  // A further client order id that a cancel or replace has given to an order.
   struct Alias {
     uint64_t order_id;
     int64_t place;
@@ -92,7 +98,11 @@ class Fold {
   static void add(std::string& to, const auto&... values) {
     char packed[(sizeof values + ...)];
     char* at = packed;
-    ((std::memcpy(at, &values, sizeof values), at += sizeof values), ...);
+    auto pack = [&](const auto& value) {
+      std::memcpy(at, &value, sizeof value);
+      at += sizeof value;
+    };
+    (pack(values), ...);
     to.append(packed, sizeof packed);
   }
 
@@ -140,7 +150,9 @@ class Fold {
     OrderDoc doc;
     if (stored.empty() || !doc.read(stored)) return false;
     if (doc.seq < first_seq_) remember(key, stored);
-    doc.order = o, doc.seq = seq_, doc.ts_ns = ts_ns_;
+    doc.order = o;
+    doc.seq = seq_;
+    doc.ts_ns = ts_ns_;
     edit(doc);
     stored = arena_.add(key, [&](Pen& pen) { doc.write(pen); });
     return true;
@@ -176,7 +188,8 @@ class Fold {
   }
 
   bool on(const Trade& e) {
-    trade_ = e, trade_place_ = place();
+    trade_ = e;
+    trade_place_ = place();
     store_trade();
     add(runs_[{kTrades, listing(e.instrument_id), 0}], ts_ns_, place(), e.trade_id);
     int64_t tie = 2 * place();
@@ -190,7 +203,9 @@ class Fold {
   bool on(const TradeFees& e) {
     if (!trade_place_) return false;
     if (trade_.buy_fee == e.buy_fee && trade_.sell_fee == e.sell_fee && trade_.currency == e.currency) return true;
-    trade_.buy_fee = e.buy_fee, trade_.sell_fee = e.sell_fee, trade_.currency = e.currency;
+    trade_.buy_fee = e.buy_fee;
+    trade_.sell_fee = e.sell_fee;
+    trade_.currency = e.currency;
     store_trade();
     return true;
   }

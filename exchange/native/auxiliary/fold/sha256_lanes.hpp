@@ -62,17 +62,31 @@ LOCKSTEP_WIDEST_VECTORS static void compress(const uint8_t* padded, size_t block
         Words t1 =
             h + (ROTATED(e, 6) ^ ROTATED(e, 11) ^ ROTATED(e, 25)) + ((e & f) ^ (~e & g)) + kRounds[first + n] + w[n];
         Words t2 = (ROTATED(a, 2) ^ ROTATED(a, 13) ^ ROTATED(a, 22)) + ((a & b) ^ (c & (a ^ b)));
-        h = g, g = f, f = e, e = d + t1, d = c, c = b, b = a, a = t1 + t2;
+        h = g;
+        g = f;
+        f = e;
+        e = d + t1;
+        d = c;
+        c = b;
+        b = a;
+        a = t1 + t2;
       }
-    sum[0] += a, sum[1] += b, sum[2] += c, sum[3] += d;
-    sum[4] += e, sum[5] += f, sum[6] += g, sum[7] += h;
+    sum[0] += a;
+    sum[1] += b;
+    sum[2] += c;
+    sum[3] += d;
+    sum[4] += e;
+    sum[5] += f;
+    sum[6] += g;
+    sum[7] += h;
   }
 #undef ROTATED
   std::memcpy(state, sum, sizeof sum);
 }
 
-// Messages wait in groups of equal padded length. Digests are in the order of `add`.
-class Many {
+// A SHA-256 hasher for many messages at once. They wait in groups of equal padded length, and the digests are in the
+// order of `add`.
+class BatchHasher {
  public:
   // The message is the concatenation of the parts.
   [[gnu::always_inline]] void add(std::initializer_list<std::string_view> parts) {
@@ -104,6 +118,7 @@ class Many {
   }
 
  private:
+  // Padded messages of equal length that wait to be hashed together, one in each vector lane.
   struct Group {
     std::vector<uint8_t> padded;
     std::array<size_t, kLanes> numbers{};

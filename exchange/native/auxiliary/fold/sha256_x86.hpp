@@ -26,7 +26,10 @@ inline bool is_fastest() {
   const __m128i reverse = _mm_set_epi8(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15);
   const __m128i abcd = _mm_shuffle_epi32(load(initial), 0x1b), efgh = _mm_shuffle_epi32(load(initial + 4), 0x1b);
   __m128i abef[2], cdgh[2], w[2][4];  // named from the highest word down
-  for (size_t k = 0; k < 2; ++k) abef[k] = _mm_unpackhi_epi64(efgh, abcd), cdgh[k] = _mm_unpacklo_epi64(efgh, abcd);
+  for (size_t k = 0; k < 2; ++k) {
+    abef[k] = _mm_unpackhi_epi64(efgh, abcd);
+    cdgh[k] = _mm_unpacklo_epi64(efgh, abcd);
+  }
   for (size_t block = 0; block < blocks; ++block) {
     const __m128i before[2][2] = {{abef[0], cdgh[0]}, {abef[1], cdgh[1]}};
 #pragma GCC unroll 16
@@ -44,8 +47,10 @@ inline bool is_fastest() {
         cdgh[k] = _mm_sha256rnds2_epu32(cdgh[k], abef[k], sum);
         abef[k] = _mm_sha256rnds2_epu32(abef[k], cdgh[k], _mm_shuffle_epi32(sum, 0x0e));
       }
-    for (size_t k = 0; k < 2; ++k)
-      abef[k] = _mm_add_epi32(abef[k], before[k][0]), cdgh[k] = _mm_add_epi32(cdgh[k], before[k][1]);
+    for (size_t k = 0; k < 2; ++k) {
+      abef[k] = _mm_add_epi32(abef[k], before[k][0]);
+      cdgh[k] = _mm_add_epi32(cdgh[k], before[k][1]);
+    }
   }
   for (size_t k = 0; k < 2; ++k) {
     auto* to = static_cast<__m128i*>(digests[k]);

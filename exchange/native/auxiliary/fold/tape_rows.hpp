@@ -1,4 +1,5 @@
-// Prints and newest quotes of a page. `_scan_plain` in products.py is the specification.
+// Extracts the trade prints and the newest quotes from a page of batches. `_scan_plain` in products.py is the
+// specification.
 #pragma once
 
 #include <map>
@@ -9,6 +10,7 @@
 
 namespace lockstep::marketdata {
 
+// Collects the market data service's trade prints, and each instrument's newest quote, from event batches.
 class TapeScan {
  public:
   // `before(instrument_id)` gives its bid, ask and price offset; None for an unknown offset.
@@ -21,8 +23,10 @@ class TapeScan {
       if (r.kind == EventKind::BBO_CHANGED_) {
         BboChanged e;
         if (!batch.read(r, e)) return false;
-        Touched& own = touch(e.instrument_id, r.seq, batch.ts_ns());
-        own.quote = e, own.bid = e.bid_price, own.ask = e.ask_price;
+        InstrumentUpdate& own = touch(e.instrument_id, r.seq, batch.ts_ns());
+        own.quote = e;
+        own.bid = e.bid_price;
+        own.ask = e.ask_price;
       } else if (r.kind == EventKind::TRADE_) {
         Trade e;
         return batch.read(r, e) && print(e, touch(e.instrument_id, r.seq, batch.ts_ns()));
@@ -42,7 +46,8 @@ class TapeScan {
   }
 
  private:
-  struct Touched {
+  // An instrument's newest quote and print within the page.
+  struct InstrumentUpdate {
     uint64_t seq = 0, ts_ns = 0, print_seq = 0;
     bool is_lit = false;
     int64_t bid = 0, ask = 0;
@@ -50,19 +55,21 @@ class TapeScan {
     std::optional<BboChanged> quote;
   };
 
-  Touched& touch(uint32_t id, uint64_t seq, uint64_t ts_ns) {
+  InstrumentUpdate& touch(uint32_t id, uint64_t seq, uint64_t ts_ns) {
     auto [found, is_new] = touched_.try_emplace(id);
-    Touched& own = found->second;
+    InstrumentUpdate& own = found->second;
     if (is_new) {
       py::Ref known = py::call(before_, id);
-      own.bid = py::integer(py::item(known, 0)), own.ask = py::integer(py::item(known, 1));
+      own.bid = py::integer(py::item(known, 0));
+      own.ask = py::integer(py::item(known, 1));
       if (PyObject* offset = py::item(known, 2); offset != Py_None) own.offset = py::integer(offset);
     }
-    own.seq = seq, own.ts_ns = ts_ns;
+    own.seq = seq;
+    own.ts_ns = ts_ns;
     return own;
   }
 
-  bool print(const Trade& e, Touched& own) {
+  bool print(const Trade& e, InstrumentUpdate& own) {
     constexpr i128 exact = i128{1} << 53;
     i128 both = i128{own.bid} + own.ask, away = 2 * i128{e.price} - both;
     i128 base = own.offset ? both - 2 * i128{*own.offset} : 0;
@@ -74,7 +81,8 @@ class TapeScan {
                         (e.aggressor == Side::BUY_ ? 20'000 : -20'000));
     }
     int dark = (e.buy.flags & OrderFlag::DARK_BOOK_) != 0;
-    own.print_seq = own.seq, own.is_lit |= !dark;
+    own.print_seq = own.seq;
+    own.is_lit |= !dark;
     py::append(prints_, py::tuple(e.instrument_id, own.seq, own.ts_ns, e.trade_id, exec_type_, e.price, e.qty,
                                   e.aggressor, dark, spread));
     return true;
@@ -82,7 +90,7 @@ class TapeScan {
 
   PyObject *before_, *exec_type_;
   py::Ref prints_ = py::list();
-  std::map<uint32_t, Touched> touched_;
+  std::map<uint32_t, InstrumentUpdate> touched_;
 };
 
 }  // namespace lockstep::marketdata

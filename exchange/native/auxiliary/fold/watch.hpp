@@ -14,10 +14,11 @@ namespace lockstep::surveillance {
 
 using namespace py;
 
-class Watch {
+// Updates surveillance's Python state for each event, and calls the detectors that could find something.
+class EventTracker {
  public:
   // `parts` is the result of `Tracker._parts`.
-  explicit Watch(PyObject* parts) : parts_(parts) { read_marks(); }
+  explicit EventTracker(PyObject* parts) : parts_(parts) { read_marks(); }
 
   bool feed(std::string_view raw) {
     Batch batch(raw);
@@ -55,8 +56,15 @@ class Watch {
     if (!batch.read(r, event)) return false;
     if (auto ts_ns = static_cast<int64_t>(batch.ts_ns()); ts_ns != ts_ns_) ts_ = make(ts_ns_ = ts_ns);
     seq_ = static_cast<int64_t>(r.seq);
-    if (ts_ns_ >= minute_end_ns_) call(close_minute_, seq_, ts_), read_marks();
-    if (seq_ >= sweep_seq_) call(sweep_, seq_, ts_), read_marks(), sides_.clear();
+    if (ts_ns_ >= minute_end_ns_) {
+      call(close_minute_, seq_, ts_);
+      read_marks();
+    }
+    if (seq_ >= sweep_seq_) {
+      call(sweep_, seq_, ts_);
+      read_marks();
+      sides_.clear();
+    }
     on(event);
     return true;
   }

@@ -1,5 +1,5 @@
-// Blocks of a backtest's events through the engine: the twin of Player in backtest/replay/player.py,
-// which alone calls this, with checked blocks.
+// The Python bindings that replay blocks of a backtest's events through the engine: the twin of Player in
+// backtest/replay/player.py. That class is the only caller, and passes checked blocks.
 #include "topics.hpp"
 
 #include <memory>
@@ -9,10 +9,12 @@
 namespace lockstep::replay {
 namespace {
 
+// The columns of a row in a block of recorded events.
 enum Column { kTs, kKind, kOrder, kSide, kPrice, kQty, kLine, kScale, kArrival, kSource, kWidth };
 
 constexpr size_t kStep = 4;  // rows between the stages of prefetching
 
+// The replay state of one instrument: its recorded book, its orders in the engine, and its latest times.
 struct Instrument {
   Venue venue;
   Mirror mirror;
@@ -28,10 +30,11 @@ struct Instrument {
         lot(block_lot) {}
 };
 
+// The state of a native backtest replay: its instruments, and when Python next has to run.
 struct Player {
-  Host host;
+  RunContext host;
   std::vector<std::unique_ptr<Instrument>> instruments;
-  std::vector<Shown> entered;
+  std::vector<DepthLevel> entered;
   int64_t due_ns = 0;
 
   bool needs_python_before(int64_t ts_ns) {
@@ -72,7 +75,7 @@ Ref add(Player& player, PyObject* twin, PyObject* depth_query, uint32_t instrume
 }
 
 Ref play(Player& player, py::Buffer block, PyObject* move_to) {
-  Host& host = player.host;
+  RunContext& host = player.host;
   size_t count = block.bytes().size() / sizeof(int64_t) / kWidth;
   for (size_t row = 0; row < count; ++row) {
     auto at = [&](size_t column, size_t ahead = 0) {
@@ -139,8 +142,9 @@ Ref depth(Player& player, size_t number, size_t count) {
         player.entered.push_back(
             {load<int64_t>(row + kRowPrice), load<int64_t>(row + kRowQty), load<uint32_t>(row + kRowOrders)});
     Ref list(PyList_New(0));
-    one.mirror.view(side, player.entered, count ? count : SIZE_MAX,
-                    [&](const Shown& level) { py::append(list, py::tuple(level.price, level.qty, level.orders)); });
+    one.mirror.view(side, player.entered, count ? count : SIZE_MAX, [&](const DepthLevel& level) {
+      py::append(list, py::tuple(level.price, level.qty, level.orders));
+    });
     return list;
   };
   return py::tuple(levels(kBid).get(), levels(kAsk).get());

@@ -16,6 +16,7 @@
 
 namespace lockstep::replay {
 
+// The kind of a recorded market data message.
 enum Kind : int64_t {
   kAdd,
   kReduce,
@@ -32,6 +33,7 @@ enum Kind : int64_t {
   kOpen  // this and later kinds are followed in Python
 };
 
+// One recorded market data message, such as an add, an execution or a level update.
 struct Message {
   int64_t kind, reference, price, qty;
   int side;
@@ -39,10 +41,12 @@ struct Message {
   bool is_trade() const { return qty && (kind == kExecute || kind == kFill || kind == kTrade || kind == kHidden); }
 };
 
-struct Shown {
+// One price level of a depth view: its price, quantity and number of orders.
+struct DepthLevel {
   int64_t price = 0, qty = 0, orders = 0;
 };
 
+// Rebuilds one instrument's recorded order book, and mirrors it as orders in the engine.
 class Mirror {
  public:
   static constexpr int64_t kNoAsk = INT64_MAX;
@@ -98,14 +102,14 @@ class Mirror {
   }
 
   // Adds the deferred orders to the engine's best `count` levels of a side, and visits the best of the sum.
-  void view(int side, const std::vector<Shown>& entered, size_t count, auto&& visit) const {
+  void view(int side, const std::vector<DepthLevel>& entered, size_t count, auto&& visit) const {
     auto next = entered.begin();
     for (const auto& [place, level] : levels_[side]) {
       for (; count && next != entered.end() && rank(side, next->price) < place; --count) visit(*next++);
       if (!count || !deferred_[side]) break;
       if (!level.deferred) continue;
-      Shown known = next != entered.end() && next->price == level.price ? *next++ : Shown{};
-      visit(Shown{level.price, venue_.with_lots(known.qty, level.deferred_qty), known.orders + level.deferred});
+      DepthLevel known = next != entered.end() && next->price == level.price ? *next++ : DepthLevel{};
+      visit(DepthLevel{level.price, venue_.with_lots(known.qty, level.deferred_qty), known.orders + level.deferred});
       --count;
     }
     for (; count && next != entered.end(); --count) visit(*next++);
@@ -138,15 +142,17 @@ class Mirror {
 
  private:
   struct Level;
+  // A recorded order in the queue of its price level.
   struct Order {
     Level* level;
     int64_t left, total;
     std::optional<int64_t> reference;
     uint64_t waiting_no = 0;  // while the venue is halted
     bool is_deferred = false;  // then so are those behind it
-    Handle handle{};
+    OrderHandle handle{};
   };
   using Place = std::list<Order>::iterator;
+  // A price level of the recorded book, with its queue of orders.
   struct Level {
     int side = 0;
     int64_t price = 0, qty = 0, deferred_qty = 0, deferred = 0;
@@ -171,7 +177,10 @@ class Mirror {
     return level && level->qty ? level : nullptr;
   }
   Level* new_level(int side, int64_t price) {
-    if (Level* empty = link_to(side, price)) return --empty_levels_, empty;
+    if (Level* empty = link_to(side, price)) {
+      --empty_levels_;
+      return empty;
+    }
     if (levels_[side].size() * 4 > buckets_.size()) {
       for (Level* level : std::exchange(buckets_, std::vector<Level*>(size_t{1} << ++bucket_bits_)))
         while (level) {
@@ -244,7 +253,11 @@ class Mirror {
       return;
     }
     std::vector<Place> older;
-    each(level_at(m.side, m.price), [&](Place order) { return !order->reference && (older.push_back(order), true); });
+    each(level_at(m.side, m.price), [&](Place order) {
+      if (order->reference) return false;
+      older.push_back(order);
+      return true;
+    });
     unknown += older.empty();
     int64_t qty = m.qty;
     for (size_t at = 0; qty && at < older.size(); ++at) {
@@ -366,7 +379,7 @@ class Mirror {
       venue_.take(kBid, below + tick_, qty);
       if (above != tick_) venue_.take(kAsk, above - tick_, qty);
     } else if (bid < price && price < ask && below == price) {
-      Handle handle = venue_.place(side, price, qty, OrderFlag::HIDDEN_);
+      OrderHandle handle = venue_.place(side, price, qty, OrderFlag::HIDDEN_);
       venue_.take(side, price, qty);
       venue_.cancel(handle);
     } else if (int64_t limit = side == kBid ? std::max(above, bid + tick_) : std::min(below, ask - tick_)) {

@@ -16,8 +16,8 @@ constexpr int opposite(int side) { return kBid + kAsk - side; }
 // Lower is better.
 constexpr int64_t rank(int side, int64_t price) { return side == kBid ? -price : price; }
 
-// What the instruments of a run share.
-struct Host {
+// The engine, clock and Python objects that all instruments of a backtest share.
+struct RunContext {
   EnginePort* engine = nullptr;
   Ref context, clock, queue, watchers, listeners;
   uint32_t maker = 0, taker = 0, taker_account = 0;
@@ -33,26 +33,28 @@ struct Host {
   }
 };
 
-struct Handle {
+// The order id and account under which the engine knows a recorded order.
+struct OrderHandle {
   uint64_t order_id = 0;
   uint32_t account = 0;
 };
 
+// Sends one instrument's recorded orders, cancels and trades to the backtest's engine.
 class Venue {
  public:
   // `account` is 0 where an account can have only so many orders.
-  Venue(Host& host, PyObject* twin, uint32_t instrument, uint32_t account, int64_t lot_size)
+  Venue(RunContext& host, PyObject* twin, uint32_t instrument, uint32_t account, int64_t lot_size)
       : host_(host), twin_(py::make(twin)), instrument_(instrument), account_(account), lot_size_(lot_size) {}
 
-  Handle place(int side, int64_t price, int64_t lots, uint16_t flags = 0) {
+  OrderHandle place(int side, int64_t price, int64_t lots, uint16_t flags = 0) {
     uint32_t account = account_ ? account_ : free_account();
     return {send(price, lots, order(host_.maker, account, side, TimeInForce::GTC_, flags, price, lots)), account};
   }
-  void resize(Handle handle, int64_t lots) {
+  void resize(OrderHandle handle, int64_t lots) {
     send(0, 0, ReplaceOrder{.member_id = host_.maker, .order_id = handle.order_id, .order_qty = lots * lot_size_},
          false);
   }
-  void cancel(Handle handle) {
+  void cancel(OrderHandle handle) {
     if (!account_) free_.push_back(handle.account);
     send(0, 0, CancelOrder{.member_id = host_.maker, .order_id = handle.order_id});
   }
@@ -161,7 +163,7 @@ class Venue {
     return false;
   }
 
-  Host& host_;
+  RunContext& host_;
   Ref twin_;
   uint32_t instrument_, account_;
   int64_t lot_size_, watched_[3] = {0, INT64_MAX, INT64_MAX};

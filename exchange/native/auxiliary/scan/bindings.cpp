@@ -1,4 +1,4 @@
-// What event batches hold, found without making Python events.
+// The Python bindings of the scans, which summarise and index event batches without making Python events.
 //
 // Every function gives None for bytes that are not a well-framed batch; the caller then reads them
 // by other means and says what is wrong.
@@ -88,7 +88,7 @@ Ref note_levels(LevelTables& tables, std::string_view raw) {
 template <LevelTable LevelTables::*which>
 Ref take_levels(LevelTables& tables) {
   Ref list = py::list();
-  (tables.*which).take([&](const NotedLevel& level) {
+  (tables.*which).take([&](const ConflatedLevel& level) {
     const LevelChanged& e = level.newest;
     py::append(list, py::tuple(level.ts_ns, level.seq, e.instrument_id, e.side, e.price, e.qty, e.order_count,
                                level.repeated));
@@ -179,7 +179,9 @@ Ref overview(std::string_view raw) {
                    found.is_bookable ? rows_of(found.bookings) : none());
 }
 
-packing::Stretch stretch(std::string_view data) { return {reinterpret_cast<const uint8_t*>(data.data()), data.size()}; }
+packing::ByteSpan stretch(std::string_view data) {
+  return {reinterpret_cast<const uint8_t*>(data.data()), data.size()};
+}
 
 Ref pack(std::string_view raw) {
   std::unique_ptr<uint8_t[]> packed(new uint8_t[packing::room_for(raw.size())]);
@@ -192,7 +194,7 @@ Ref pack(std::string_view raw) {
 }
 
 Ref unpack(std::string_view stored) {
-  packing::Unpacking unpacking(stretch(stored));
+  packing::BatchUnpacker unpacking(stretch(stored));
   if (!unpacking.size()) return none();
   Ref raw = py::blank_bytes(unpacking.size());
   return unpacking.run(py::writable(raw)) ? std::move(raw) : none();
@@ -207,7 +209,7 @@ Ref index_rows(py::Views batches, uint32_t group_bytes) {
     if (fine) rows.finish();
   }
   if (!fine) return none();
-  return py::list(rows.stored, [](const IndexRows::Stored& one) {
+  return py::list(rows.stored, [](const IndexRows::IndexRecord& one) {
     return py::tuple(one.batch, py::bytes(one.key), py::bytes(one.value));
   });
 }

@@ -1,4 +1,4 @@
-// What the trades, fees and variation of a batch move, summed up for the ledger.
+// Sums up a batch's trades, fees and variation for the ledger.
 #pragma once
 
 #include <array>
@@ -12,7 +12,7 @@
 
 namespace lockstep::scan {
 
-// A trade as its fingerprint covers it.
+// The fields of a trade that its fingerprint covers.
 struct BookedTrade {
   int64_t price, qty;
   uint32_t buyer, seller;
@@ -20,9 +20,11 @@ struct BookedTrade {
 };
 static_assert(sizeof(BookedTrade) == 88, "hashed as it stands in memory: no gaps");
 
+// The net changes of positions and cash that one event batch causes, by account.
 class Bookings {
  public:
-  struct Moved {
+  // The net quantity and cash that a batch's trades move for one account and instrument.
+  struct PositionDelta {
     i128 qty = 0;
     Int256 notional;
   };
@@ -41,10 +43,10 @@ class Bookings {
     if (e.buy.instrument_id != e.instrument_id || e.sell.instrument_id != e.instrument_id) return false;
     trades_.push_back({e.price, e.qty, e.buy.account_id, e.sell.account_id, {}, {}});
     Int256 notional(static_cast<i128>(e.price) * e.qty);
-    Moved& bought = moved_of(e.buy.account_id, e.instrument_id);
+    PositionDelta& bought = moved_of(e.buy.account_id, e.instrument_id);
     bought.qty += e.qty;
     bought.notional -= notional;
-    Moved& sold = moved_of(e.sell.account_id, e.instrument_id);
+    PositionDelta& sold = moved_of(e.sell.account_id, e.instrument_id);
     sold.qty -= e.qty;
     sold.notional += notional;
     ++count_;
@@ -82,9 +84,9 @@ class Bookings {
   }
 
  private:
-  using Sums = std::map<std::pair<uint32_t, uint32_t>, Moved>;  // by account and instrument
+  using Sums = std::map<std::pair<uint32_t, uint32_t>, PositionDelta>;  // by account and instrument
 
-  Moved& moved_of(uint32_t account_id, uint32_t instrument_id) {
+  PositionDelta& moved_of(uint32_t account_id, uint32_t instrument_id) {
     Sums::key_type key{account_id, instrument_id};
     auto*& recent = recent_[(account_id + 17 * instrument_id) % recent_.size()];
     if (!recent || recent->first != key) recent = &*moved_.try_emplace(key).first;

@@ -11,13 +11,14 @@
 
 namespace lockstep::scan {
 
-// As `_STEP` in event_columns.py.
+// One step of a scan's plan, which copies a field of an event into a column: `_STEP` in event_columns.py.
 struct ColumnStep {
   enum Source : uint16_t { kFixed, kString, kHead, kAbsent, kInner, kInnerEnd };
   static constexpr uint16_t kSkip = 0xFFFF;
   uint16_t kind, source, offset, size, column;
 };
 
+// A growing column of fixed-width values, or of strings with their offsets.
 class Column {
  public:
   size_t width = 0;  // 0 = strings
@@ -46,6 +47,7 @@ class Column {
   size_t used_ = 0;
 };
 
+// Converts event records into columns by following a plan.
 class ColumnScan {
  public:
   std::vector<Column> columns;

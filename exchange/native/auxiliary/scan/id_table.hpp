@@ -1,4 +1,4 @@
-// Values by non-zero id, at stable addresses: open addressing over recycled storage.
+// A hash table for integer ids.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,8 @@
 
 namespace lockstep::scan {
 
+// A hash map from non-zero ids to values at stable addresses. It uses open addressing, and recycles the storage of
+// erased values.
 template <class Value>
 class IdTable {
  public:
@@ -42,6 +44,7 @@ class IdTable {
   }
 
  private:
+  // One bucket of the table. An id of 0 marks it as free.
   struct Slot {
     int64_t id = 0;
     Value* value = nullptr;

@@ -1,4 +1,4 @@
-// The event index's records for a run of batches: `grouped_plain` of feeds/index/index_groups.py.
+// Builds the event index's records for a run of batches: the twin of `grouped_plain` in feeds/index/index_groups.py.
 #pragma once
 
 #include <map>
@@ -10,13 +10,15 @@
 
 namespace lockstep::scan {
 
+// Collects the event index's keys of consecutive batches, and groups them into records to store.
 class IndexRows {
  public:
-  struct Stored {
+  // A key and value to store in the event index.
+  struct IndexRecord {
     size_t batch;  // the place in the run of the batch that owns it
     std::string key, value;
   };
-  std::vector<Stored> stored;
+  std::vector<IndexRecord> stored;
 
   explicit IndexRows(size_t group_bytes) : group_bytes_(group_bytes) {}
 
@@ -54,6 +56,7 @@ class IndexRows {
 
  private:
   using Whose = std::pair<char, uint32_t>;
+  // The rows of one kind and owner that will share a record.
   struct Group {
     std::string rows;
     size_t count = 0, batch = 0;
@@ -74,7 +77,9 @@ class IndexRows {
       close({kind, owner}, group);
     group.rows.append(big(number)).append(big(first_seq_));
     group.rows.append(big(static_cast<uint32_t>(value.size()))).append(value);
-    group.number = number, group.batch = batch_, ++group.count;
+    group.number = number;
+    group.batch = batch_;
+    ++group.count;
   }
 
   void close(Whose whose, Group& group) {

@@ -1,4 +1,4 @@
-// Book changes as ITCH 5.0 messages, each preceded by its length as in MoldUDP64.
+// Encodes book changes as ITCH 5.0 messages, each preceded by its length as in MoldUDP64.
 #pragma once
 
 #include <set>
@@ -8,6 +8,7 @@
 
 namespace lockstep::scan {
 
+// Writes order book changes as ITCH 5.0 messages, and lists the instruments whose values do not fit.
 class ItchEncoder {
  public:
   // As `Encoding` in exchange/services/itch/feed.py.
@@ -35,7 +36,10 @@ class ItchEncoder {
 
   // Receivers hold an order exactly while its price and displayed quantity fit.
   void write_what_fits(BookChange c, int64_t former_qty) {
-    auto write_as = [&](BookChange::Action action) { c.action = action, write(c); };
+    auto write_as = [&](BookChange::Action action) {
+      c.action = action;
+      write(c);
+    };
     if (!c.reference) {
       if (c.action == BookChange::kCross && fits(c.trade_price)) write(c);  // it has 64 bits
       return;

@@ -1,4 +1,4 @@
-// The newest value of each price level that changed: a flat table, emptied as a whole.
+// Conflation of price level updates: only the newest value of each changed level is kept.
 #pragma once
 
 #include <algorithm>
@@ -10,13 +10,15 @@
 
 namespace lockstep::scan {
 
-struct NotedLevel {
+// The newest update of one price level, and whether it has replaced an earlier one.
+struct ConflatedLevel {
   LevelChanged newest;
   uint64_t ts_ns = 0;
   uint64_t seq = 0;
   bool repeated = false;
 };
 
+// A flat hash table of the newest update of each price level. It is emptied as a whole.
 class LevelTable {
  public:
   size_t size() const { return levels_.size(); }
@@ -25,7 +27,7 @@ class LevelTable {
     if ((levels_.size() + 1) * 2 > slots_.size()) grow();
     size_t at = hash(e) & (slots_.size() - 1);
     for (; slots_[at] != kFree; at = (at + 1) & (slots_.size() - 1)) {
-      NotedLevel& level = levels_[slots_[at]];
+      ConflatedLevel& level = levels_[slots_[at]];
       if (!same(level.newest, e)) continue;
       level = {e, ts_ns, seq, true};
       return;
@@ -37,8 +39,9 @@ class LevelTable {
   template <class Visit>
   void take(Visit&& visit) {
     if (levels_.empty()) return;
-    std::sort(levels_.begin(), levels_.end(), [](const NotedLevel& a, const NotedLevel& b) { return a.seq < b.seq; });
-    for (const NotedLevel& level : levels_) visit(level);
+    std::sort(levels_.begin(), levels_.end(),
+              [](const ConflatedLevel& a, const ConflatedLevel& b) { return a.seq < b.seq; });
+    for (const ConflatedLevel& level : levels_) visit(level);
     levels_.clear();
     std::fill(slots_.begin(), slots_.end(), kFree);
   }
@@ -63,11 +66,12 @@ class LevelTable {
     }
   }
 
-  std::vector<NotedLevel> levels_;
+  std::vector<ConflatedLevel> levels_;
   std::vector<uint32_t> slots_;
 };
 
-// Those of instruments that somebody follows stand apart: they are taken after each batch.
+// The conflated levels of all instruments. Those with subscribers have a table of their own, which is taken after each
+// batch.
 struct LevelTables {
   std::unordered_set<uint32_t> followed_ids;
   LevelTable followed, others;

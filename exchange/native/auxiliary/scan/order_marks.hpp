@@ -1,4 +1,5 @@
-// Where a batch begins, ends or gives terms to orders: `order_marks` of order_marks.py.
+// Finds the events of a batch that begin an order, end it or give it terms: the twin of `order_marks` in
+// order_marks.py.
 #pragma once
 
 #include <map>
@@ -8,8 +9,10 @@
 
 namespace lockstep::scan {
 
+// The offsets of the events that begin an order, end it or give it terms, by pages of order ids.
 class OrderMarks {
  public:
+  // The marks for one range of order ids: each order's slot in the range, and its event's offset.
   struct Page {
     std::vector<uint16_t> slots;
     std::vector<uint32_t> offsets;

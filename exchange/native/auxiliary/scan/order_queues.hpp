@@ -14,21 +14,24 @@
 
 namespace lockstep::scan {
 
-// These two are read as they are by feeds/market/order_queues.py.
+// An open order in the order-by-order book. feeds/market/order_queues.py reads this layout.
 struct QueuedOrder {
   enum Hold : int64_t { kHidden = 1, kStop = 2, kParked = 4, kSuspended = 8 };
   int64_t instrument_id, order_id, account_id, side, price, leaves, tranche, shown, holds;
   int64_t reference;  // 0 = not displayed; while pending, minus its place in that list
 };
 
+// One message of the order-by-order feed. feeds/market/order_queues.py reads this layout.
 struct BookChange {
   enum Action : int64_t { kAdd = 1, kExecute, kCancel, kCrossExecute, kPrint, kCross, kBust };
   int64_t seq, ts_ns, instrument_id, action, reference, side, price, qty, remaining;
   int64_t trade_id, trade_price, phase, order_id;
 };
 
+// Rebuilds every instrument's order-by-order book from events, and lists the changes that each batch makes.
 class OrderQueues {
  public:
+  // The open orders and the trading phase of one instrument.
   struct Book {
     int64_t phase = Phase::CLOSED_;
     IdTable<QueuedOrder> orders;
@@ -46,7 +49,11 @@ class OrderQueues {
       command_no = r.command_no;
       seq_ = static_cast<int64_t>(r.seq);
       ts_ns_ = static_cast<int64_t>(batch.ts_ns());
-      auto as = [&](auto event) { return batch.read(r, event) && (on(event), true); };
+      auto as = [&](auto event) {
+        if (!batch.read(r, event)) return false;
+        on(event);
+        return true;
+      };
       switch (r.kind) {
         case EventKind::ACCEPTED_: return as(Accepted{});
         case EventKind::TRADE_: return as(Trade{});

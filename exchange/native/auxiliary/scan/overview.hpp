@@ -1,4 +1,4 @@
-// What the feeds ask of every batch, found in one pass over its records.
+// The summary of an event batch that the feeds need, computed in one pass over its records.
 #pragma once
 
 #include <array>
@@ -14,8 +14,8 @@
 
 namespace lockstep::scan {
 
-// Ids in the order in which they come, each once.
-class Ids {
+// A set of ids that keeps the order of insertion.
+class OrderedIdSet {
  public:
   // Whether it is new.
   bool add(uint32_t id) {
@@ -39,20 +39,22 @@ class Ids {
   std::array<uint64_t, 64> recent_{};  // some of them, plus one, by their last bits
 };
 
+// An instrument's first trade in a batch.
 struct FirstTrade {
   uint64_t seq;
   uint32_t instrument_id;
   uint64_t trade_id;
 };
 
+// A summary of one event batch: its kinds and counts, the members and accounts concerned, and its bookings.
 class Overview {
  public:
   std::bitset<256> kinds;
   uint64_t accepted = 0, trades = 0, canceled = 0, filled = 0;
   int64_t traded_qty = 0;
   std::map<uint32_t, size_t> rejected;  // by reason
-  Ids members;  // whom an event concerns
-  Ids accounts;  // that something other than a trade moves
+  OrderedIdSet members;  // whom an event concerns
+  OrderedIdSet accounts;  // that something other than a trade moves
   std::vector<FirstTrade> first_trades;  // of each instrument
   Bookings bookings;
   bool is_bookable = true;  // trades and fees fit each other
@@ -108,7 +110,7 @@ class Overview {
     return true;
   }
 
-  Ids instruments_;
+  OrderedIdSet instruments_;
 };
 
 }  // namespace lockstep::scan

@@ -1,6 +1,7 @@
-// Whose an event is: `members_of` of event_scan.py, and the tape of excerpt.py.
+// Finds the members, accounts or instrument that an event concerns: the twins of `members_of` in event_scan.py and of
+// the tape in excerpt.py.
 //
-// Each calls `take` with every id, once, and gives false for bytes that are not such an event.
+// Each function calls `take` once with every id, and returns false for a malformed event.
 #pragma once
 
 #include "event_batch.hpp"

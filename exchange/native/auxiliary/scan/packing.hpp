@@ -1,4 +1,4 @@
-// An event batch in a quarter of its bytes; the layout stands in model/batches/packed_batch.py.
+// Compresses an event batch to about a quarter of its size. model/batches/packed_batch.py defines the layout.
 //
 // Each record is compared with the one before of its kind, eight bytes a group, and only what
 // differs is written. Where the processor can, two groups at a time are compared and closed up.
@@ -21,7 +21,8 @@ namespace lockstep::packing {
 constexpr uint16_t kMark = 0xFF01;
 constexpr size_t kMarkBytes = 6, kBatchHead = 40, kRecordHead = 8;
 
-struct Stretch {
+// A range of bytes that is read in groups of eight.
+struct ByteSpan {
   const uint8_t* data = nullptr;
   size_t size = 0;
 
@@ -34,7 +35,7 @@ struct Stretch {
   }
 };
 
-inline uint8_t* by_bytes(Stretch one, Stretch before, uint8_t* to) {
+inline uint8_t* by_bytes(ByteSpan one, ByteSpan before, uint8_t* to) {
   for (size_t at = 0; at < one.size; at += 8) {
     uint64_t changed = one.group(at) ^ before.group(at);
     if (one.size - at < 8) changed &= (1ull << 8 * (one.size - at)) - 1;
@@ -50,25 +51,26 @@ inline uint8_t* by_bytes(Stretch one, Stretch before, uint8_t* to) {
 }
 
 #if defined(__x86_64__)
-struct Closing {
+// The byte shuffles that move a group's changed bytes to its front, for each mask.
+struct CompactionTable {
   std::array<uint64_t, 256> order{};  // which bytes of a group come first, by its mask
   std::array<uint8_t, 256> count{};
 };
-constexpr Closing make_closing() {
-  Closing c;
+constexpr CompactionTable make_compaction_table() {
+  CompactionTable c;
   for (size_t mask = 0; mask < 256; ++mask)
     for (uint64_t i = 0; i < 8; ++i)
       if (mask >> i & 1) c.order[mask] |= i << 8 * c.count[mask]++;
   return c;
 }
-inline constexpr Closing kClosing = make_closing();
+inline constexpr CompactionTable kCompactionTable = make_compaction_table();
 
 // Writes the lower group of `changed`: its mask, and the bytes that the mask names.
 __attribute__((target("ssse3"))) inline uint8_t* close_up(__m128i changed, uint32_t mask, uint8_t* to) {
-  auto order = _mm_cvtsi64_si128(static_cast<int64_t>(kClosing.order[mask]));
+  auto order = _mm_cvtsi64_si128(static_cast<int64_t>(kCompactionTable.order[mask]));
   *to = static_cast<uint8_t>(mask);
   _mm_storel_epi64(reinterpret_cast<__m128i*>(to + 1), _mm_shuffle_epi8(changed, order));
-  return to + 1 + kClosing.count[mask];
+  return to + 1 + kCompactionTable.count[mask];
 }
 
 // Writes two groups, of which the bytes in `wanted` count.
@@ -79,7 +81,7 @@ __attribute__((target("ssse3"))) inline uint8_t* two_groups(__m128i changed, uin
 }
 
 // `before` stands before `one` in one batch, and fifteen bytes after `one` may be read.
-__attribute__((target("ssse3"))) inline uint8_t* by_vectors(Stretch one, Stretch before, uint8_t* to) {
+__attribute__((target("ssse3"))) inline uint8_t* by_vectors(ByteSpan one, ByteSpan before, uint8_t* to) {
   size_t at = 0;
   for (size_t both = std::min(one.size, before.size); at + 16 <= both; at += 16) {
     __m128i other = load<__m128i>(before.data + at);
@@ -110,9 +112,9 @@ inline bool has_vectors() {
 constexpr size_t room_for(size_t size) { return 2 * size + 64; }
 
 // Returns the size; 0 where the bytes are no batch.
-inline size_t pack(Stretch batch, uint8_t* to, bool vectors = has_vectors()) {
+inline size_t pack(ByteSpan batch, uint8_t* to, bool vectors = has_vectors()) {
   if (batch.size < kBatchHead || batch.size > UINT32_MAX) return 0;
-  std::array<Stretch, 256> newest{};
+  std::array<ByteSpan, 256> newest{};
   uint8_t* begin = to;
   auto size = static_cast<uint32_t>(batch.size);
   std::memcpy(to, &kMark, 2);
@@ -122,9 +124,9 @@ inline size_t pack(Stretch batch, uint8_t* to, bool vectors = has_vectors()) {
     size_t left = batch.size - at;
     if (left < kRecordHead) return 0;
     prefetch_ahead(batch.data + at);
-    Stretch one{batch.data + at, load<uint16_t>(batch.data + at)};
+    ByteSpan one{batch.data + at, load<uint16_t>(batch.data + at)};
     if (one.size < kRecordHead || one.size > left) return 0;
-    Stretch& before = newest[one.data[2]];
+    ByteSpan& before = newest[one.data[2]];
     *to++ = one.data[2];
 #if defined(__x86_64__)
     if (vectors && before.data && left >= one.size + 15)
@@ -138,9 +140,10 @@ inline size_t pack(Stretch batch, uint8_t* to, bool vectors = has_vectors()) {
   return static_cast<size_t>(to - begin);
 }
 
-class Unpacking {
+// Restores an event batch from its packed form.
+class BatchUnpacker {
  public:
-  explicit Unpacking(Stretch packed) : at_(packed.data), end_(packed.data + packed.size) {
+  explicit BatchUnpacker(ByteSpan packed) : at_(packed.data), end_(packed.data + packed.size) {
     if (packed.size < kMarkBytes || load<uint16_t>(at_) != kMark) return;
     size_ = load<uint32_t>(at_ + 2);
     if (size_ < kBatchHead || size_ / 8 > packed.size) size_ = 0;
@@ -151,15 +154,15 @@ class Unpacking {
 
   // Writes size() bytes; false where they do not fit each other.
   bool run(uint8_t* to) {
-    std::array<Stretch, 256> newest{};
+    std::array<ByteSpan, 256> newest{};
     if (!groups({to, kBatchHead}, {}, to, 0)) return false;
     for (size_t at = kBatchHead; at < size_;) {
       if (at_ == end_ || size_ - at < kRecordHead) return false;
       uint8_t kind = *at_++;
-      Stretch& before = newest[kind];
+      ByteSpan& before = newest[kind];
       uint64_t head = 0;
       if (!group(before.group(0), head)) return false;
-      Stretch one{to + at, head & 0xffff};
+      ByteSpan one{to + at, head & 0xffff};
       if (one.size < kRecordHead || one.size > size_ - at || (head >> 16 & 0xff) != kind) return false;
       std::memcpy(to + at, &head, 8);
       if (!groups(one, before, to + at, 8)) return false;
@@ -170,7 +173,7 @@ class Unpacking {
   }
 
  private:
-  bool groups(Stretch one, Stretch before, uint8_t* to, size_t from) {
+  bool groups(ByteSpan one, ByteSpan before, uint8_t* to, size_t from) {
     for (size_t at = from; at < one.size; at += 8) {
       uint64_t v = 0;
       if (!group(before.group(at), v)) return false;

@@ -30,8 +30,10 @@ inline Ref position(OrderQueues& self, uint64_t order_id) {
     const QueuedOrder& own = *found;
     int64_t place = 1, ahead = 0;
     book.orders.each([&](const QueuedOrder& o) {
-      if (o.reference && o.reference < own.reference && o.side == own.side && o.price == own.price)
-        ++place, ahead += o.shown;
+      if (o.reference && o.reference < own.reference && o.side == own.side && o.price == own.price) {
+        ++place;
+        ahead += o.shown;
+      }
     });
     return packed(std::vector{instrument_id, own.account_id, own.reference, own.price, own.shown, place, ahead});
   }
@@ -44,7 +46,10 @@ inline Ref save(OrderQueues& self) {
   Ref all = py::blank_bytes(count * sizeof(QueuedOrder));
   uint8_t* at = py::writable(all);
   for (const auto& [instrument_id, book] : self.books)
-    book.orders.each([&](const QueuedOrder& o) { std::memcpy(at, &o, sizeof o), at += sizeof o; });
+    book.orders.each([&](const QueuedOrder& o) {
+      std::memcpy(at, &o, sizeof o);
+      at += sizeof o;
+    });
   return py::tuple(self.last_reference, all);
 }
 

@@ -1,5 +1,5 @@
-// Commands and results of exchange.sim. There is no engine here: entries go to the `apply` that is given.
-// Only exchange.sim calls this, with containers of the documented shapes.
+// The Python bindings that encode commands and decode results for exchange.sim. There is no engine here: entries go to
+// the `apply` that the caller supplies. Only exchange.sim calls this, with containers of the documented shapes.
 #include "topics.hpp"
 
 #include "events.hpp"
@@ -16,9 +16,9 @@ Ref counted(PyObject* context, py::Arguments given) {
   return Ref(function(context, given.data()));
 }
 
-// A method of Market that tries `function` without a Python frame, then the Python method.
+// A method of Market that first tries `function` without a Python frame, and falls back to the Python method.
 template <Function function, Py_ssize_t count>
-struct Shortcut {
+struct FastMethod {
   static inline PyObject *general, *context_name, *doc;
   static inline PyMethodDef definition;
 
@@ -67,9 +67,9 @@ Ref bind_context(PyObject* context) {
 PyMethodDef functions[] = {py::def<bind_context>("bind"),
                            py::def<events>("events"),
                            py::def<counted<factorize, 2>>("factorize"),
-                           py::def<Shortcut<submit, 8>::make>("submit_method"),
-                           py::def<Shortcut<cancel, 2>::make>("cancel_method"),
-                           py::def<Shortcut<replace, 4>::make>("replace_method"),
+                           py::def<FastMethod<submit, 8>::make>("submit_method"),
+                           py::def<FastMethod<cancel, 2>::make>("cancel_method"),
+                           py::def<FastMethod<replace, 4>::make>("replace_method"),
                            {}};
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The Python objects of one market (sim/log.py), and log entries written for its engine.
+// Access to the Python objects of one simulated market (sim/log.py), and a writer of log entries for its engine.
 #pragma once
 
 #include "python/objects.hpp"
@@ -10,6 +10,7 @@
 
 namespace lockstep::sim {
 
+// The positions in the tuple that holds a market's Python objects.
 enum ContextItem {
   kApply,
   kPosition,
@@ -44,7 +45,7 @@ inline PyObject* look_up(PyObject* dict, PyObject* key) {
 }
 inline PyObject* by_number(PyObject* dict, uint64_t key) { return checked(look_up(dict, py::make(key))); }
 
-// Owned positional arguments of a call.
+// The positional arguments for a call of Python, which this owns.
 template <size_t N>
 struct Arguments {
   PyObject* values[N] = {};
@@ -57,7 +58,7 @@ struct Arguments {
   PyObject* pass_to(PyObject* callable) { return checked(PyObject_Vectorcall(callable, values, size, nullptr)); }
 };
 
-// The next log entry, in memory of `kHead` bytes and `kCommandMax` for each command.
+// A builder of the next log entry. Its memory needs `kHead` bytes, and `kCommandMax` for each command.
 class Entry {
  public:
   static constexpr size_t kHead = 40, kCommandMax = 192, kIdMax = 36;

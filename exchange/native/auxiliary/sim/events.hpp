@@ -1,4 +1,5 @@
-// Model events from their bytes, by the plans that sim/results.py derives from the layout tables.
+// Decodes event records into the model's Python events, by the plans that sim/results.py derives from the layout
+// tables.
 #pragma once
 
 #include "results.hpp"

@@ -1,5 +1,5 @@
-// One order, cancel or replace from Python arguments. Anything unusual returns None before the
-// engine is touched; sim/market.py then takes the general path, which also words the errors.
+// The fast path for one simulated order, cancel or replace from Python arguments. Anything unusual returns None before
+// the engine is touched. sim/market.py then takes the general path, which also words the errors.
 #pragma once
 
 #include "results.hpp"
@@ -22,7 +22,10 @@ bool convert_word(PyObject* context, PyObject* value, T& to) {
   static T numbers[4];
   static unsigned next;
   for (size_t i = 0; i < std::size(words); ++i)
-    if (words[i] == value) return to = numbers[i], true;
+    if (words[i] == value) {
+      to = numbers[i];
+      return true;
+    }
   if (!convert(item(context, memo), value, to)) return false;
   size_t at = next++ % std::size(words);
   numbers[at] = to;

@@ -1,10 +1,11 @@
-// Results and trades from event batches, as `read_result` in sim/results.py makes them.
+// Builds results and trades from event batches, as `read_result` in sim/results.py does.
 #pragma once
 
 #include "context.hpp"
 
 namespace lockstep::sim {
 
+// The order id and the reject reason with which an event answers a command.
 struct Outcome {
   uint64_t order_id = 0;
   uint16_t reason = 0;

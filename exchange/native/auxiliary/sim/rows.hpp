@@ -1,4 +1,4 @@
-// Commands from the checked columns of sim/columns.py, and their outcomes and trades as columns.
+// Applies commands from the checked columns of sim/columns.py, and returns their outcomes and trades as columns.
 #pragma once
 
 #include <memory>
@@ -8,13 +8,13 @@
 
 namespace lockstep::sim {
 
-// A one-dimensional memoryview, or None.
-struct Strided {
+// A view of a one-dimensional Python memoryview with its stride. It is null for None.
+struct StridedView {
   char* data = nullptr;
   Py_ssize_t stride = 0;
 
-  Strided() = default;
-  explicit Strided(PyObject* view) {
+  StridedView() = default;
+  explicit StridedView(PyObject* view) {
     if (view == Py_None) return;
     data = static_cast<char*>(PyMemoryView_GET_BUFFER(view)->buf);
     stride = PyMemoryView_GET_BUFFER(view)->strides[0];
@@ -35,15 +35,15 @@ inline std::string_view id_of(int64_t id, PyObject* texts, char (&digits)[20]) {
 // Applies those rows as one entry and returns its trades as rows of 64-bit integers.
 inline PyObject* apply_rows(PyObject* context, PyObject* const* args) {
   enum { action, member, account, instrument, scaled, side, tif, flags, stp, qty, price, order, name, orig, count };
-  Strided views[2 * count + 2];
-  for (size_t i = 0; i < std::size(views); ++i) views[i] = Strided(item(args[0], Py_ssize_t(i)));
+  StridedView views[2 * count + 2];
+  for (size_t i = 0; i < std::size(views); ++i) views[i] = StridedView(item(args[0], Py_ssize_t(i)));
   Py_ssize_t start = PyLong_AsSsize_t(args[2]), stop = PyLong_AsSsize_t(args[3]);
   size_t size = Entry::kHead + size_t(stop - start) * Entry::kCommandMax;
   std::unique_ptr<uint8_t[]> memory(new uint8_t[size]);
   Entry entry(context, memory.get(), size);
   for (Py_ssize_t row = start; row < stop; ++row) {
     auto get = [&](int column) {
-      const Strided &values = views[2 * column], &codes = views[2 * column + 1];
+      const StridedView &values = views[2 * column], &codes = views[2 * column + 1];
       return load<int64_t>(values.at(codes.data ? load<int32_t>(codes.at(row)) : row));
     };
     char digits[2][20];
@@ -76,7 +76,8 @@ inline PyObject* apply_rows(PyObject* context, PyObject* const* args) {
 }
 
 template <class Hash, class Equal>
-PyObject* assign_codes(Py_ssize_t size, Strided codes, Hash&& hash_of, Equal&& equal) {
+PyObject* assign_codes(Py_ssize_t size, StridedView codes, Hash&& hash_of, Equal&& equal) {
+  // A bucket of the hash table that gives each distinct value of a column its code.
   struct Slot {
     uint64_t hash = 0;
     int32_t row = -1, code = 0;
@@ -107,7 +108,7 @@ PyObject* assign_codes(Py_ssize_t size, Strided codes, Hash&& hash_of, Equal&& e
 // returns the first row of each code. Objects other than strings are equal only to themselves.
 inline PyObject* factorize(PyObject*, PyObject* const* args) {
   const Py_buffer& view = *PyMemoryView_GET_BUFFER(args[0]);
-  Strided column(args[0]), codes(args[1]);
+  StridedView column(args[0]), codes(args[1]);
   Py_ssize_t size = view.shape[0];
   auto width = size_t(view.itemsize);
   if (size > INT32_MAX) return PyErr_Format(PyExc_ValueError, "table: at most 2**31 - 1 rows fit");

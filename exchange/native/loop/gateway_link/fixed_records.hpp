@@ -80,8 +80,8 @@ struct FixedCommandTexts {
 };
 
 // Validates one fixed command, and has `reader` write its record for the log.
-inline codec::Taken translate_fixed_command(const FixedCommandHead& head, const FixedCommandTexts& texts,
-                                            codec::RequestReader& reader) {
+inline codec::ReadOutcome translate_fixed_command(const FixedCommandHead& head, const FixedCommandTexts& texts,
+                                                  codec::RequestReader& reader) {
   switch (head.kind) {
     case FixedCommandHead::kNewOrder:
       return reader.put(codec::WireNewOrder{.cl_ord_id = texts.cl_ord_id,
@@ -116,7 +116,7 @@ inline codec::Taken translate_fixed_command(const FixedCommandHead& head, const 
                                                 .account = texts.account,
                                                 .symbol = texts.symbol,
                                                 .side = head.side});
-    default: return codec::Taken::odd;
+    default: return codec::ReadOutcome::invalid;
   }
 }
 
@@ -135,7 +135,7 @@ inline bool read_fixed_commands(View records, uint64_t first_request_no, View ow
       if (!texts.account.empty() && texts.account != own_account) return false;
       texts.account = own_account;
     }
-    if (translate_fixed_command(head, texts, reader) != codec::Taken::record) return false;
+    if (translate_fixed_command(head, texts, reader) != codec::ReadOutcome::record) return false;
     request.request_nos.push_back(request_no);
     records.remove_prefix(head.record_size);
     ++request.record_count;

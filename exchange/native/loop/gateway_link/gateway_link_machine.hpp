@@ -304,7 +304,7 @@ class GatewayLinkMachine {
     else if (head.kind == FrameHead::kMessage && own_account.empty())
       is_read = reader.read(content, request_);
     if (!is_read || request_.record_count == 0) return false;
-    return !request_.has_logon && request_.odd.empty() && request_.mass_cancels.empty();
+    return !request_.has_logon && request_.invalid_commands.empty() && request_.mass_cancels.empty();
   }
 
   // --- Results and reports ---
