@@ -1,4 +1,4 @@
-// Reading and writing the byte layouts of the model: little-endian, unaligned, strict.
+// Buffers and cursors that read and write the model's byte layouts: little-endian, unaligned, and strictly checked.
 #pragma once
 
 #include <cstdlib>
@@ -16,7 +16,7 @@ constexpr int kListMax = 3000;
 constexpr uint8_t kRecordVersion = 1;
 constexpr uint8_t kExtensionMark = 0xFF;
 
-// A growing buffer. `room` must be asked for before writing; a record never exceeds kRecordMax.
+// A growing output buffer. Call `room` before writing. A record never exceeds kRecordMax.
 class Out {
  public:
   static constexpr size_t kRecordMax = 1 << 16;
@@ -90,8 +90,8 @@ class Out {
   }
 }
 
-// Writes where there is room. A local of the writer, so that its place stays in a register: bytes
-// that are written may alias anything else.
+// A write cursor that checks no bounds. Keep it in a local variable so that its position stays in a register, since the
+// bytes that it writes may alias anything else.
 struct Pen {
   uint8_t* at;
 
@@ -165,7 +165,7 @@ inline void put_row(Out& out, const Row& row) {
   return !odd(w);
 }
 
-// A strict reader; what is wrong stands in `error`, in the words of the Python codec.
+// A strict read cursor for records. After a failure, `error` has the same message as the Python codec would give.
 class In {
  public:
   In(const uint8_t* at, const uint8_t* end) : at_(at), end_(end) {}

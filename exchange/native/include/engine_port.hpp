@@ -1,4 +1,4 @@
-// The engine as another extension calls it, without the interpreter. One thread at a time.
+// The interface through which another extension calls the matching engine, without the interpreter.
 #pragma once
 
 #include <cstdint>
@@ -6,15 +6,17 @@
 
 namespace lockstep {
 
+// The abstract interface of the native matching engine. Only one thread at a time may call it.
 struct EnginePort {
   static constexpr const char* kCapsule = "lockstep.EnginePort.1";
   static constexpr uint64_t kNoTimer = UINT64_MAX;
 
-  // Views hold until the next `apply`.
+  // The output of applying one log entry. Its views are valid until the next `apply`.
   struct Result {
     std::string_view batch, events_digest;
     uint32_t rules_version;
   };
+  // The result of looking up an order by a client order id.
   struct Named {
     std::string_view cl_ord_id;  // the present one; empty if there is no such order
     uint16_t flags;

@@ -1,4 +1,4 @@
-// A number from bytes that need not be aligned; memory asked for before it is needed.
+// Unaligned loads of numbers, and cache prefetching.
 #pragma once
 
 #include <cstdint>

@@ -11,6 +11,7 @@
 
 namespace lockstep::xxh3 {
 
+// A 128-bit hash value.
 struct Hash128 {
   uint64_t low, high;
 };
@@ -35,12 +36,13 @@ inline uint64_t fold(uint64_t a, uint64_t b) {
 inline uint64_t mix16(const uint8_t* in, const uint8_t* secret) {
   return fold(r64(in) ^ r64(secret), r64(in + 8) ^ r64(secret + 8));
 }
-// Where an input of 17 to 240 bytes is read: it lies in one piece, or its first byte lies apart.
-struct Whole {
+// A hash input of 17 to 240 bytes that lies in one piece.
+struct ContiguousInput {
   const uint8_t* in;
   uint64_t at(size_t offset) const { return r64(in + offset); }
 };
-struct Led {
+// A hash input of 17 to 240 bytes whose first byte is stored apart from the rest.
+struct PrefixedInput {
   uint8_t first;
   const uint8_t* rest;
   uint64_t at(size_t offset) const { return offset ? r64(rest + offset - 1) : (r64(rest) << 8) | first; }
@@ -128,7 +130,7 @@ template <class Input>
 
 inline Hash128 hash128(const uint8_t* in, size_t len, HashLong walk = hash_long) {
   if (len <= 16) return small(in, len);
-  if (len <= 240) return middling(Whole{in}, len);
+  if (len <= 240) return middling(ContiguousInput{in}, len);
   uint64_t acc[8];
   walk(acc, in, len);
   return {merge(acc, kSecret + 11, len * kP64_1), merge(acc, kSecret + 192 - 64 - 11, ~(len * kP64_2))};
@@ -143,7 +145,7 @@ inline Hash128 hash128(const uint8_t* in, size_t len, HashLong walk = hash_long)
   return hash128(whole, len + 1);
 }
 [[gnu::always_inline]] inline Hash128 hash128(uint8_t first, const uint8_t* rest, size_t len) {
-  if (len >= 16 && len < 240) return middling(Led{first, rest}, len + 1);
+  if (len >= 16 && len < 240) return middling(PrefixedInput{first, rest}, len + 1);
   return hash_copied(first, rest, len);
 }
 

@@ -57,8 +57,8 @@ using HashLong = void (*)(uint64_t* sums, const uint8_t* in, size_t len);
     s.store(sums);                                                                                               \
   }
 
-// A word at a time, on any processor.
-struct Ones {
+// XXH3's eight sums, updated one word at a time on any processor.
+struct ScalarAccumulator {
   uint64_t sum[8];
 
   void start() { std::memcpy(sum, kStart, sizeof sum); }
@@ -75,11 +75,11 @@ struct Ones {
     for (int i = 0; i < 8; ++i) sum[i] = (sum[i] ^ (sum[i] >> 47) ^ r64(kScrambling + 8 * i)) * kP32_1;
   }
 };
-LOCKSTEP_HASH_LONG(hash_by_ones, Ones, )
+LOCKSTEP_HASH_LONG(hash_by_ones, ScalarAccumulator, )
 
 #if defined(__x86_64__)
-// Every x86-64 has registers of two words.
-struct Pairs {
+// XXH3's eight sums in SSE2 registers of two words, which every x86-64 processor has.
+struct Sse2Accumulator {
   __m128i sum[4];
 
   static __m128i load(const void* from) { return _mm_loadu_si128(static_cast<const __m128i*>(from)); }
@@ -108,10 +108,11 @@ struct Pairs {
     }
   }
 };
-LOCKSTEP_HASH_LONG(hash_by_pairs, Pairs, )
+LOCKSTEP_HASH_LONG(hash_by_pairs, Sse2Accumulator, )
 
 #define LOCKSTEP_AVX2 __attribute__((target("avx2")))
-struct Fours {
+// XXH3's eight sums in AVX2 registers of four words.
+struct Avx2Accumulator {
   __m256i sum[2];
 
   LOCKSTEP_AVX2 static __m256i load(const void* from) { return _mm256_loadu_si256(static_cast<const __m256i*>(from)); }
@@ -142,7 +143,7 @@ struct Fours {
     }
   }
 };
-LOCKSTEP_HASH_LONG(hash_by_fours, Fours, LOCKSTEP_AVX2)
+LOCKSTEP_HASH_LONG(hash_by_fours, Avx2Accumulator, LOCKSTEP_AVX2)
 #endif
 
 // The walk for registers of so many words; nullptr where the processor has none.

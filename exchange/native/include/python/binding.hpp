@@ -1,4 +1,4 @@
-// C++ functions and classes as Python's. No C++ exception reaches the interpreter.
+// Exposes C++ functions and classes to Python. No C++ exception reaches the interpreter.
 #pragma once
 
 #include "objects.hpp"
@@ -44,7 +44,7 @@ T argument(PyObject* object) {
     return T(object);
 }
 
-// The Python object of a class that `add_class` made.
+// The memory layout of a Python object whose class `add_class` has made. It owns one State.
 template <class State>
 struct Instance {
   PyObject_HEAD State* state;

@@ -1,4 +1,4 @@
-// Python objects with ownership. A failed call throws Raised, and leaves Python's error set.
+// Wrappers of the CPython API that manage reference counts. A failed call throws Raised, and leaves Python's error set.
 #pragma once
 
 #define PY_SSIZE_T_CLEAN
@@ -15,6 +15,7 @@
 
 namespace lockstep::py {
 
+// The C++ exception that signals that a Python exception is set.
 struct Raised {};
 
 [[noreturn]] inline void raise(PyObject* type, const char* message) {
@@ -26,6 +27,7 @@ inline void check(int status) {
 }
 inline PyObject* checked(PyObject* object) { return object ? object : throw Raised(); }
 
+// An owning reference to a Python object. It can be moved but not copied.
 class Ref {
  public:
   Ref() = default;
@@ -83,7 +85,7 @@ void read_tuple(PyObject* tuple, const char* format, auto*... to) {
   if (!PyArg_ParseTuple(tuple, format, to...)) throw Raised();
 }
 
-// The text of a str, which keeps it alive.
+// A view of the UTF-8 text of a Python str. It is valid as long as that str lives.
 struct Utf8 : std::string_view {
   explicit Utf8(PyObject* object) {
     Py_ssize_t length = 0;
@@ -93,7 +95,7 @@ struct Utf8 : std::string_view {
   }
 };
 
-// The contents of bytes, a bytearray or a memoryview.
+// A view of the contents of bytes, a bytearray or a memoryview, which holds the buffer until it is destroyed.
 class Buffer {
  public:
   explicit Buffer(PyObject* object) { check(PyObject_GetBuffer(object, &view_, PyBUF_SIMPLE)); }
@@ -155,7 +157,7 @@ inline size_t total_size(const Views& all) {
   return total;
 }
 
-// A field of a class with slots, accessed without an attribute lookup.
+// An accessor for one field of a Python class with slots, which needs no attribute lookup.
 class Slot {
  public:
   Slot(PyObject* type, const char* name) : type_(type) {
@@ -186,8 +188,8 @@ class Slot {
   Py_ssize_t offset_;
 };
 
-// Lets other threads run Python while long work is done. For short work, the wait to get the
-// interpreter back would cost more than the work.
+// A scope guard that releases the GIL during long work. For short work, the wait to get it back would cost more than
+// the work.
 class Unlocked {
  public:
   explicit Unlocked(bool is_long) : saved_(is_long ? PyEval_SaveThread() : nullptr) {}
