@@ -36,7 +36,10 @@ REVIEW_S = 0.25
 
 
 class MarketSettings(NamedTuple):
-    """The limits and OUCH tables of the native loop, which its `MarketContext` reads by name."""
+    """The limits and code tables with which the native loop handles orders.
+
+    The limits and OUCH tables of the native loop, which its `MarketContext` reads by name.
+    """
 
     entry_commands: int
     entry_bytes: int
@@ -66,7 +69,10 @@ class CoreCalls(NamedTuple):
 
 
 class NativePath:
-    """Event loop thread, except for the committer's calls (`NativeSide`)."""
+    """Python's side of the native order loop: it takes over its entries and lends it sessions.
+
+    Event loop thread, except for the committer's calls (`NativeSide`).
+    """
 
     def __init__(
         self, engine: Engine, settings: MarketSettings, inbox: Inbox, core: CoreCalls, poll_us: int

@@ -31,7 +31,10 @@ CLOSE_S = 5.0
 
 
 class Connection(asyncio.Protocol):
-    """The `Link` of a channel. `greet` gets it with the gateway's half of a ticket."""
+    """The node's end of one gateway link, the binary order connection of a gateway.
+
+    The `Link` of a channel. `greet` gets it with the gateway's half of a ticket.
+    """
 
     _transport: WireTransport
 

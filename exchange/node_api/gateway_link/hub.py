@@ -33,6 +33,8 @@ _ROUTINE = (
 
 
 class _Settings(NamedTuple):
+    """The values with which the native side of a node's gateway links is set up."""
+
     applied_index: int
     last_seq: int
     frame_bytes_max: int
@@ -43,7 +45,9 @@ class _Settings(NamedTuple):
 
 
 class Hub:
-    """The node's `Links`. Event loop thread only.
+    """The state that all gateway links of a node share. It implements `Links`.
+
+    Event loop thread only.
 
     Attributes:
         on_news: by link, takes its cut tails and whether it has ended.

@@ -23,11 +23,13 @@ WORTH_PACKETS, WORTH_S = 32, 0.1
 
 
 class Lender(Sender, Receiver, Protocol):
-    """The connection."""
+    """An OUCH connection that can hand its socket to the native loop."""
 
 
 class Loan:
-    """The `LentSession` of one connection, for all its loans.
+    """Hands an OUCH connection to the native loop, and takes it back for anything unusual.
+
+    It is the `LentSession` of one connection, for all its loans.
 
     Args:
         unread: the connection's input buffer, which goes to the loop and comes back.

@@ -12,7 +12,10 @@ TEMPLATES = 4096
 
 
 class Templates(dict[bytes, bytes]):
-    """Makes a template when it is first asked for, and starts again when it is full."""
+    """An OUCH login's cache of records or packets, into which native code fills the values.
+
+    It makes a template when it is first asked for, and starts again when it is full.
+    """
 
     __call__ = dict.__getitem__
 

@@ -23,7 +23,10 @@ QUEUE_BYTES_MAX = 1 << 30
 
 
 class WireTransport(asyncio.Transport):
-    """Makes its protocol once the handshake is complete. Event loop thread only."""
+    """An asyncio transport whose socket and TLS session the native loop can borrow.
+
+    It makes its protocol once the handshake is complete. Event loop thread only.
+    """
 
     def __init__(
         self, wire: LOOP.Wire, address: object, make: Callable[[], asyncio.Protocol]

@@ -28,7 +28,10 @@ Answers = Callable[[], Iterable[pb.LaneResponse]]
 
 
 class Rights(NamedTuple):
-    """As whom the native loop enters a lane's commands. `account_id` confines it to an account."""
+    """The member, session and account as which the native loop enters a lane's commands.
+
+    `account_id` confines it to an account.
+    """
 
     member_id: int
     session_id: int = 0
@@ -54,7 +57,7 @@ class Link(Protocol):
 
 
 class Trunk:
-    """The state that the lanes of one channel share.
+    """The state that all lanes (callers) of one order channel share on the node.
 
     Attributes:
         ready: answers that can be written, in order. They are encoded only then.
@@ -96,7 +99,10 @@ class Trunk:
 
 
 class Lane:
-    """One caller on a channel. `rpc` is the RPC whose permission it needs."""
+    """One caller's logical stream within an order channel, on the node's side.
+
+    `rpc` is the RPC whose permission it needs.
+    """
 
     rpc = ""
     call: Call

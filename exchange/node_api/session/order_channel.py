@@ -53,7 +53,10 @@ Offer = Callable[[str, Callable[[Link], None]], AbstractContextManager[pb.LinkOf
 
 
 class OrderChannel:
-    """One channel; iterate `run` once."""
+    """The node's side of one order channel, a stream that carries many callers' orders.
+
+    Iterate `run` once.
+    """
 
     def __init__(
         self,
