@@ -1,4 +1,4 @@
-"""Record that a process ended with access events that it had not handed on."""
+"""Record that a process ended with access events that the audit service had not yet read."""
 
 from __future__ import annotations
 
@@ -14,34 +14,39 @@ log = logging.getLogger("lockstep.gateway")
 
 
 def gap_event(detail: str) -> AccessEvent:
-    """An event that stands for lost ones."""
+    """An access event that marks the place of lost ones."""
     return AccessEvent(ts_ns=time.time_ns(), kind="gap", detail=detail)
 
 
 class GapMarker:
-    """A file that exists while an access log may have undelivered events.
+    """A marker file that exists while a process's access log may have undelivered events.
 
-    The next run turns it into a `gap` event. A full disk must not keep a process from starting.
+    The next run turns it into a `gap` event. A failure to write it is only logged, because a full
+    disk must not keep a process from starting.
     """
 
     def __init__(self, path: Path, access_log: AccessLog, owner: str) -> None:
-        self._path, self._log, self._owner = path, access_log, owner
+        self._path = path
+        self._log = access_log
+        self._owner = owner
 
     def open(self) -> None:
-        """Report what the last run left, and assume that this one will be killed."""
+        """Report the last run's marker, and write one in case this run is killed."""
         if self._path.is_file():
-            log_id, _, detail = self._path.read_text("utf-8", "replace").partition(" ")
+            marker = self._path.read_text("utf-8", "replace")
+            log_id, _, detail = marker.partition(" ")
             if log_id != self._log.log_id:
                 self._log.add(gap_event(detail))
-        began = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
-        self._write(f"started at {began} and was killed; its last access events may be lost")
+        started_at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        self._write(f"started at {started_at} and was killed; its last access events may be lost")
 
     def close(self) -> None:
-        """The process stops in good order."""
+        """On a clean stop, remove the marker unless events are still unread."""
         unread = self._log.count - self._log.delivered
         self._write(f"stopped with {unread} unread access events" if unread > 0 else "")
 
     def _write(self, fate: str) -> None:
+        """Write the marker with a description of how this run ended; "" removes it."""
         run = self._log.log_id
         try:
             if fate:

@@ -25,14 +25,16 @@ from exchange.rpc.access.permissions import role_of
 from exchange.rpc.access.principal import Principal
 
 EVENTS_MAX = 65_536
-"""Commands that were submitted together count as one, up to NUMBERS_MAX in all."""
+"""The most items in a log. Commands that were submitted together are one item."""
 
 NUMBERS_MAX = 1 << 20
+"""The most events in a log, counting each caller's commands within an item."""
+
 TEXT_BYTES_MAX = 250
 
 
 class Origin(NamedTuple):
-    """Who made a request, from where, and which."""
+    """The origin of a request, for the access log: the caller, its address and the action."""
 
     log: AccessLog
     principal: Principal
@@ -63,17 +65,27 @@ class Origin(NamedTuple):
 ORIGIN: ContextVar[Origin | None] = ContextVar("origin", default=None)
 """The request that the current task serves. Commands that it submits are attributed to it."""
 
-_Row = tuple[Origin, int, int, int, int, int]
-"""With the entry's index and time, the time of arrival, the first command and the count."""
+
+class _CommandRun(NamedTuple):
+    """Consecutive commands of one log entry that came from one origin."""
+
+    origin: Origin
+    log_index: int
+    ts_ns: int
+    arrival_ts_ns: int
+    first_command_no: int
+    command_count: int
+
 
 ROW = struct.Struct("<QqqI4xII")
 """The layout of the native loop's `AccessLogRow`, and of a row of PackedAccessEvents."""
 
 _ORIGIN_WORDS = slice(6, None, ROW.size // 4)
+"""Selects each row's origin from packed rows that are read as 32-bit words."""
 
 
 class _Commands(NamedTuple):
-    """Consecutive commands of an entry: so many from each origin."""
+    """An item of the access log: consecutive commands of an entry, `counts` from each origin."""
 
     origins: Sequence[Origin]
     counts: Sequence[int]
@@ -82,66 +94,96 @@ class _Commands(NamedTuple):
     first_command_no: int
     arrival_ts_ns: int
 
-    def rows(self, start: int, end: int) -> Iterator[_Row]:
-        first = self.first_command_no + sum(self.counts[:start])
+    def rows(self, start: int, end: int) -> Iterator[_CommandRun]:
+        command_no = self.first_command_no + sum(self.counts[:start])
         for origin, count in zip(self.origins[start:end], self.counts[start:end], strict=True):
-            yield origin, self.log_index, self.ts_ns, self.arrival_ts_ns, first, count
-            first += count
+            yield _CommandRun(
+                origin, self.log_index, self.ts_ns, self.arrival_ts_ns, command_no, count
+            )
+            command_no += count
 
 
 class _PackedCommands(NamedTuple):
-    """Rows of the native loop, and the origin of each session in them."""
+    """An item of the access log: the native loop's packed rows, and each session's origin."""
 
     packed: bytes
     origins: dict[int, Origin]
 
-    def rows(self, start: int, end: int) -> Iterator[_Row]:
+    def rows(self, start: int, end: int) -> Iterator[_CommandRun]:
         part = self.packed[start * ROW.size : end * ROW.size]
-        for index, ts_ns, arrival_ns, session_id, first, count in ROW.iter_unpack(part):
-            yield self.origins[session_id], index, ts_ns, arrival_ns, first, count
+        for log_index, ts_ns, arrival_ns, session_id, command_no, count in ROW.iter_unpack(part):
+            origin = self.origins[session_id]
+            yield _CommandRun(origin, log_index, ts_ns, arrival_ns, command_no, count)
 
 
 _Item = AccessEvent | _Commands | _PackedCommands
 
 
 class _Packer:
-    """Collects the origins and rows of a PackedAccessEvents."""
+    """Builds a PackedAccessEvents page: fixed rows, which refer to a list of distinct origins."""
 
     def __init__(self) -> None:
         self.origins: list[bytes] = []
         self.rows = bytearray()
-        self._places: dict[int, int] = {}
+        self._index_by_identity: dict[int, int] = {}
 
     def add(self, item: _Item, start: int, end: int) -> None:
+        """Add the events of an item from position `start` up to `end`."""
         if isinstance(item, _PackedCommands):
-            words = array("I", item.packed[start * ROW.size : end * ROW.size])
-            sessions = words[_ORIGIN_WORDS].tolist()
-            places = {one: self._place(item.origins[one]) for one in set(sessions)}
-            words[_ORIGIN_WORDS] = array("I", [places[one] for one in sessions])
-            self.rows += words
+            self._add_packed(item, start, end)
         elif isinstance(item, _Commands):
-            for origin, index, ts_ns, arrival_ns, first, count in item.rows(start, end):
-                self.rows += ROW.pack(index, ts_ns, arrival_ns, self._place(origin), first, count)
+            for run in item.rows(start, end):
+                self._add_row(run, self._index_of(run.origin))
         else:
-            head = item.log_index, item.ts_ns, item.arrival_ts_ns, len(self.origins)
-            self.rows += ROW.pack(*head, item.first_command_no, item.command_count)
-            (rest := AccessEvent()).CopyFrom(item)
-            rest.log_index = rest.ts_ns = rest.arrival_ts_ns = 0
-            rest.log_id, rest.number, rest.first_command_no, rest.command_count = "", 0, 0, 0
-            self.origins.append(rest.SerializeToString())
+            self._add_event(item)
 
     def page(self, log_id: str, first_number: int) -> PackedAccessEvents:
         return PackedAccessEvents(
             log_id=log_id, first_number=first_number, origins=self.origins, rows=bytes(self.rows)
         )
 
-    def _place(self, origin: Origin) -> int:
-        if (place := self._places.get(id(origin))) is None:
-            place = self._places[id(origin)] = len(self.origins)
+    def _add_packed(self, item: _PackedCommands, start: int, end: int) -> None:
+        """Copy the native loop's rows, with each session id replaced by its origin's index."""
+        words = array("I", item.packed[start * ROW.size : end * ROW.size])
+        session_ids = words[_ORIGIN_WORDS].tolist()
+        indexes = {session: self._index_of(item.origins[session]) for session in set(session_ids)}
+        words[_ORIGIN_WORDS] = array("I", [indexes[session] for session in session_ids])
+        self.rows += words
+
+    def _add_event(self, event: AccessEvent) -> None:
+        """Put an event's numbers in a row, and its other fields in an origin of its own."""
+        self._add_row(event, len(self.origins))
+        origin = AccessEvent()
+        origin.CopyFrom(event)
+        origin.log_id = ""
+        origin.number = 0
+        origin.log_index = 0
+        origin.ts_ns = 0
+        origin.arrival_ts_ns = 0
+        origin.first_command_no = 0
+        origin.command_count = 0
+        self.origins.append(origin.SerializeToString())
+
+    def _add_row(self, source: _CommandRun | AccessEvent, origin_index: int) -> None:
+        self.rows += ROW.pack(
+            source.log_index,
+            source.ts_ns,
+            source.arrival_ts_ns,
+            origin_index,
+            source.first_command_no,
+            source.command_count,
+        )
+
+    def _index_of(self, origin: Origin) -> int:
+        """The origin's place in `origins`, where it is added at its first use."""
+        index = self._index_by_identity.get(id(origin))
+        if index is None:
+            index = len(self.origins)
+            self._index_by_identity[id(origin)] = index
             event = origin.event("command")
             event.ts_ns = 0
             self.origins.append(event.SerializeToString())
-        return place
+        return index
 
 
 def packed_events(events: Sequence[AccessEvent]) -> PackedAccessEvents:
@@ -159,12 +201,18 @@ def numbers_in(page: PackedAccessEvents) -> range:
 
 def unpacked(page: PackedAccessEvents) -> Iterator[AccessEvent]:
     """The events of a page."""
-    log_id, origins = page.log_id, list(page.origins)
+    log_id = page.log_id
+    origins = list(page.origins)
     for number, row in enumerate(ROW.iter_unpack(page.rows), page.first_number):
-        event = AccessEvent.FromString(origins[row[3]])
-        event.log_id, event.number = log_id, number
-        event.log_index, event.ts_ns, event.arrival_ts_ns = row[:3]
-        event.first_command_no, event.command_count = row[4:]
+        log_index, ts_ns, arrival_ts_ns, origin_index, first_command_no, command_count = row
+        event = AccessEvent.FromString(origins[origin_index])
+        event.log_id = log_id
+        event.number = number
+        event.log_index = log_index
+        event.ts_ns = ts_ns
+        event.arrival_ts_ns = arrival_ts_ns
+        event.first_command_no = first_command_no
+        event.command_count = command_count
         yield event
 
 
@@ -172,8 +220,9 @@ def record_rows(packed: bytes, origin_of: Callable[[int], Origin]) -> None:
     """Log where the commands of the native loop's sessions came from."""
     if packed:
         session_ids = memoryview(packed).cast("I")[_ORIGIN_WORDS]
-        origins = {one: origin_of(one) for one in set(session_ids)}
-        origins[session_ids[0]].log.add(_PackedCommands(packed, origins), len(session_ids))
+        origins = {session_id: origin_of(session_id) for session_id in set(session_ids)}
+        access_log = origins[session_ids[0]].log  # All sessions of a node share one.
+        access_log.add(_PackedCommands(packed, origins), len(session_ids))
 
 
 def with_origin(done: Callable[[Outcome], None], count: int) -> Callable[[Outcome], None]:
@@ -185,11 +234,12 @@ def with_origin(done: Callable[[Outcome], None], count: int) -> Callable[[Outcom
 def with_origins(
     done: Callable[[Outcome], None], origins: Sequence[Origin], counts: Sequence[int]
 ) -> Callable[[Outcome], None]:
-    """As `with_origin`, for several callers of one node."""
+    """Wrap the callback of a submission that has `counts` commands from each of `origins`."""
     arrival_ns = time.time_ns()
 
     def record(outcome: Outcome) -> None:
-        head, first = outcome.batch.head, outcome.first_command_no
+        head = outcome.batch.head
+        first = outcome.first_command_no
         commands = _Commands(origins, counts, head.ts_ns, head.log_index, first, arrival_ns)
         origins[0].log.add(commands, len(origins))
         done(outcome)
@@ -197,8 +247,18 @@ def with_origins(
     return record
 
 
+class _ReadRange(NamedTuple):
+    """The part of an access log that a read covers: its first item, and its events' numbers."""
+
+    item_index: int
+    after_number: int
+    last_number: int
+
+
 class AccessLog:
-    """The newest events, numbered from 1. Event loop thread only.
+    """A process's buffer of logins, refusals and command origins, which the audit service reads.
+
+    Events are numbered from 1, and only the newest are kept. Event loop thread only.
 
     Attributes:
         delivered: the last number that a reader has been sent.
@@ -207,12 +267,17 @@ class AccessLog:
     def __init__(self, gateway: str = "grpc") -> None:
         self.gateway = gateway
         self.log_id = secrets.token_hex(8)
-        self.count = self.delivered = 0
+        self.count = 0
+        self.delivered = 0
         self._items: deque[_Item] = deque(maxlen=EVENTS_MAX)
-        self._before: deque[int] = deque(maxlen=EVENTS_MAX)  # the number before each item
+        # For each item, the number of the event before its first one.
+        self._before: deque[int] = deque(maxlen=EVENTS_MAX)
 
     def add(self, item: _Item, events: int = 1) -> None:
-        """Append an event. Commands become events when read, since they are on the order path."""
+        """Append an item that stands for so many events.
+
+        Commands become messages only when they are read, which keeps that work off the order path.
+        """
         self._items.append(item)
         self._before.append(self.count)
         self.count += events
@@ -227,41 +292,54 @@ class AccessLog:
         return list(page.events)
 
     def read_into(self, page: SubscribeAccessEventsResponse, after: int, limit: int) -> None:
-        """As `read`, appending to the events of a message, which saves a copy of each."""
-        add, origins_met = page.events.add, dict[int, AccessEvent]()
-        place = max(bisect_right(self._before, after) - 1, 0)
-        if self._items:
-            after = max(after, self._before[0])
-        last = min(after + limit, self.count)
-        while after < last:
-            item, number = self._items[place], self._before[place]
+        """Append what `read` would return to a page's events, which saves a copy of each."""
+        add_event = page.events.add
+        templates: dict[int, AccessEvent] = {}  # by the identity of their origin
+        index, number, last_number = self._locate(after, limit)
+        while number < last_number:
+            item = self._items[index]
+            number_before = self._before[index]
+            index += 1
             if isinstance(item, AccessEvent):
-                (event := add()).CopyFrom(item)
-                event.log_id, event.number = self.log_id, number + 1
-                after, place = after + 1, place + 1
+                number += 1
+                event = add_event()
+                event.CopyFrom(item)
+                event.log_id = self.log_id
+                event.number = number_before + 1
                 continue
-            rows = item.rows(after - number, last - number)
-            for origin, log_index, ts_ns, arrival_ns, first, count in rows:
-                if (known := origins_met.get(id(origin))) is None:
-                    known = origins_met[id(origin)] = origin.event("command")
-                    known.log_id = self.log_id
-                (event := add()).CopyFrom(known)
-                after += 1
-                event.ts_ns, event.log_index, event.arrival_ts_ns = ts_ns, log_index, arrival_ns
-                event.first_command_no, event.command_count, event.number = first, count, after
-            place += 1
+            for run in item.rows(number - number_before, last_number - number_before):
+                template = templates.get(id(run.origin))
+                if template is None:
+                    template = run.origin.event("command")
+                    template.log_id = self.log_id
+                    templates[id(run.origin)] = template
+                number += 1
+                event = add_event()
+                event.CopyFrom(template)
+                event.number = number
+                event.log_index = run.log_index
+                event.ts_ns = run.ts_ns
+                event.arrival_ts_ns = run.arrival_ts_ns
+                event.first_command_no = run.first_command_no
+                event.command_count = run.command_count
 
     def read_packed(self, after: int, limit: int) -> PackedAccessEvents:
-        """As `read`, at a fraction of the cost."""
-        packer, place = _Packer(), max(bisect_right(self._before, after) - 1, 0)
-        if self._items:
-            after = max(after, self._before[0])
-        last = min(after + limit, self.count)
-        while (reached := after + len(packer.rows) // ROW.size) < last:
-            before = self._before[place]
-            packer.add(self._items[place], reached - before, last - before)
-            place += 1
+        """The events that `read` would return, in a form that costs a fraction as much."""
+        packer = _Packer()
+        index, after, last_number = self._locate(after, limit)
+        number = after
+        while number < last_number:
+            number_before = self._before[index]
+            packer.add(self._items[index], number - number_before, last_number - number_before)
+            number = after + len(packer.rows) // ROW.size
+            index += 1
         return packer.page(self.log_id, after + 1)
+
+    def _locate(self, after: int, limit: int) -> _ReadRange:
+        index = max(bisect_right(self._before, after) - 1, 0)
+        if self._items:
+            after = max(after, self._before[0])  # Older events have been dropped.
+        return _ReadRange(index, after, last_number=min(after + limit, self.count))
 
 
 def _clip(text: str) -> str:

@@ -1,4 +1,4 @@
-"""No money leaves a customer after a reversed deposit, or a member whose default is not paid."""
+"""Block withdrawals of a customer after a reversed deposit, and of a member in default."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ from exchange.rpc.access.sub_accounts import main_account
 
 def stop_key(records: Records, member: str, account: str) -> str:
     """The key of the record that would stop an account, its sub-accounts and its former ones."""
-    return lineage(records, f"{member}/{main_account(records, member, account)}")[-1]
+    main_name = f"{member}/{main_account(records, member, account)}"
+    return lineage(records, main_name)[-1]
 
 
 def require_no_stop(records: Records, member: str, account: str) -> None:
     """Raise ClientFault if the account is stopped."""
-    if records.version(ACCOUNT_STOPS, key := stop_key(records, member, account)):
+    key = stop_key(records, member, account)
+    if records.version(ACCOUNT_STOPS, key):
         message = f"a deposit of {key} was reversed; no money leaves it until the venue releases it"
         raise ClientFault("FAILED_PRECONDITION", message)
 

@@ -2,16 +2,15 @@
 
 | mode        | proof                                            | where                           |
 |-------------|--------------------------------------------------|---------------------------------|
-| open        | `lockstep-member` / `lockstep-operator` metadata | loopback only (node_config.py)
-|
+| open        | `lockstep-member` / `lockstep-operator` metadata | loopback only (node_config.py)  |
 | token       | `authorization: Bearer TOKEN`                    | `auth.token_file`               |
 | certificate | `member:NAME` / `operator:NAME` in SAN or CN     | `tls.client_ca_file`            |
 
 Open mode trusts the metadata and defaults the operator to "local", unless a client CA is set. A
 token takes precedence over a certificate. Metadata that contradicts the credential is refused.
 
-Token file (TOML; keep it readable by the node only; two entries may share a name, so that tokens
-can be changed without a gap; a running node takes over what changes, `token_watch.py`):
+The token file is TOML, and only the node should be able to read it. Two entries may share a name,
+so that a token can be rotated without a gap. A running node reloads the file (`token_watch.py`).
 
     [[token]]
     name = "m1"
@@ -50,7 +49,7 @@ AuthContext = Mapping[str, Iterable[bytes]]
 
 
 class Authenticator(Protocol):
-    """Tells who calls."""
+    """The interface that identifies the caller of a gRPC call from its metadata and certificate."""
 
     @property
     def mode(self) -> str:
@@ -59,11 +58,11 @@ class Authenticator(Protocol):
     def principal(
         self, metadata: Metadata, peer: AuthContext, *, is_operator_call: bool
     ) -> Principal:
-        """The caller; NOBODY if nothing was offered. ClientFault if what was offered is bad."""
+        """The caller; NOBODY without credentials. Raises ClientFault for invalid ones."""
 
 
 class TokenRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One bearer token, known by its hash."""
+    """One entry of the token file: a bearer token's hash, and the name and role of its owner."""
 
     name: str
     role: Literal["member", "operator"]
@@ -71,29 +70,29 @@ class TokenRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class TokenFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The token file."""
+    """The TOML file that lists the bearer tokens which a node accepts."""
 
     token: list[TokenRow]
 
 
 class OpenAuthenticator:
-    """Believes the metadata; for loopback only."""
+    """An authenticator that accepts the names in a call's metadata without proof. Loopback only."""
 
     mode = "open"
 
     def principal(
         self, metadata: Metadata, peer: AuthContext, *, is_operator_call: bool
     ) -> Principal:
-        """The names as given; operator "local" where none is given and one is needed."""
-        member = _name(metadata, MEMBER_KEY)
-        operator = _name(metadata, OPERATOR_KEY)
+        """The names in the metadata. The operator is "local" if the call needs one and has none."""
+        member = _checked_name(metadata, MEMBER_KEY)
+        operator = _checked_name(metadata, OPERATOR_KEY)
         if not operator and (is_operator_call or not member):
             operator = LOCAL_OPERATOR
         return Principal(member, operator)
 
 
 class CertificateAuthenticator:
-    """Takes the principal from the client certificate, which TLS has verified."""
+    """An authenticator that takes the caller from the client certificate that TLS verified."""
 
     mode = "certificate"
 
@@ -113,11 +112,11 @@ class CertificateAuthenticator:
 
 
 class TokenAuthenticator:
-    """Takes the principal from a bearer token; without one, from `fallback`.
+    """An authenticator that identifies the caller by a bearer token of the token file.
 
     Args:
         rows: the known tokens.
-        fallback: asked where the call carries no token.
+        fallback: authenticates the calls that carry no token.
     """
 
     mode = "token"
@@ -127,7 +126,7 @@ class TokenAuthenticator:
         self.learn(rows)
 
     def learn(self, rows: Sequence[TokenRow]) -> None:
-        """These are the known tokens from now on."""
+        """Replace the known tokens."""
         self._rows = {bytes.fromhex(row.sha256): row for row in rows}
         self.rows = rows
         self.version = hashlib.sha256(msgspec.json.encode(rows)).hexdigest()
@@ -139,24 +138,27 @@ class TokenAuthenticator:
     def principal(
         self, metadata: Metadata, peer: AuthContext, *, is_operator_call: bool
     ) -> Principal:
-        """The owner of the token; INVALID_TOKEN if nobody's, NOT_YOURS if another is named."""
+        """The token's owner. Raises INVALID_TOKEN, or NOT_YOURS if the call names another one."""
         value = metadata.get(AUTHORIZATION_KEY, "")
         if not value:
             if self._fallback is None:
                 return NOBODY
             return self._fallback.principal(metadata, peer, is_operator_call=is_operator_call)
-        found = self._row(metadata)
-        if found is None:
+        row = self._row(metadata)
+        if row is None:
             raise ClientFault(
                 "INVALID_TOKEN", "the bearer token is not known here; ask an operator for one"
             )
-        if found.role == "member":
-            return as_named(Principal(member=found.name), metadata)
-        return as_named(Principal(operator=found.name), metadata)
+        if row.role == "member":
+            return as_named(Principal(member=row.name), metadata)
+        return as_named(Principal(operator=row.name), metadata)
 
-    # The time that a dict needs tells nothing of the hashes in it: it finds them by another hash,
-    # which is keyed anew for each process.
     def _row(self, metadata: Metadata) -> TokenRow | None:
+        """The entry of a call's token.
+
+        The lookup needs no constant-time comparison. A dict finds its keys by another hash, which
+        has a random key in each process, so its timing reveals nothing about the stored hashes.
+        """
         token = bearer_token(metadata).encode("utf-8", "replace")
         if not 0 < len(token) <= TOKEN_BYTES_MAX:
             return None
@@ -167,12 +169,16 @@ def bearer_token(metadata: Metadata) -> str:
     """The bearer token of a call; "" if it has none."""
     value = metadata.get(AUTHORIZATION_KEY, "")
     text = value if isinstance(value, str) else value.decode("utf-8", "replace")
-    return text[len(BEARER) :].strip() if text[: len(BEARER)].lower() == BEARER else ""
+    if text[: len(BEARER)].lower() != BEARER:
+        return ""
+    return text[len(BEARER) :].strip()
 
 
 def peer_address(peer: str) -> str:
     """The IP address in a gRPC peer name such as ipv4:127.0.0.1:7001."""
-    return unquote(peer.partition(":")[2].rpartition(":")[0]).strip("[]")
+    _, _, host_and_port = peer.partition(":")
+    host, _, _ = host_and_port.rpartition(":")
+    return unquote(host).strip("[]")
 
 
 def read_token_file(path: Path) -> list[TokenRow]:
@@ -209,7 +215,7 @@ def build_authenticator(mode: str, token_file: str, *, has_client_ca: bool) -> A
 
 
 def as_named(proven: Principal, metadata: Metadata) -> Principal:
-    """`proven`, unless the call names another one of its kind. Raises ClientFault."""
+    """Return `proven`, or raise ClientFault if the metadata names another member or operator."""
     for key, name in ((MEMBER_KEY, proven.member), (OPERATOR_KEY, proven.operator)):
         if name and metadata.get(key, name) not in {name, ""}:
             raise ClientFault(
@@ -220,7 +226,8 @@ def as_named(proven: Principal, metadata: Metadata) -> Principal:
     return proven
 
 
-def _name(metadata: Metadata, key: str) -> str:
+def _checked_name(metadata: Metadata, key: str) -> str:
+    """The member's or operator's name under a metadata key; "" if there is none."""
     value = metadata.get(key, "")
     if not value:
         return ""

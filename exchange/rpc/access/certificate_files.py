@@ -1,6 +1,6 @@
-"""Keep TLS material current with its files, for every listener, link and client.
+"""Reload TLS certificates and keys when their files change, for every listener, link and client.
 
-Open connections stay. Files that are unusable or out of date change nothing and raise an alarm.
+Open connections stay. Files that are unusable or expired change nothing, and raise an alarm.
 """
 
 from __future__ import annotations
@@ -19,18 +19,25 @@ T = TypeVar("T")
 
 
 class CertificateFiles(Generic[T]):
-    """What `load` makes of some files, the certificate first. Both raise OperatorFault.
+    """A TLS context or other value that is rebuilt whenever its certificate files change.
+
+    Args:
+        setting: the configuration key of the certificate, for messages.
+        paths: the files to watch, the certificate first.
+        load: builds the value from the files. It raises OperatorFault, as the constructor does.
 
     Attributes:
-        value, ends: what is in use, which the files may no longer hold.
-        on_renewal: gets each later value.
+        value, ends: the value in use and its expiry times. The files may no longer match them.
+        on_renewal: is called with each new value.
     """
 
     def __init__(
         self, setting: str, paths: Sequence[str], load: Callable[[], tuple[T, CertificateEnds]]
     ) -> None:
         self.on_renewal: Callable[[T], object] = lambda _: None
-        self._setting, self._path, self._load = setting, paths[0], load
+        self._setting = setting
+        self._path = paths[0]
+        self._load = load
         self._files = WatchedFiles(*paths)
         self._problem = ""
         self.value, self.ends = load()
@@ -48,8 +55,9 @@ class CertificateFiles(Generic[T]):
         return self._problem
 
     def alarm(self, now_s: float) -> str:
-        """The `problem`, or else the coming expiry of what is in use."""
-        if problem := self.problem(now_s):
+        """The alarm about unusable files, or else about a coming expiry; "" if there is none."""
+        problem = self.problem(now_s)
+        if problem:
             return (
                 f"{problem}. What was there before is still in use: put a certificate, its key "
                 "and an authority there that fit each other"
@@ -71,6 +79,8 @@ class CertificateFiles(Generic[T]):
             self._problem = str(error)
             self._files.could_not_be_used(now_s)
             return
-        self.value, self.ends, self._problem = value, ends, ""
+        self.value = value
+        self.ends = ends
+        self._problem = ""
         self.on_renewal(value)
         log.info("%s has changed: new connections use it", self._path or self._setting)

@@ -13,8 +13,8 @@ FAIR_CALLS = 8
 """A client watches the health of its node, and may read a feed or two without credentials."""
 
 
-class _Group:
-    """The calls of one connection."""
+class _ConnectionCalls:
+    """How many calls one connection has open, and whether it has been shed."""
 
     __slots__ = ("calls", "has_ended")
 
@@ -24,42 +24,44 @@ class _Group:
 
 
 class Crowd:
-    """Event loop thread only.
+    """Counts open calls by connection, and closes the busiest connection when there are too many.
+
+    Event loop thread only.
 
     Args:
-        calls_max: of all connections together, before one of them ends.
-        end_connection: ends that of a peer, as gRPC names it; its calls leave soon after.
+        calls_max: how many calls all connections together may have before one is closed.
+        end_connection: closes the connection of a gRPC peer name. Its calls end soon after.
     """
 
     def __init__(self, calls_max: int, end_connection: Callable[[str], None]) -> None:
         self._calls_max = calls_max
         self._end_connection = end_connection
         self._calls = 0
-        self._groups: dict[str, _Group] = {}
+        self._connections: dict[str, _ConnectionCalls] = {}
 
     @contextmanager
     def with_call_of(self, peer: str) -> Iterator[None]:
-        """While a call of this connection belongs to it."""
+        """Count one call of a connection for the duration of the block."""
         if self._calls >= self._calls_max:
-            self._end_largest()
-        group = self._groups.setdefault(peer, _Group())
-        group.calls += 1
+            self._shed_busiest()
+        connection = self._connections.setdefault(peer, _ConnectionCalls())
+        connection.calls += 1
         self._calls += 1
         try:
             yield
         finally:
-            group.calls -= 1
-            if not group.has_ended:
+            connection.calls -= 1
+            if not connection.has_ended:
                 self._calls -= 1
-                if not group.calls:
-                    del self._groups[peer]
+                if not connection.calls:
+                    del self._connections[peer]
 
-    # Of several the one that came first.
-    def _end_largest(self) -> None:
-        peer = max(self._groups, key=lambda one: self._groups[one].calls)
-        if self._groups[peer].calls <= FAIR_CALLS:
+    def _shed_busiest(self) -> None:
+        """Close the connection with the most calls; of equal ones, the oldest."""
+        peer = max(self._connections, key=lambda name: self._connections[name].calls)
+        if self._connections[peer].calls <= FAIR_CALLS:
             return
-        group = self._groups.pop(peer)
-        group.has_ended = True
-        self._calls -= group.calls
+        connection = self._connections.pop(peer)
+        connection.has_ended = True
+        self._calls -= connection.calls
         self._end_connection(peer)

@@ -1,8 +1,8 @@
-"""The rule for every RPC that declares `credential`: a way to act as a customer or to be paid.
+"""Protect changes of credentials: of any way to act as a customer, or to receive their money.
 
-A customer who changes one shows a second factor, and staff need a second person. Before the change
-takes effect, a Change is written to the log. The funding service holds withdrawals from its time,
-and the identity service mails it.
+The rule covers every RPC that declares the option `credential`. A customer who makes such a change
+shows a second factor, and staff need a second person. Before the change takes effect, it is written
+to the log. The funding service then holds withdrawals, and the identity service mails the customer.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ HOLD_HOURS_MAX = 720
 
 
 class Change(msgspec.Struct, frozen=True):
-    """The newest change of one account.
+    """The replicated record of an account's newest change of credentials.
 
     Attributes:
         held_since, held_for: Unix time and subject of the newest change that holds withdrawals.
@@ -46,14 +46,18 @@ def is_in_force(directory: Directory) -> bool:
 
 
 def change_key(records: Records, member: str, account: str) -> str:
-    """The key of an account's Change."""
+    """The key of the record that has an account's newest change of credentials."""
     return f"{member}/{main_account(records, member, account)}"
 
 
 def last_change(records: Records, key: str) -> Change:
-    """Also over the accounts from which a customer was ported. Raises UnreadableRecord."""
-    found = (records.decoded(CREDENTIAL_CHANGES, name, Change) for name in lineage(records, key))
-    return max(filter(None, found), key=lambda one: one.held_since, default=Change(0, "", "", ""))
+    """The change that began the newest hold on withdrawals. Raises UnreadableRecord.
+
+    It includes the accounts from which a default has ported the customer.
+    """
+    changes = [records.decoded(CREDENTIAL_CHANGES, name, Change) for name in lineage(records, key)]
+    no_change = Change(held_since=0, held_for="", news="", actor="")
+    return max(filter(None, changes), key=lambda change: change.held_since, default=no_change)
 
 
 def require_confirmation(directory: Directory, caller: Principal, action: str) -> None:

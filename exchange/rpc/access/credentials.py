@@ -2,8 +2,8 @@
 
 | file                                                 | what a change does                   |
 |------------------------------------------------------|--------------------------------------|
-| `tls.certificate_file`, `key_file`, `client_ca_file` | counts for new connections           |
-| `tls.client_crl_file`, `auth.token_file`             | cuts off who is not proven any more  |
+| `tls.certificate_file`, `key_file`, `client_ca_file` | applies to new connections           |
+| `tls.client_crl_file`, `auth.token_file`             | also ends the streams it revokes     |
 """
 
 from __future__ import annotations
@@ -29,18 +29,19 @@ if TYPE_CHECKING:
 
 
 class Credentials:
-    """The credentials of a node; they outlive its server. Event loop thread only.
+    """A node's TLS certificates, authenticator and access log. They outlive its gRPC server.
 
-    Raises OperatorFault: a file cannot be used.
+    Event loop thread only. The constructor raises OperatorFault if a file cannot be used.
 
     Attributes:
-        authenticator: tells who calls.
-        on_change: called when callers may be known no more who were before.
+        authenticator: identifies the caller of each call.
+        on_change: is called when callers that were authenticated may have lost their access.
     """
 
     def __init__(self, config: NodeConfig) -> None:
         self.on_change: Callable[[], None] = lambda: None
-        tls, auth = config.tls, config.auth
+        tls = config.tls
+        auth = config.auth
         self._served = ServedCertificates(tls) if tls.certificate_file else None
         self.listeners = ListenerTls(tls)
         self._alarms: dict[str, Callable[[float], str]] = {}
@@ -60,20 +61,21 @@ class Credentials:
         if tls.client_crl_file:
             from exchange.rpc.access import revocations  # noqa: PLC0415 - 10 MB that few need
 
-            lists = revocations.Revocations(self.authenticator, tls, self._changed)
-            self.authenticator, self.revocation_lists = lists, lists.lists
-            self._alarms["api-revocations"] = lists.alarm
+            revocation_check = revocations.Revocations(self.authenticator, tls, self._changed)
+            self.authenticator = revocation_check
+            self.revocation_lists = revocation_check.lists
+            self._alarms["api-revocations"] = revocation_check.alarm
 
     def why_refused(self, certificate: bytes) -> str:
         """Why a PEM or DER client certificate is refused; "" if it is not."""
         return self.revocation_lists.why_refused(certificate) if self.revocation_lists else ""
 
     def of_port(self) -> grpc.ServerCredentials | None:
-        """As `ServedCertificates.of_port`; None = without TLS."""
+        """The credentials for a gRPC port; None if TLS is off."""
         return self._served.of_port() if self._served else None
 
     def look(self, set_alarm: Callable[[str, str], None]) -> None:
-        """Take over what has changed; tell by name what is wrong, "" = nothing."""
+        """Reload the files that have changed, and set each alarm by name; "" clears it."""
         now_s = time.time()
         for name, alarm in self._alarms.items():
             set_alarm(name, alarm(now_s))

@@ -20,43 +20,47 @@ Address = tuple[str, int]
 
 
 class ConnectionEnd:
-    """Ends connections of clients, many at a time. Event loop thread only."""
+    """Closes gRPC clients' TCP connections by peer name, in batches. Event loop thread only."""
 
     def __init__(self) -> None:
-        self._condemned: set[str] = set()
-        self._work: asyncio.Task[None] | None = None
+        self._peers_to_close: set[str] = set()
+        self._task: asyncio.Task[None] | None = None
 
     def end(self, peer: str) -> None:
-        """The connection of `peer` (as gRPC's contexts tell it) ends within milliseconds."""
-        self._condemned.add(peer)
-        if self._work is None:
-            self._work = asyncio.create_task(self._run(), name="end-connections")
+        """Close the connection with this gRPC peer name within a few milliseconds."""
+        self._peers_to_close.add(peer)
+        if self._task is None:
+            self._task = asyncio.create_task(self._run(), name="end-connections")
 
-    # Looking through thousands of sockets takes long: one look for all that came meanwhile.
     async def _run(self) -> None:
+        """Scanning thousands of sockets takes long, so one scan serves all peers that wait."""
         try:
-            while self._condemned:
-                peers, self._condemned = self._condemned, set()
+            while self._peers_to_close:
+                peers = self._peers_to_close
+                self._peers_to_close = set()
                 await asyncio.to_thread(end_connections, peers)
         except OSError as error:
             log.warning("cannot end connections of unauthenticated clients: %s", error)
         finally:
-            self._work = None
+            self._task = None
 
 
 def end_connections(peers: Iterable[str]) -> int:
-    """Close the connections of these peers; how many there were.
+    """Close the connections of these peers. Returns how many were closed.
 
     Raises OSError if this process cannot list its own descriptors.
     """
-    wanted = {address for peer in peers if (address := address_of(peer))}
-    ended = 0
+    addresses = {address for peer in peers if (address := address_of(peer))}
+    closed_count = 0
     for file in OPEN_FILES.iterdir():
-        if ended == len(wanted):
+        if closed_count == len(addresses):
             break
-        if _peer_of(int(file.name)) in wanted:
-            ended += _end(int(file.name), wanted)
-    return ended
+        descriptor = int(file.name)
+        if _peer_of(descriptor) in addresses:
+            has_ended = _shut_down(descriptor, addresses)
+            if has_ended:
+                closed_count += 1
+    return closed_count
 
 
 def address_of(peer: str) -> Address | None:
@@ -65,46 +69,54 @@ def address_of(peer: str) -> Address | None:
     host, _, port = unquote(rest).rpartition(":")
     if kind not in {"ipv4", "ipv6"} or not port.isdecimal():
         return None
-    return _plain(host.strip("[]")), int(port)
+    return _normalised(host.strip("[]")), int(port)
 
 
-# gRPC's threads open and close sockets meanwhile, so the number may be another's by now: a twin of
-# the descriptor stays what it is, and tells which.
-def _end(descriptor: int, wanted: set[Address]) -> bool:
+def _shut_down(descriptor: int, addresses: set[Address]) -> bool:
+    """Shut a socket down if its peer has one of the addresses. Returns whether it did.
+
+    gRPC's threads open and close sockets meanwhile, so the descriptor may belong to another
+    connection by now. A duplicate keeps referring to one socket, so the peer is checked on that.
+    """
     try:
-        twin = os.dup(descriptor)
+        duplicate = os.dup(descriptor)
     except OSError:
         return False
     try:
-        if _peer_of(twin) not in wanted:
+        if _peer_of(duplicate) not in addresses:
             return False
-        held = socket.socket(socket.AF_INET6, socket.SOCK_STREAM, 0, fileno=twin)
+        sock = socket.socket(socket.AF_INET6, socket.SOCK_STREAM, 0, fileno=duplicate)
         try:
-            held.shutdown(socket.SHUT_RDWR)
-        except OSError:  # the client was quicker
+            sock.shutdown(socket.SHUT_RDWR)
+        except OSError:  # The client has closed it already.
             return False
         finally:
-            held.detach()
+            sock.detach()
         return True
     finally:
-        os.close(twin)
+        os.close(duplicate)
 
 
 def _peer_of(descriptor: int) -> Address | None:
-    try:  # the family is told so that nobody asks the system for it: addresses come as they are
-        found = socket.socket(socket.AF_INET6, socket.SOCK_STREAM, 0, fileno=descriptor)
+    # Naming a family saves the system call that finds it out. The address is decoded either way.
+    try:
+        sock = socket.socket(socket.AF_INET6, socket.SOCK_STREAM, 0, fileno=descriptor)
     except OSError:  # not a socket, or closed
         return None
     try:
-        address = found.getpeername()
+        address = sock.getpeername()
     except OSError:  # not connected
         return None
     finally:
-        found.detach()
-    return (_plain(address[0]), address[1]) if isinstance(address, tuple) else None
+        sock.detach()
+    if not isinstance(address, tuple):  # a Unix socket
+        return None
+    host, port, *_ = address
+    return _normalised(host), port
 
 
-def _plain(host: str) -> str:
+def _normalised(host: str) -> str:
+    """An IP address in its usual form, with an IPv4-mapped IPv6 address as IPv4."""
     address = ipaddress.ip_address(host)
     if isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped:
         return str(address.ipv4_mapped)

@@ -42,13 +42,19 @@ from exchange.rpc.access.permissions import (
 from exchange.rpc.access.principal import ALL_SCOPES, Principal
 from exchange.rpc.access.sub_accounts import sub_accounts
 
-KEY_PREFIX, SESSION_PREFIX, TOKEN_FILE_PREFIX = "LK", "LS", "file-"
+KEY_PREFIX = "LK"
+SESSION_PREFIX = "LS"
+TOKEN_FILE_PREFIX = "file-"  # noqa: S105 - a prefix of ids, not a secret
 REPEATED = "repeated"
+"""The key in REVOCATIONS that the identity service writes once it has repeated lost revocations."""
 _CREDENTIAL_ID = re.compile(r"L[KS][0-9a-f]{22}")
 
 
 class User(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A user. `uid` keeps the credentials of a deleted user from working for a namesake."""
+    """The replicated record of a user: its role, and its member and account if it has them.
+
+    `uid` keeps the credentials of a deleted user from working for a new user of the same name.
+    """
 
     uid: str
     role: str
@@ -83,10 +89,11 @@ class Credential(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def matches(self, secret: str) -> bool:
         """Whether this is its secret, or the one that a refresh has just replaced."""
-        given = hash_secret(secret)
-        return hmac.compare_digest(self.sha256, given) or (
-            hmac.compare_digest(self.previous_sha256, given) and time.time() < self.previous_expires
-        )
+        digest = hash_secret(secret)
+        if hmac.compare_digest(self.sha256, digest):
+            return True
+        is_previous = hmac.compare_digest(self.previous_sha256, digest)
+        return is_previous and time.time() < self.previous_expires
 
 
 def hash_secret(secret: str) -> str:
@@ -109,22 +116,28 @@ def newest_fork_among(keys: Iterable[str]) -> int:
 
 
 def awaits_revocations(edition: bytes, repeated: int, newest_fork: int) -> bool:
-    """Whether older credentials wait, given the edition's record and the version of REPEATED."""
+    """Whether credentials from before a fork wait until lost revocations have been repeated.
+
+    `edition` is the value of the edition's record, and `repeated` the version of REPEATED.
+    """
     return 0 < repeated < newest_fork and edition in AWAITING_EDITIONS
 
 
 def waiting_key(namespace: str, key: str) -> str:
-    """In REVOCATIONS: a revocation that is applied once the unreadable record is repaired."""
+    """The key in REVOCATIONS of a revocation that waits until its record has been repaired."""
     return f"{namespace}/{key}"
 
 
 def invalid_token(message: str = "unknown API key or session, or wrong secret") -> ClientFault:
-    """The error for a credential that proves nothing."""
+    """The error for a credential that is not valid."""
     return ClientFault("INVALID_TOKEN", message)
 
 
 class Identities:
-    """Turns credentials into principals. Every refusal is a ClientFault."""
+    """Verifies API keys and sessions against the replicated records, and finds their owner.
+
+    Every refusal is a ClientFault.
+    """
 
     def __init__(self, records: Records) -> None:
         self.records = records
@@ -136,7 +149,12 @@ class Identities:
     def active_user(self, name: str, uid: str) -> User:
         """The user to whom a credential was issued, if they still have access."""
         user = self.user(name)
-        if user is None or user.uid != uid or user.disabled or self._is_waiting(name, USERS):
+        if (
+            user is None
+            or user.uid != uid
+            or user.disabled
+            or self._has_waiting_revocation(name, USERS)
+        ):
             raise invalid_token(f"user {name} is disabled or has been removed")
         return user
 
@@ -151,45 +169,58 @@ class Identities:
 
     def handles(self, token: str) -> bool:
         """Whether a bearer token is ID:SECRET rather than a token from the token file."""
-        key = token.partition(":")[0]
+        key, _, _ = token.partition(":")
         return bool(_CREDENTIAL_ID.fullmatch(key) or self.exists(key))
 
     def has_secret(self, token: str) -> bool:
         """Whether ID:SECRET has the right secret, whatever else restricts it."""
         key, _, secret = token.partition(":")
-        found = self.credential(key)
-        return found is not None and found.matches(secret)
+        credential = self.credential(key)
+        return credential is not None and credential.matches(secret)
 
     def verify(self, token: str, address: str) -> Principal:
         """The owner of ID:SECRET, calling from an IP address."""
         if not self.has_secret(token):
             raise invalid_token()
-        return self.owner(token.partition(":")[0], address)
+        key, _, _ = token.partition(":")
+        return self.owner(key, address)
 
     def owner(self, key: str, address: str) -> Principal:
         """The owner of a credential whose secret has been checked."""
-        found = self.credential(key)
-        if found is None or found.revoked or self._is_waiting(key, KEYS, SESSIONS):
+        credential = self.credential(key)
+        if (
+            credential is None
+            or credential.revoked
+            or self._has_waiting_revocation(key, KEYS, SESSIONS)
+        ):
             raise invalid_token("the API key or session has been revoked")
-        if found.expires and time.time() >= found.expires:
+        if credential.expires and time.time() >= credential.expires:
             raise invalid_token("the API key or session has expired")
-        if found.networks and not _is_within(address, found.networks):
+        if credential.networks and not _is_within(address, credential.networks):
             raise invalid_token(f"address {address!r} is not on the allow-list of key {key}")
-        member, operator, role, account = found.member, found.operator, "", ""
-        if found.user:
-            user = self.active_user(found.user, found.uid)
-            member, role, account = user.member, user.role, user.account
-            operator = "" if role in MEMBER_ROLES else found.user
-            if found.sub_account:
-                if found.sub_account not in sub_accounts(self.records, member, account):
-                    raise invalid_token(f"{found.user} no longer has account {found.sub_account}")
-                account = found.sub_account
-        scopes = found.scopes
+        member = credential.member
+        operator = credential.operator
+        role = ""
+        account = ""
+        if credential.user:
+            user = self.active_user(credential.user, credential.uid)
+            member = user.member
+            role = user.role
+            account = user.account
+            operator = "" if role in MEMBER_ROLES else credential.user
+            if credential.sub_account:
+                if credential.sub_account not in sub_accounts(self.records, member, account):
+                    raise invalid_token(
+                        f"{credential.user} no longer has account {credential.sub_account}"
+                    )
+                account = credential.sub_account
+        scopes = credential.scopes
         if self._may_be_revoked(key):
             if not operator:
                 raise invalid_token(f"{UNCHECKED_TEXT}; try again later")
-            scopes = scopes & {READ} | {UNCHECKED}
-        return Principal(member, operator, found.user, role, account, scopes, key, address)
+            # Staff may still read while the identity service checks.
+            scopes = (scopes & {READ}) | {UNCHECKED}
+        return Principal(member, operator, credential.user, role, account, scopes, key, address)
 
     def check(self, principal: Principal) -> None:
         """Raise unless a principal that was authenticated earlier still has the same rights."""
@@ -201,8 +232,9 @@ class Identities:
             if predates_fork(self.records, version) and (lease is not None or self._is_home()):
                 raise ClientFault("LEASE_LOST", f"the log has forked since {name} took its lease")
         if principal.credential and not principal.credential.startswith(TOKEN_FILE_PREFIX):
-            now = self.owner(principal.credential, principal.address)
-            if now.rights != principal.rights or principal.scopes - now.scopes - {UNCHECKED}:
+            current = self.owner(principal.credential, principal.address)
+            lost_scopes = principal.scopes - current.scopes - {UNCHECKED}
+            if current.rights != principal.rights or lost_scopes:
                 raise invalid_token(f"the role of {principal.name} has changed; connect again")
 
     def _may_be_revoked(self, key: str) -> bool:
@@ -210,13 +242,15 @@ class Identities:
         records = self.records
         if not records.count(HISTORIES):
             return False
-        edition, fork = records.get(POLICIES, EDITION), _newest_fork(records)
+        edition = records.get(POLICIES, EDITION)
+        fork = _newest_fork(records)
         repeated = records.version(REVOCATIONS, REPEATED)
         if not (edition and awaits_revocations(edition.value, repeated, fork)):
             return False
-        return (records.version(KEYS, key) or records.version(SESSIONS, key)) < fork
+        credential_version = records.version(KEYS, key) or records.version(SESSIONS, key)
+        return credential_version < fork
 
-    def _is_waiting(self, key: str, *namespaces: str) -> bool:
+    def _has_waiting_revocation(self, key: str, *namespaces: str) -> bool:
         """Whether a repaired record has yet to be revoked or disabled again."""
         records = self.records
         return bool(records.count(HISTORIES)) and any(
@@ -224,7 +258,11 @@ class Identities:
         )
 
     def _is_home(self) -> bool:
-        """Elsewhere, a lease without a record is the home shard's, and counts that one's events."""
+        """Whether these are the home shard's records.
+
+        On another shard, a lease without a record is the home shard's. Its version counts that
+        shard's events, so it cannot be compared with a fork here.
+        """
         shards = ShardMap(self.records)
         shards.reload()
         return shards.own == shards.home
@@ -251,5 +289,5 @@ def manages(principal: Principal, user: User) -> bool:
     """Whether the caller may change a user and issue their credentials."""
     if not allows(principal, Permission.USER_ADMIN):
         return False
-    is_own = user.member == principal.member and user.role in {TRADER, INVESTOR}
-    return is_own or bool(principal.operator)
+    is_brokers_own_user = user.member == principal.member and user.role in {TRADER, INVESTOR}
+    return is_brokers_own_user or bool(principal.operator)

@@ -26,7 +26,7 @@ DELEGATION_KEY = "lockstep-service"
 
 
 class Delegation(msgspec.Struct, frozen=True):
-    """Metadata of a service's call: its name, its lease, and whom it acts for, if anyone."""
+    """The gRPC metadata of a service's call: its name, its lease, and any client it acts for."""
 
     gateway: str
     lease: tuple[str, int] | None = None
@@ -38,7 +38,7 @@ class Delegation(msgspec.Struct, frozen=True):
 
 
 class KeyAuthenticator:
-    """Verifies replicated credentials in every mode, and leaves other callers to `inner`."""
+    """An authenticator for API keys and sign-in sessions. It leaves other callers to `inner`."""
 
     def __init__(self, inner: Authenticator) -> None:
         self.inner = inner
@@ -58,12 +58,13 @@ class KeyAuthenticator:
     def is_known(self, metadata: Metadata) -> bool:
         """Whether a call may skip the queue of unauthenticated calls."""
         token = bearer_token(metadata)
+        key, _, _ = token.partition(":")
         try:
-            found = self.identities.credential(token.partition(":")[0])
+            credential = self.identities.credential(key)
         except UnreadableRecord:
             return False
-        if found is not None:
-            return not found.revoked and self.identities.has_secret(token)
+        if credential is not None:
+            return not credential.revoked and self.identities.has_secret(token)
         return isinstance(self.inner, TokenAuthenticator) and self.inner.is_known(metadata)
 
     def principal(
@@ -72,7 +73,7 @@ class KeyAuthenticator:
         """The caller, or the principal for whom a service calls."""
         token = bearer_token(metadata)
         if token and self.identities.handles(token):
-            if not self._has_records:  # an arbiter, which still answers public calls
+            if not self._has_records:  # An arbiter has none, but still answers public calls.
                 return NOBODY
             address = str(metadata.get(PEER_KEY, ""))
             caller = as_named(self.identities.verify(token, address), metadata)
@@ -89,10 +90,12 @@ class KeyAuthenticator:
 
 @lru_cache(maxsize=4096)
 def _delegate(caller: Principal, header: str | bytes) -> Principal:
+    """The principal of a service's call: the client that it acts for, or else the service."""
     try:
-        found = msgspec.json.decode(header, type=Delegation)
+        delegation = msgspec.json.decode(header, type=Delegation)
     except msgspec.DecodeError as error:
         raise ClientFault("INVALID_PRINCIPAL", f"{DELEGATION_KEY}: {error}") from error
-    return (found.principal or caller)._replace(
-        gateway=found.gateway, lease=found.lease, is_service=found.principal is None
+    acting = delegation.principal or caller
+    return acting._replace(
+        gateway=delegation.gateway, lease=delegation.lease, is_service=delegation.principal is None
     )

@@ -11,22 +11,26 @@ from exchange.model.notation.spelling import one_of
 from exchange.model.store.namespaces import GATES, POLICIES
 from exchange.rpc.translate.named import named_account, named_member
 
-STATUSES = PENDING, APPROVED, REJECTED, SUSPENDED = "pending", "approved", "rejected", "suspended"
+PENDING = "pending"
+APPROVED = "approved"
+REJECTED = "rejected"
+SUSPENDED = "suspended"
+STATUSES = (PENDING, APPROVED, REJECTED, SUSPENDED)
 BLOCKING = frozenset(STATUSES) - {APPROVED}
+
 APPLIED = "applied"
-STORED_STATES = IN_REVIEW, RESTRICTED, CLOSED, ERASED = (
-    "in_review",
-    "restricted",
-    "closed",
-    "erased",
-)
+IN_REVIEW = "in_review"
+RESTRICTED = "restricted"
+CLOSED = "closed"
+ERASED = "erased"
+STORED_STATES = (IN_REVIEW, RESTRICTED, CLOSED, ERASED)
 """The states of a customer besides applied and approved, which follow from the status."""
 POLICY_KEY = "kyc"
 """Holds the id of the first account that starts as pending; 0 = none does."""
 
 
 class Gate(msgspec.Struct, frozen=True):
-    """An account's status.
+    """The replicated record of an account's KYC status, which the nodes enforce.
 
     Attributes:
         reopens: only KYC keeps it disabled, so approval enables it.
@@ -46,22 +50,26 @@ class Gate(msgspec.Struct, frozen=True):
 
 def kyc_status(records: Records, account_id: int) -> str:
     """An account's status; "" if KYC does not manage it. Raises UnreadableRecord."""
-    if gate := records.decoded(GATES, str(account_id), Gate):
-        return gate.status
-    first = records.decoded(POLICIES, POLICY_KEY, int)
-    return PENDING if first and account_id >= first else ""
+    record = records.decoded(GATES, str(account_id), Gate)
+    if record:
+        return record.status
+    first_pending_id = records.decoded(POLICIES, POLICY_KEY, int)
+    return PENDING if first_pending_id and account_id >= first_pending_id else ""
 
 
 def kyc_state(records: Records, account_id: int) -> str:
     """The state of an account's holder. Raises UnreadableRecord."""
-    if (status := kyc_status(records, account_id)) not in BLOCKING:
+    status = kyc_status(records, account_id)
+    if status not in BLOCKING:
         return APPROVED
-    gate = records.decoded(GATES, str(account_id), Gate)
-    return (gate.state if gate else "") or (RESTRICTED if status == SUSPENDED else APPLIED)
+    record = records.decoded(GATES, str(account_id), Gate)
+    if record and record.state:
+        return record.state
+    return RESTRICTED if status == SUSPENDED else APPLIED
 
 
 def checked_status(text: str) -> str:
-    """A status in any case. Raises ClientFault."""
+    """The status that a text names, in upper or lower case. Raises ClientFault."""
     return one_of(text, STATUSES, "status")
 
 

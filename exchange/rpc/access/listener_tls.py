@@ -14,7 +14,7 @@ from exchange.rpc.access.tls_context import renewing_context
 
 
 class RenewingWires(CertificateFiles[Wires]):
-    """`Wires` that follow their files, so renewal needs no restart. Raises OperatorFault."""
+    """The native loop's TLS context, reloaded when its files change. Raises OperatorFault."""
 
     def __init__(self, *files: str) -> None:
         def load() -> tuple[Wires, CertificateEnds]:
@@ -28,7 +28,10 @@ class RenewingWires(CertificateFiles[Wires]):
 
 
 class ListenerTls:
-    """Each context is made once, so a market can reopen while the files are being replaced."""
+    """The TLS contexts of a node's OUCH, gateway link and metrics ports.
+
+    Each context is made once, so a market can reopen while the files are being replaced.
+    """
 
     def __init__(self, tls: TlsConfig) -> None:
         self._tls = tls

@@ -5,22 +5,22 @@ from __future__ import annotations
 import resource
 
 OPEN_FILES = 65_536
-"""What a node asks for, where the system lets it have as many."""
+"""The limit of open files that a node asks for, if the system allows as many."""
 
 OWN_FILES = 128
-"""Files of log and index, links to the other nodes, and room to spare."""
+"""Descriptors reserved for the log, the index and the links to other nodes, with some to spare."""
 
 
 def raise_open_files() -> None:
-    """Let this process have OPEN_FILES, or as many as it may; often 1,024 are preset."""
+    """Raise the soft limit of open files, often 1,024, to OPEN_FILES or to the hard limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    most = OPEN_FILES if hard == resource.RLIM_INFINITY else min(OPEN_FILES, hard)
-    if soft != resource.RLIM_INFINITY and soft < most:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (most, hard))
+    new_soft = OPEN_FILES if hard == resource.RLIM_INFINITY else min(OPEN_FILES, hard)
+    if soft != resource.RLIM_INFINITY and soft < new_soft:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (new_soft, hard))
 
 
 def connections_max() -> int:
-    """Connections that clients may have open; further ones are closed at once."""
+    """How many connections clients may have open. Further ones are closed at once."""
     soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft == resource.RLIM_INFINITY:
         return OPEN_FILES

@@ -23,7 +23,7 @@ from exchange.rpc.translate.status import Answer, answer
 log = logging.getLogger("lockstep.gateway")
 
 SELF_END_S = 2.0
-"""For a stream that checks its own caller to finish its answers and end."""
+"""How long a stream that checks its own caller gets to finish its answers and end."""
 
 Context = aio.ServicerContext[Any, Any]
 
@@ -35,8 +35,8 @@ def metadata_of(context: Context) -> Metadata:
     return metadata
 
 
-class _Stream:
-    """One open stream; its caller, and the task that answers it."""
+class _OpenStream:
+    """An open gRPC stream, with its authenticated caller and the task that serves it."""
 
     __slots__ = ("context", "ends_itself", "is_operator_call", "principal", "task")
 
@@ -49,11 +49,13 @@ class _Stream:
 
 
 class OpenStreams:
-    """All streams of a server whose callers are known. Event loop thread only.
+    """Tracks a gRPC server's open streams, and ends those whose credentials were revoked.
+
+    Event loop thread only.
 
     Args:
-        authenticator: tells who calls.
-        abort: ends a call with a status; raises one of gRPC's errors.
+        authenticator: identifies the caller of a stream.
+        abort: ends a call with a status, and raises one of gRPC's errors.
     """
 
     def __init__(
@@ -61,8 +63,8 @@ class OpenStreams:
     ) -> None:
         self._authenticator = authenticator
         self._abort = abort
-        self._streams: set[_Stream] = set()
-        self._work: set[asyncio.Task[None]] = set()
+        self._streams: set[_OpenStream] = set()
+        self._tasks: set[asyncio.Task[None]] = set()
 
     @contextmanager
     def enter(
@@ -73,8 +75,8 @@ class OpenStreams:
         is_operator_call: bool,
         ends_itself: bool = False,
     ) -> Iterator[None]:
-        """While a stream is open; in the task that answers it."""
-        stream = _Stream(context, principal, is_operator_call=is_operator_call)
+        """Track a stream for the duration of the block. Call it in the task that serves it."""
+        stream = _OpenStream(context, principal, is_operator_call=is_operator_call)
         stream.ends_itself = ends_itself
         self._streams.add(stream)
         try:
@@ -83,48 +85,52 @@ class OpenStreams:
             self._streams.discard(stream)
 
     def ask_again(self, suspect: Callable[[Principal], bool] = lambda _: True) -> None:
-        """End the streams whose callers are known no more, or are others now."""
-        if streams := [stream for stream in self._streams if suspect(stream.principal)]:
-            self._begin(self._ask(streams))
+        """Authenticate the streams of `suspect` callers again, and end those that now fail."""
+        streams = [stream for stream in self._streams if suspect(stream.principal)]
+        if streams:
+            self._spawn(self._reauthenticate(streams))
 
-    # Each stream in a turn of its own: there may be thousands, and the market goes on.
-    async def _ask(self, streams: list[_Stream]) -> None:
+    async def _reauthenticate(self, streams: list[_OpenStream]) -> None:
+        """Check one stream per event loop turn, because thousands of them must not delay orders."""
         for stream in streams:
             refusal = self._refusal(stream) if stream in self._streams else None
             if refusal is not None:
                 log.info("a stream of %s is cut off: %s", _name(stream.principal), refusal.reason)
-                self._begin(self._end(stream, refusal))
+                self._spawn(self._end(stream, refusal))
             await asyncio.sleep(0)
 
-    def _refusal(self, stream: _Stream) -> ClientFault | None:
+    def _refusal(self, stream: _OpenStream) -> ClientFault | None:
         context = stream.context
         try:
-            found = self._authenticator.principal(
+            principal = self._authenticator.principal(
                 metadata_of(context),
                 context.auth_context() or {},
                 is_operator_call=stream.is_operator_call,
             )
         except ClientFault as refusal:
             return refusal
-        if found == stream.principal:
+        if principal == stream.principal:
             return None
         return ClientFault(
             "INVALID_TOKEN", "the bearer token is another's now; open the stream again"
         )
 
-    async def _end(self, stream: _Stream, refusal: ClientFault) -> None:
+    async def _end(self, stream: _OpenStream, refusal: ClientFault) -> None:
         if stream.task is not None:
-            if stream.ends_itself and (await asyncio.wait((stream.task,), timeout=SELF_END_S))[0]:
-                return
+            if stream.ends_itself:
+                has_ended, _ = await asyncio.wait((stream.task,), timeout=SELF_END_S)
+                if has_ended:
+                    return
             cancel_until_done(stream.task)
             await asyncio.wait((stream.task,))
-        with suppress(aio.BaseError):  # AbortError is the rule; else its client has just gone
+        # Aborting raises AbortError, or another of these errors if the client has just left.
+        with suppress(aio.BaseError):
             await self._abort(stream.context, answer(refusal))
 
-    def _begin(self, work: Coroutine[Any, Any, None]) -> None:
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.create_task(work)
-        self._work.add(task)
-        task.add_done_callback(self._work.discard)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
 
 
 def _name(principal: Principal) -> str:

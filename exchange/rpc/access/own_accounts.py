@@ -1,4 +1,7 @@
-"""Which accounts hold the venue's own money now. The first directory given has the records."""
+"""Find the accounts that hold the venue's own money, and guard transfers out of them.
+
+Of several shards' directories, the first must be the one with the records of declared accounts.
+"""
 
 from __future__ import annotations
 
@@ -14,29 +17,39 @@ from exchange.model.venue.editions import default_of
 
 def own_accounts(*shards: Directory) -> set[int]:
     """The declared accounts and the insurance funds. An independent one is always a customer's."""
-    named = _declared(shards[0]).union(*(shard.insurance_accounts() for shard in shards))
-    return {key for key in named if (one := shards[0].account(key)) and not one.independent}
+    home = shards[0]
+    candidate_ids = _declared(home) | _insurance_funds(shards)
+    accounts = {account_id: home.account(account_id) for account_id in candidate_ids}
+    return {key for key, account in accounts.items() if account and not account.independent}
 
 
 def guarded_accounts(*shards: Directory) -> set[int]:
     """The declared accounts and, where the edition guards them, the insurance funds."""
-    insured = shards if default_of(shards[0].edition, "fund_withdrawals") else ()
-    return _declared(shards[0]).union(*(shard.insurance_accounts() for shard in insured))
+    home = shards[0]
+    if default_of(home.edition, "fund_withdrawals"):
+        return _declared(home) | _insurance_funds(shards)
+    return _declared(home)
 
 
 def refuse_handout(directory: Directory, legs: Sequence[TransferLeg]) -> None:
     """Refuse to transfer the venue's money to a customer: only clearing knows what it can spare."""
-    own = own_accounts(directory)
-    guarded, cash = own & guarded_accounts(directory), [leg for leg in legs if leg.currency]
-    paid = {x.currency for x in cash if x.amount > 0 and x.account_id not in {OUTSIDE, *own}}
-    for leg in cash:
-        if leg.amount < 0 and leg.account_id in guarded and leg.currency in paid:
+    own_ids = own_accounts(directory)
+    guarded_ids = own_ids & guarded_accounts(directory)
+    cash_legs = [leg for leg in legs if leg.currency]
+    customer_legs = [leg for leg in cash_legs if leg.account_id not in {OUTSIDE, *own_ids}]
+    paid_currencies = {leg.currency for leg in customer_legs if leg.amount > 0}
+    for leg in cash_legs:
+        if leg.amount < 0 and leg.account_id in guarded_ids and leg.currency in paid_currencies:
             name = "/".join(directory.target_names(KillScope.ACCOUNT, leg.account_id))
             raise ClientFault(
                 "FAILED_PRECONDITION",
                 f"{name} holds the venue's own money; use `exctl ledger move`, "
                 "which checks that the venue can spare it",
             )
+
+
+def _insurance_funds(shards: Sequence[Directory]) -> set[int]:
+    return {account_id for shard in shards for account_id in shard.insurance_accounts()}
 
 
 def _declared(directory: Directory) -> set[int]:

@@ -8,24 +8,35 @@ from functools import lru_cache
 from exchange.errors import ClientFault
 from exchange.rpc.access.principal import Principal, member_required, operator_of
 
-ADMIN, MARKET_OPERATOR, RISK = "admin", "market-operator", "risk"
-COMPLIANCE, AUDITOR, SERVICE, SUPPORT = "compliance", "auditor", "service", "support"
-BROKER, TRADER, INVESTOR = "broker", "trader", "investor"
+ADMIN = "admin"
+MARKET_OPERATOR = "market-operator"
+RISK = "risk"
+COMPLIANCE = "compliance"
+AUDITOR = "auditor"
+SERVICE = "service"
+SUPPORT = "support"
+BROKER = "broker"
+TRADER = "trader"
+INVESTOR = "investor"
 OPERATOR = "operator"
 """The role of an operator who is not a user: from the token file, a certificate or open mode."""
 
 STAFF_ROLES = (ADMIN, MARKET_OPERATOR, RISK, COMPLIANCE, AUDITOR, SERVICE, SUPPORT)
 MEMBER_ROLES = (BROKER, TRADER, INVESTOR)
-READ, TRADE, OPERATE = "read", "trade", "operate"
+
+# The scopes of an API key.
+READ = "read"
+TRADE = "trade"
+OPERATE = "operate"
 UNCHECKED = "unchecked"
-"""In place of a staff credential's other scopes than READ, while its revocation may be lost."""
+"""Replaces all scopes of a staff credential but READ, while a fork may have lost its revocation."""
 UNCHECKED_TEXT = (
     "the venue was restored, and its identity service has yet to check this key or session"
 )
 
 
 class Permission(StrEnum):
-    """A kind of request. docs/venue/access.md describes each."""
+    """A permission that an RPC needs, and that roles grant. docs/venue/access.md describes each."""
 
     PUBLIC = auto()
     SIGNED_IN = auto()
@@ -104,7 +115,11 @@ def canonical_role(text: str) -> str:
 
 def role_of(principal: Principal) -> str:
     """The caller's role; "" if unauthenticated. A member without a user counts as a trader."""
-    return principal.role or (principal.operator and OPERATOR) or (principal.member and TRADER)
+    if principal.role:
+        return principal.role
+    if principal.operator:
+        return OPERATOR
+    return TRADER if principal.member else ""
 
 
 def allows(principal: Principal, permission: Permission) -> bool:
@@ -135,7 +150,7 @@ def require(principal: Principal, permission: Permission) -> None:
     if roles.isdisjoint(_STAFF) and not principal.member:
         raise member_required(principal)
     if roles <= _STAFF:
-        operator_of(principal)
+        operator_of(principal)  # This raises unless the caller is an operator.
     if not principal.name:
         raise member_required(principal)
     raise denied(
@@ -150,9 +165,11 @@ def denied(message: str) -> ClientFault:
 
 
 def _grant(principal: Principal, permission: Permission) -> tuple[str, set[str]]:
-    """Staff who change an account's margin operate; its owner trades."""
+    """The scope that this caller needs for a permission, and the roles that have it."""
     scope, roles = GRANTS[permission]
-    return OPERATE if principal.operator and permission is Permission.MARGIN else scope, roles
+    if principal.operator and permission is Permission.MARGIN:
+        scope = OPERATE  # An account's owner changes its margin with the scope TRADE.
+    return scope, roles
 
 
 def _has_role(principal: Principal, roles: set[str]) -> bool:

@@ -9,7 +9,10 @@ from exchange.rpc.access.kyc_status import find_account
 
 
 def lineage(records: Records, name: str) -> list[str]:
-    """From the first account to the present one, as MEMBER/ACCOUNT. Raises UnreadableRecord."""
+    """A customer's accounts as MEMBER/ACCOUNT, from the first to the present one.
+
+    Raises UnreadableRecord.
+    """
     names = [name]
     while (earlier := records.decoded(PORTED_FROM, names[0], str)) and earlier not in names:
         names.insert(0, earlier)
@@ -19,9 +22,15 @@ def lineage(records: Records, name: str) -> list[str]:
 
 
 def lineage_ids(directory: Directory, account_id: int) -> list[int]:
-    """As `lineage`. An unknown id has only itself."""
-    account = directory.account(account_id) if directory.records.count(PORTED_FROM) else None
-    if not (account and (member := directory.member(account.member_id))):
+    """The ids of the accounts in an account's `lineage`. An unknown id has only itself."""
+    if not directory.records.count(PORTED_FROM):
         return [account_id]
-    names = lineage(directory.records, f"{member.name}/{account.name}")
-    return [find_account(directory, *name.partition("/")[::2]).account_id for name in names]
+    account = directory.account(account_id)
+    member = directory.member(account.member_id) if account else None
+    if not (account and member):
+        return [account_id]
+    account_ids = []
+    for name in lineage(directory.records, f"{member.name}/{account.name}"):
+        member_name, _, account_name = name.partition("/")
+        account_ids.append(find_account(directory, member_name, account_name).account_id)
+    return account_ids

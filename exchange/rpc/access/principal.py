@@ -1,6 +1,6 @@
-"""The authenticated principal and its permissions.
+"""The authenticated caller of a request, and the checks that it is a member or an operator.
 
-The engine decides whether a member may trade at the moment.
+Whether a member may trade at the moment is the engine's decision.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from exchange.rpc.translate.named import named_member
 
 EVERY_MEMBER = 0
 """`member_id` of a read that is not bound to one member (operators only)."""
-
 
 ALL_SCOPES = frozenset({"read", "trade", "operate"})
 
@@ -81,7 +80,7 @@ def member_required(principal: Principal) -> ClientFault:
 
 
 def operator_of(principal: Principal) -> str:
-    """The name of the calling operator; NOT_AUTHENTICATED or OPERATOR_REQUIRED if it is none."""
+    """The name of the calling operator. Raises NOT_AUTHENTICATED or OPERATOR_REQUIRED."""
     if principal.operator:
         return principal.operator
     if principal.member:
@@ -92,12 +91,12 @@ def operator_of(principal: Principal) -> str:
 
 
 def readable_member_id(principal: Principal, named: str, directory: Directory) -> int:
-    """Whose orders a read is about: the named member's, the caller's own, or EVERY_MEMBER.
+    """The member id that a read is about: the named member's, the caller's, or EVERY_MEMBER.
 
     Args:
-        principal: a member reads its own only, an operator anyone's.
+        principal: the caller. A member may read only its own data, and an operator anyone's.
         named: the request's `member` field.
-        directory: names.
+        directory: resolves the names.
 
     Raises:
         ClientFault: NOT_AUTHENTICATED, NOT_YOURS, UNKNOWN_PRINCIPAL, UNKNOWN_MEMBER.

@@ -36,12 +36,13 @@ def checked_pem(pem: str) -> str:
         raise invalid("public_key", "this is a private key; make a new pair, send the public one")
     if len(pem) > PEM_CHARS_MAX:
         raise invalid("public_key", f"has {len(pem)} characters, and at most {PEM_CHARS_MAX} fit")
-    form = serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo
-    return _load(pem.lstrip("\ufeff")).public_bytes(*form).decode()
+    key = _load(pem.lstrip("\ufeff"))  # An editor may have put a byte order mark first.
+    key_format = serialization.PublicFormat.SubjectPublicKeyInfo
+    return key.public_bytes(serialization.Encoding.PEM, key_format).decode()
 
 
 def key_type(pem: str) -> str:
-    """The type of a key with this public key, which may be ""."""
+    """The type of an API key with this public key: rsa, ed25519, or hmac if it has none."""
     if not pem:
         return "hmac"
     return "rsa" if isinstance(_load(pem), rsa.RSAPublicKey) else "ed25519"
@@ -51,11 +52,12 @@ def is_signed(pem: str, payload: bytes, signature: str) -> bool:
     """Whether a base64 signature is right. RSA uses PKCS #1 v1.5 with SHA-256."""
     key = _load(pem)
     try:
-        given = base64.b64decode(signature.replace(" ", "+").encode(errors="replace"))
+        # A "+" that the client did not escape in a URL arrives as a space.
+        signature_bytes = base64.b64decode(signature.replace(" ", "+").encode(errors="replace"))
         if isinstance(key, rsa.RSAPublicKey):
-            key.verify(given, payload, padding.PKCS1v15(), hashes.SHA256())
+            key.verify(signature_bytes, payload, padding.PKCS1v15(), hashes.SHA256())
         else:
-            key.verify(given, payload)
+            key.verify(signature_bytes, payload)
     except (InvalidSignature, binascii.Error):
         return False
     return True

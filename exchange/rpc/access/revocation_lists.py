@@ -1,8 +1,8 @@
 """Certificate revocation lists (RFC 5280, PEM).
 
-gRPC for Python cannot read them, and TLS would refuse everyone once a list expired.
-
-Here an expired list still applies and raises an alarm.
+They are checked here and not in the TLS handshake, because gRPC for Python cannot read them, and
+because TLS would refuse everyone once a list expired. Here an expired list still applies, and
+raises an alarm.
 """
 
 from __future__ import annotations
@@ -27,27 +27,29 @@ log = logging.getLogger("lockstep.gateway")
 
 PEM = b"-----BEGIN"
 CERTIFICATES_KNOWN_MAX = 4096
-"""How many are remembered, so that one is taken apart once and not for every call."""
+"""How many certificates are cached, so that each is parsed once and not for every call."""
 
 Number = tuple[bytes, int]
-"""Who issued a certificate, and its serial number there."""
+"""The identity of a certificate: its issuer and its serial number."""
 
 _LIST = re.compile(rb"-----BEGIN X509 CRL-----.+?-----END X509 CRL-----", re.DOTALL)
 
 
 class Setting(NamedTuple):
-    """A file that the configuration names: its key there, and the path."""
+    """A file that the configuration names: the setting's key, and the file's path."""
 
     key: str
     path: str
 
 
 class RevocationLists:
-    """The lists of a file, kept at what it says. Event loop thread only, but for `why_refused`.
+    """The certificate revocation lists (CRLs) of a PEM file, reloaded when the file changes.
+
+    Event loop thread only, except for `why_refused`.
 
     Args:
-        lists: the file.
-        authorities: must have signed the lists.
+        lists: the file of the lists.
+        authorities: the file of the authorities that must have signed them.
 
     Raises:
         OperatorFault: a list cannot be used.
@@ -61,7 +63,7 @@ class RevocationLists:
         self._load()
 
     def _load(self) -> None:
-        self.revoked, self._until_s = _read(self._lists, self._authorities)
+        self.revoked, self._next_update_s = _read(self._lists, self._authorities)
         self.version = hashlib.sha256(repr(sorted(self.revoked)).encode()).hexdigest()[:16]
 
     def why_refused(self, certificate: bytes) -> str:
@@ -69,7 +71,7 @@ class RevocationLists:
         return why_refused(certificate, self.revoked)
 
     def renew(self) -> bool:
-        """Take over changed lists; whether there were any."""
+        """Reload the lists if their files have changed. Returns whether new ones are in force."""
         if not self._files.changed():
             return False
         try:
@@ -82,10 +84,10 @@ class RevocationLists:
         return True
 
     def alarm(self, now_s: float) -> str:
-        """What is wrong with the lists, "" = nothing."""
-        if self._problem or now_s < self._until_s:
+        """The alarm about unusable or outdated lists; "" if there is none."""
+        if self._problem or now_s < self._next_update_s:
             return self._problem
-        end = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(self._until_s))
+        end = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(self._next_update_s))
         return (
             f"{self._lists.key} = {self._lists.path!r} should have been renewed by {end}: "
             "certificates revoked since then are still accepted. Put the authority's newest list "
@@ -103,39 +105,40 @@ def why_refused(certificate: bytes, revoked: frozenset[Number]) -> str:
 
 
 def _read(lists: Setting, authorities: Setting) -> tuple[frozenset[Number], float]:
-    """Who is revoked, and until when that is the newest news, Unix time. Raises OperatorFault."""
-    raw, trusted = read_pem(*lists), read_pem(*authorities)
+    """The revoked certificates, and the Unix time of the next update. Raises OperatorFault."""
+    lists_pem = read_pem(lists.key, lists.path)
+    authorities_pem = read_pem(authorities.key, authorities.path)
     revoked: set[Number] = set()
-    until = datetime.max.replace(tzinfo=UTC)
+    next_update = datetime.max.replace(tzinfo=UTC)
     try:
-        signers = x509.load_pem_x509_certificates(trusted)
-        found = [x509.load_pem_x509_crl(pem) for pem in _LIST.findall(raw)]
-        for one in found:
-            _check(one, signers, authorities.key)
-            issuer = one.issuer.public_bytes()
-            revoked.update((issuer, row.serial_number) for row in one)
-            until = min(until, one.next_update_utc or until)
+        signers = x509.load_pem_x509_certificates(authorities_pem)
+        crls = [x509.load_pem_x509_crl(pem) for pem in _LIST.findall(lists_pem)]
+        for crl in crls:
+            _require_complete_and_signed(crl, signers, authorities.key)
+            issuer = crl.issuer.public_bytes()
+            revoked.update((issuer, row.serial_number) for row in crl)
+            next_update = min(next_update, crl.next_update_utc or next_update)
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
         raise OperatorFault(f"{lists.key} = {lists.path!r} cannot be used: {error}") from error
-    if not found:
+    if not crls:
         raise OperatorFault(f"{lists.key} = {lists.path!r} holds no revocation list")
-    return frozenset(revoked), until.timestamp()
+    return frozenset(revoked), next_update.timestamp()
 
 
-def _check(
-    one: x509.CertificateRevocationList, signers: Sequence[x509.Certificate], key: str
+def _require_complete_and_signed(
+    crl: x509.CertificateRevocationList, signers: Sequence[x509.Certificate], key: str
 ) -> None:
-    """Raises ValueError if it is another's list, or lacks some of its authority's revocations."""
-    who = one.issuer.rfc4514_string()
-    keys = [each.public_key() for each in signers if each.subject == one.issuer]
-    if not any(one.is_signature_valid(each) for each in keys):  # type: ignore[arg-type]
-        raise ValueError(f"no authority of {key} signed the list of {who}")
-    for extension in one.extensions:
+    """Raise ValueError unless one of `signers` has signed the list, and the list is complete."""
+    issuer = crl.issuer.rfc4514_string()
+    keys = [signer.public_key() for signer in signers if signer.subject == crl.issuer]
+    if not any(crl.is_signature_valid(public_key) for public_key in keys):  # type: ignore[arg-type]
+        raise ValueError(f"no authority of {key} signed the list of {issuer}")
+    for extension in crl.extensions:
         value = extension.value
-        if isinstance(value, x509.DeltaCRLIndicator) or (
-            isinstance(value, x509.IssuingDistributionPoint) and value.indirect_crl
-        ):
-            raise ValueError(f"the list of {who} is not a complete list from its own CA")
+        is_delta = isinstance(value, x509.DeltaCRLIndicator)
+        is_indirect = isinstance(value, x509.IssuingDistributionPoint) and value.indirect_crl
+        if is_delta or is_indirect:
+            raise ValueError(f"the list of {issuer} is not a complete list from its own CA")
 
 
 @functools.lru_cache(CERTIFICATES_KNOWN_MAX)

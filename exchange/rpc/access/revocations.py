@@ -14,10 +14,12 @@ CERTIFICATE_KEY = "x509_pem_cert"
 
 
 class Revocations:
-    """An authenticator that asks another one, but not for who is revoked. Event loop thread only.
+    """An authenticator that refuses revoked client certificates, and else asks another one.
+
+    Event loop thread only.
 
     Args:
-        inner: tells who calls.
+        inner: identifies the callers that are not refused.
         tls: names the lists, and the authorities that must have signed them.
         on_change: called after the lists have changed.
 
@@ -35,24 +37,25 @@ class Revocations:
 
     @property
     def mode(self) -> str:
-        """As `Authenticator.mode`."""
         return self._inner.mode
 
     def principal(
         self, metadata: Metadata, peer: AuthContext, *, is_operator_call: bool
     ) -> Principal:
-        """As `Authenticator.principal`; CERTIFICATE_REVOKED also for who shows a token with it."""
+        """The caller. A revoked certificate is refused even if the call has a valid token."""
         for pem in peer.get(CERTIFICATE_KEY, ()):
-            if why := self.lists.why_refused(pem):
-                raise ClientFault("CERTIFICATE_REVOKED", f"{why}; ask an operator for another one")
+            reason = self.lists.why_refused(pem)
+            if reason:
+                message = f"{reason}; ask an operator for another one"
+                raise ClientFault("CERTIFICATE_REVOKED", message)
         return self._inner.principal(metadata, peer, is_operator_call=is_operator_call)
 
     def why_refused(self, certificate: bytes) -> str:
-        """As `RevocationLists.why_refused`."""
         return self.lists.why_refused(certificate)
 
     def alarm(self, now_s: float) -> str:
-        """Take over changed lists; what is wrong with them, "" = nothing."""
-        if self.lists.renew():
+        """Reload changed lists, and return the alarm about them; "" if there is none."""
+        has_changed = self.lists.renew()
+        if has_changed:
             self._on_change()
         return self.lists.alarm(now_s)

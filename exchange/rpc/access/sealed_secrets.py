@@ -17,7 +17,7 @@ NONCE_BYTES = 12
 
 
 class SecretBox:
-    """Encrypts under the key file that all data nodes share.
+    """Encrypts and decrypts API secrets under the key file that all data nodes share.
 
     The default file is created on first use, unless other hosts would need the same one.
 
@@ -26,12 +26,13 @@ class SecretBox:
     """
 
     def __init__(self, config: NodeConfig) -> None:
-        cluster, given = config.cluster, config.auth.secrets_key_file
+        cluster = config.cluster
+        configured_path = config.auth.secrets_key_file
         authority = cluster.tls.ca if cluster else ""
         folder = Path(authority).parent if authority else Path(config.data_dir)
-        self.path = Path(given) if given else folder / SECRETS_KEY_FILE
+        self.path = Path(configured_path) if configured_path else folder / SECRETS_KEY_FILE
         self._may_create = cluster is None or (cluster.is_loopback and bool(authority))
-        self._key = self._read() if given else None
+        self._key = self._read() if configured_path else None
 
     def seal(self, secret: str, label: str) -> bytes:
         """The secret, encrypted and bound to a label; empty if there is no key file."""
@@ -51,8 +52,9 @@ class SecretBox:
         key = self._load(create=False)
         if key is not None and sealed:
             with suppress(InvalidTag):
-                nonce, text = sealed[:NONCE_BYTES], sealed[NONCE_BYTES:]
-                return AESGCM(key).decrypt(nonce, text, label.encode()).decode()
+                nonce = sealed[:NONCE_BYTES]
+                ciphertext = sealed[NONCE_BYTES:]
+                return AESGCM(key).decrypt(nonce, ciphertext, label.encode()).decode()
         raise ClientFault(
             "FAILED_PRECONDITION",
             f"key {label} cannot sign requests: it was not created under this node's "

@@ -17,35 +17,36 @@ from exchange.rpc.access.certificate_files import CertificateFiles
 
 
 class ServedCertificates:
-    """The certificates of a server. Event loop thread only, but for gRPC's question.
+    """A gRPC server's TLS certificate, key and client authority, reloaded when their files change.
 
-    Raises OperatorFault: a file cannot be used, or the key is of another certificate.
+    Event loop thread only, except for gRPC's callback. The constructor raises OperatorFault if a
+    file cannot be used, or if the key belongs to another certificate.
     """
 
     def __init__(self, tls: TlsConfig) -> None:
         self._tls = tls
-        self._new: deque[grpc.ServerCertificateConfiguration] = deque(maxlen=1)
+        self._renewal: deque[grpc.ServerCertificateConfiguration] = deque(maxlen=1)
         paths = tls.certificate_file, tls.key_file, tls.client_ca_file
         self._files = CertificateFiles("tls.certificate_file", paths, self._read)
-        self._files.on_renewal = self._new.append
+        self._files.on_renewal = self._renewal.append
 
     def of_port(self) -> grpc.ServerCredentials:
-        """What a port listens with, until there is another one."""
-        self._new.clear()
+        """The credentials for a gRPC port, which follow later renewals."""
+        self._renewal.clear()
         return grpc.dynamic_ssl_server_credentials(
             self._files.value,
-            self._changed,  # type: ignore[arg-type] # the stubs do not know of None
+            self._take_renewal,  # type: ignore[arg-type] # the stubs do not know of None
             require_client_authentication=bool(self._tls.client_ca_file),
         )
 
     def alarm(self, now_s: float) -> str:
-        """Take over changed files; what is wrong with them or will be soon, "" = nothing."""
+        """Reload changed files, and return the alarm about them or their expiry; "" if none."""
         return self._files.alarm(now_s)
 
-    # gRPC's threads, one at a time. None = as before.
-    def _changed(self) -> grpc.ServerCertificateConfiguration | None:
+    def _take_renewal(self) -> grpc.ServerCertificateConfiguration | None:
+        """The callback by which gRPC's threads, one at a time, fetch a renewal; None if none."""
         try:
-            return self._new.pop()
+            return self._renewal.pop()
         except IndexError:
             return None
 

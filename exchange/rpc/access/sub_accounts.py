@@ -32,5 +32,5 @@ def sub_account_hint(own: str, named: str) -> str:
 
 def main_account(records: Records, member: str, account: str) -> str:
     """The main account of a sub-account; any other account's own name."""
-    main = account.rpartition(".")[0]
+    main, _, _ = account.rpartition(".")
     return main if account in sub_accounts(records, member, main) else account

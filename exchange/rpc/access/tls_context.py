@@ -34,7 +34,11 @@ def _context(tls: TlsConfig, table: str) -> ssl.SSLContext:
 
 
 class RenewingContext(CertificateFiles[ssl.SSLContext]):
-    """`listening` gives each handshake the current certificate. Raises OperatorFault."""
+    """A server's `ssl` context that is reloaded when its certificate files change.
+
+    Listen with `listening`, which gives each handshake the current certificate. The constructor
+    raises OperatorFault if a file cannot be used.
+    """
 
     def __init__(self, tls: TlsConfig, table: str = "tls") -> None:
         super().__init__(
@@ -50,7 +54,7 @@ class RenewingContext(CertificateFiles[ssl.SSLContext]):
 
 
 def renewing_context(tls: TlsConfig) -> ssl.SSLContext | None:
-    """One that requires a client certificate, if an authority is configured."""
+    """A context that follows its files, and requires a client certificate if there is a CA."""
     if not tls.certificate_file:
         return None
     context = RenewingContext(tls).listening
@@ -60,8 +64,8 @@ def renewing_context(tls: TlsConfig) -> ssl.SSLContext | None:
 
 def certificate_owner(fields: Mapping[str, Any]) -> Principal:
     """The member or operator that a verified certificate names, from `getpeercert()`."""
-    names = [str(pair[1]) for pair in fields.get("subjectAltName", ())]
+    names = [str(name) for _, name in fields.get("subjectAltName", ())]
     subject = [pair for part in fields.get("subject", ()) for pair in part]
-    names += [pair[1] for pair in subject if pair[0] == "commonName"]
+    names += [value for attribute, value in subject if attribute == "commonName"]
     peer = {"x509_common_name": [name.encode() for name in names]}
     return CertificateAuthenticator().principal({}, peer, is_operator_call=False)

@@ -14,12 +14,12 @@ log = logging.getLogger("lockstep.gateway")
 
 
 class TokenWatch:
-    """Keeps an authenticator at what the file says. Event loop thread only.
+    """Reloads the file of bearer tokens into its authenticator. Event loop thread only.
 
     Args:
-        path: of the file.
-        authenticator: that has read it.
-        on_change: called after other tokens count.
+        path: the token file.
+        authenticator: the authenticator that was built from it.
+        on_change: is called after the tokens have been replaced.
     """
 
     def __init__(
@@ -32,7 +32,7 @@ class TokenWatch:
         self._problem = ""
 
     def alarm(self) -> str:
-        """Read the file if it has changed; what is wrong with it, "" = nothing."""
+        """Reload the file if it has changed, and return the alarm about it; "" if there is none."""
         if self._file.changed():
             try:
                 rows = read_token_file(self._path)

@@ -1,12 +1,11 @@
 """Queue and rate-limit unauthenticated calls.
 
-A refusal costs the event loop as much as an order, so members' calls go first.
+Refusing a call costs the event loop as much as an order does, so members' calls go first.
 
-    within the rate   at once
-    above it          one after the other at the rate, each connection in turn: whoever opens
-                      thousands of calls is behind himself, not before others
-    too many          wait, or are heard: the connection with most of them ends
-(`connection_shedding.py`)
+- Within the rate, an unauthenticated call proceeds at once.
+- Above it, calls wait and proceed at that rate, round robin by connection. A client that opens
+  thousands of calls therefore delays only itself.
+- If too many calls wait or run, the connection with the most is closed (`connection_shedding.py`).
 """
 
 from __future__ import annotations
@@ -23,20 +22,22 @@ from exchange.rpc.access.connection_shedding import Crowd
 log = logging.getLogger("lockstep.gateway")
 
 BURST_S = 1.0
-"""So many seconds of the rate may come at once."""
+"""The size of a burst that proceeds at once, in seconds of the rate."""
 
 WARN_AGAIN_S = 60.0
 
 
 class Strangers:
-    """Lets calls in. Event loop thread only.
+    """A rate-limited queue of unauthenticated gRPC calls, which keeps them behind members' calls.
+
+    Event loop thread only.
 
     Args:
-        rate: calls a second, of all hosts together; 0 = any number.
-        waiting: those that wait.
-        heard: those whose turn has come, until they end.
-        clock: seconds, never falls.
-        pause: sleeps so many seconds.
+        rate: calls a second, for all hosts together; 0 = no limit.
+        waiting: limits the calls that wait in the queue.
+        heard: limits the calls that have been admitted and still run.
+        clock: returns monotonic seconds.
+        pause: sleeps for so many seconds.
     """
 
     def __init__(
@@ -50,26 +51,27 @@ class Strangers:
     ) -> None:
         self._rate = rate
         self._waiting = waiting
-        self._heard = heard
+        self._running = heard
         self._clock = clock
         self._pause = pause
-        self._paid_until_s = 0.0
+        self._rate_used_until_s = 0.0
         self._warn_at_s = 0.0
-        self._lines: dict[str, deque[asyncio.Future[None]]] = {}
-        self._usher: asyncio.Task[None] | None = None
+        self._queues: dict[str, deque[asyncio.Future[None]]] = {}
+        self._admitting_task: asyncio.Task[None] | None = None
 
     @asynccontextmanager
     async def turn_of(self, peer: str) -> AsyncIterator[None]:
         """Wait until a call of `peer` may go on, and hold its place until it ends."""
-        if not self._is_free():
+        is_admitted = self._try_admit()
+        if not is_admitted:
             self._warn(peer)
             turn = asyncio.get_running_loop().create_future()
-            self._lines.setdefault(peer, deque()).append(turn)
-            if self._usher is None:
-                self._usher = asyncio.create_task(self._usher_in(), name="strangers")
+            self._queues.setdefault(peer, deque()).append(turn)
+            if self._admitting_task is None:
+                self._admitting_task = asyncio.create_task(self._admit_at_rate(), name="strangers")
             with self._waiting.with_call_of(peer):
                 await turn
-        with self._heard.with_call_of(peer):
+        with self._running.with_call_of(peer):
             yield
 
     def _warn(self, peer: str) -> None:
@@ -83,33 +85,34 @@ class Strangers:
                 peer,
             )
 
-    def _is_free(self) -> bool:
+    def _try_admit(self) -> bool:
+        """Admit a call at once if the rate allows that and none waits. Returns whether it did."""
         if not self._rate:
             return True
-        if self._lines or self._paid_until_s - self._clock() >= BURST_S:
+        if self._queues or self._rate_used_until_s - self._clock() >= BURST_S:
             return False
-        self._pay()
+        self._charge_one_call()
         return True
 
-    def _pay(self) -> None:
-        self._paid_until_s = max(self._paid_until_s, self._clock()) + 1 / self._rate
+    def _charge_one_call(self) -> None:
+        self._rate_used_until_s = max(self._rate_used_until_s, self._clock()) + 1 / self._rate
 
-    async def _usher_in(self) -> None:
-        while self._lines:
+    async def _admit_at_rate(self) -> None:
+        while self._queues:
             await self._pause(1 / self._rate)
-            while self._lines and not self._next_goes():
-                pass
-        self._usher = None
+            self._admit_next()
+        self._admitting_task = None
 
-    # Whether there was one: calls that ended while they waited have left their place in the line.
-    def _next_goes(self) -> bool:
-        peer = next(iter(self._lines))
-        line = self._lines.pop(peer)
-        turn = line.popleft()
-        if line:
-            self._lines[peer] = line
-        if turn.done():
-            return False
-        self._pay()
-        turn.set_result(None)
-        return True
+    def _admit_next(self) -> None:
+        """Admit the first waiting call, and move its connection to the back of the rotation."""
+        while self._queues:
+            peer = next(iter(self._queues))
+            queue = self._queues.pop(peer)
+            turn = queue.popleft()
+            if queue:
+                self._queues[peer] = queue
+            # A call that was cancelled while it waited has left its future in the queue.
+            if not turn.done():
+                self._charge_one_call()
+                turn.set_result(None)
+                return
