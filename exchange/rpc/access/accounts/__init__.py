@@ -1,0 +1,1 @@
+"""What replicated records say of an account: KYC status, stops, sub-accounts and ownership."""

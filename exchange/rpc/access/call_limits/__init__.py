@@ -1,0 +1,1 @@
+"""Limits on concurrent calls, connections and unauthenticated calls to a gRPC server."""

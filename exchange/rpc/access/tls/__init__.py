@@ -1,0 +1,1 @@
+"""TLS certificates and revocation lists: loading, reloading, and alarms before they expire."""
