@@ -1,4 +1,4 @@
-"""The venue's edition, as the active rules version reads it."""
+"""Checks of the venue's edition, the setting that selects its defaults, by rules version."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 
 def has_edition(state: State, values: tuple[bytes, ...]) -> bool:
-    """Whether the edition's record has one of these values. Rules version 11 knows only 0.4."""
+    """Whether the venue's edition is one of `values`. Rules version 11 knows only edition 0.4."""
     key = (POLICIES, EDITION)
     record = state.records.get(key)
     if record is None or state.rules_version < RULES_11:
@@ -20,7 +20,9 @@ def has_edition(state: State, values: tuple[bytes, ...]) -> bool:
 
 
 def trades_by_edition(state: State, values: tuple[bytes, ...]) -> bool:
-    """The same for a trading rule of version 12, which a simulation's edition selects too."""
-    keys = (POLICIES, EDITION), (SETTINGS, SIM_EDITION)
-    record = next(filter(None, map(state.records.get, keys)), None)
+    """Whether the venue's edition, or else a simulation's, is one of `values`.
+
+    It selects trading rules of rules version 12, and is false before that version.
+    """
+    record = state.records.get((POLICIES, EDITION)) or state.records.get((SETTINGS, SIM_EDITION))
     return record is not None and state.rules_version >= RULES_12 and record.value in values

@@ -1,1 +1,1 @@
-"""The limits of accounts and members: size, position, credit, order rate and day trades."""
+"""Limits of accounts and members: size, position, credit, order rate, restrictions, day trades."""

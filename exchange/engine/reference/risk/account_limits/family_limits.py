@@ -1,6 +1,7 @@
-"""R8.14: a main account's position and credit limits count its sub-accounts too.
+"""Position and credit limits that a main account shares with its sub-accounts (R8.14).
 
-Nothing is netted between the accounts, since each can close its side without the others.
+Together they form a *family*. Nothing is netted between its accounts, since each can close its side
+without the others. The position limit on each side in hedge mode (R18.13) is checked here too.
 """
 
 from __future__ import annotations
@@ -25,79 +26,96 @@ from exchange.model.units import TEXT_MAX
 
 def worst_qty(state: State, account_id: int, listing: Listing, side: int) -> int:
     """The position in a side's direction if all open orders of that side execute."""
-    buys, sells = open_quantities(state, account_id, listing.instrument.instrument_id)
-    held = opened_by(state, account_id, listing, side)
-    return held + buys if side == Side.BUY else sells - held
+    buy_qty, sell_qty = open_quantities(state, account_id, listing.instrument.instrument_id)
+    position = opened_by(state, account_id, listing, side)
+    return position + buy_qty if side == Side.BUY else sell_qty - position
 
 
 def is_above_main_qty(state: State, account_id: int, listing: Listing, qty: int) -> bool:
-    """Whether an order exceeds a main account's limit that has another unit than its own."""
-    main = state.risk.stated(state.main_account(account_id).account_id)
-    differs = main.flags ^ state.risk.account_limits[account_id].flags
-    is_large = main.is_order_too_large(qty, listing.instrument.qty_decimals)
-    return is_large and bool(differs & AccountFlag.DISPLAY_ORDER_QTY)
+    """Whether an order exceeds the main account's maximum quantity, if that has another unit.
+
+    A maximum in the same unit is already part of the sub-account's limits in force.
+    """
+    main_limits = state.risk.stated(state.main_account(account_id).account_id)
+    differing_flags = main_limits.flags ^ state.risk.account_limits[account_id].flags
+    is_too_large = main_limits.is_order_too_large(qty, listing.instrument.qty_decimals)
+    return is_too_large and bool(differing_flags & AccountFlag.DISPLAY_ORDER_QTY)
 
 
 def above_family_position(state: State, account_id: int, listing: Listing, more: int) -> str:
-    """Why buying a signed quantity could take the family beyond its position limit, or ""."""
-    main, others = state.main_account(account_id), state.relatives(account_id)
-    limits, side = state.risk.stated(main.account_id), Side.BUY if more > 0 else Side.SELL
-    if not (more and others and limits.max_position):
+    """The rejection detail if buying a signed quantity could break the family limit, or ""."""
+    main = state.main_account(account_id)
+    relatives = state.relatives(account_id)
+    limits = state.risk.stated(main.account_id)
+    side = Side.BUY if more > 0 else Side.SELL
+    if not (more and relatives and limits.max_position):
         return ""
-    own = worst_qty(state, account_id, listing, side) + abs(more)
-    total = own + sum(max(worst_qty(state, other, listing, side), 0) for other in others)
-    most, decimals = position_limit(state, limits, listing), listing.instrument.qty_decimals
-    if own <= 0 or total <= most:
+    own_qty = worst_qty(state, account_id, listing, side) + abs(more)
+    total = own_qty + sum(max(worst_qty(state, other, listing, side), 0) for other in relatives)
+    limit = position_limit(state, limits, listing)
+    decimals = listing.instrument.qty_decimals
+    if own_qty <= 0 or total <= limit:
         return ""
     return (
-        f"{main.name} and its sub-accounts may hold {decimal_text(most, decimals)} "
+        f"{main.name} and its sub-accounts may hold {decimal_text(limit, decimals)} "
         f"{listing.instrument.symbol}, positions and orders come to {decimal_text(total, decimals)}"
     )[:TEXT_MAX]
 
 
 def above_side_limit(state: State, account_id: int, listing: Listing, more: int) -> str:
-    """R18.13: why buying a signed quantity could take a side of a hedge beyond the limit, or ""."""
-    limits, instrument = state.risk.account_limits[account_id], listing.instrument
+    """The rejection detail if buying `more` takes a side in hedge mode past the limit, or ""."""
+    limits = state.risk.account_limits[account_id]
+    instrument = listing.instrument
     if not (more and limits.max_position and state.is_hedged(account_id, instrument.instrument_id)):
         return ""
-    total = worst_qty(state, account_id, listing, Side.BUY if more > 0 else Side.SELL) + abs(more)
-    most, decimals = position_limit(state, limits, listing), instrument.qty_decimals
-    if total <= most:
+    side = Side.BUY if more > 0 else Side.SELL
+    total = worst_qty(state, account_id, listing, side) + abs(more)
+    limit = position_limit(state, limits, listing)
+    decimals = instrument.qty_decimals
+    if total <= limit:
         return ""
     return (
-        f"the {'long' if more > 0 else 'short'} may be {decimal_text(most, decimals)} "
+        f"the {'long' if more > 0 else 'short'} may be {decimal_text(limit, decimals)} "
         f"{instrument.symbol}, position and orders come to {decimal_text(total, decimals)}"
     )[:TEXT_MAX]
 
 
 def family_credit(state: State, account_id: int, listing: Listing) -> tuple[int, int]:
-    """The credit that an account's relatives use, and the family's limit; zeros without one."""
+    """The credit that a family's other accounts use, and its limit here; zeros without a limit."""
     limit = state.risk.stated(state.main_account(account_id).account_id).credit_limit
-    others = state.relatives(account_id) if limit else []
-    used = sum(sum(_credit(state, other, listing)) for other in others)
+    relatives = state.relatives(account_id) if limit else []
+    used = 0
+    for relative_id in relatives:
+        exposure, loss = _exposure_and_loss(state, relative_id, listing)
+        used += exposure + loss
     return used, shard_share(limit, state.risk.shares)
 
 
 def is_over_family_credit(state: State, account_id: int, listing: Listing, change: Change) -> bool:
-    """Whether a change adds risk for which the account's relatives leave no credit."""
-    used, limit = (0, 0) if listing.perpetual else family_credit(state, account_id, listing)
-    if not used:
+    """Whether a change adds risk for which the family's other accounts leave no credit."""
+    if listing.perpetual:
         return False
-    worst, loss = _credit(state, account_id, listing, change)
-    opens = change.qty > max(-worst_qty(state, account_id, listing, change.side), 0)
-    raises = worst > _credit(state, account_id, listing)[0] or (opens and worst > 0)
-    return raises and used + worst + loss > limit
+    used_by_relatives, limit = family_credit(state, account_id, listing)
+    if not used_by_relatives:
+        return False
+    exposure, loss = _exposure_and_loss(state, account_id, listing, change)
+    closable_qty = max(-worst_qty(state, account_id, listing, change.side), 0)
+    opens = change.qty > closable_qty
+    exposure_before, _ = _exposure_and_loss(state, account_id, listing)
+    adds_risk = exposure > exposure_before or (opens and exposure > 0)
+    return adds_risk and used_by_relatives + exposure + loss > limit
 
 
-def _credit(
+def _exposure_and_loss(
     state: State, account_id: int, listing: Listing, change: Change = NO_CHANGE
 ) -> tuple[int, int]:
-    """An account's worst case and its loss, as R8.11 counts them for an order in an instrument."""
-    pair, currency = listing.instrument.base_asset, listing.instrument.currency
+    """The two parts of the credit that an account uses, for an order in an instrument (R8.11)."""
+    is_pair = listing.instrument.base_asset
+    currency = listing.instrument.currency
     limits = state.risk.account_limits.get(account_id)
-    lag = lag_of(state, limits, currency, change).credit if limits else 0
-    if pair or account_id in state.risk.margin_accounts:
+    lag_credit = lag_of(state, limits, currency, change).credit if limits else 0
+    if is_pair or account_id in state.risk.margin_accounts:
         pool = collateral(state, account_id, currency, change)
-        return pool.worst, max(-pool.equity, 0) + lag
-    worth = appraise(state, account_id, currency, change)
-    return worth.worst, max(-worth.equity, 0) + lag
+        return pool.worst, max(-pool.equity, 0) + lag_credit
+    valuation = appraise(state, account_id, currency, change)
+    return valuation.worst, max(-valuation.equity, 0) + lag_credit

@@ -1,7 +1,7 @@
-"""Setting limits, rates, fees and reference figures: the admin commands behind R8.
+"""The admin commands that set account and member limits, fee schedules and daily volumes (R8).
 
-Judging and keeping the records of `exchange.model.money.risk`. New limits judge new orders only;
-what is open or held stays, also where it is beyond them.
+They validate and store the records of `exchange.model.money.risk`. New limits apply only to new
+orders. Open orders and positions stay, even if they exceed them.
 """
 
 from __future__ import annotations
@@ -35,44 +35,46 @@ from exchange.model.reject import RejectReason as R
 from exchange.model.versions.rules_version import RULES_9, RULES_10
 
 
-def _judge_account(state: State, command: SetAccountLimits) -> Verdict:
+def _validate_account_limits(state: State, command: SetAccountLimits) -> Verdict:
     limits = command.limits
     if limits.account_id not in state.accounts:
         return refuse(R.UNKNOWN_ACCOUNT)
-    too_new = DISPLAY_FLAGS * (state.rules_version < RULES_9)
-    if limits.flags & (too_new | MARGIN_FLAGS * (state.rules_version < RULES_10)):
+    unsupported_flags = 0
+    if state.rules_version < RULES_9:
+        unsupported_flags |= DISPLAY_FLAGS
+    if state.rules_version < RULES_10:
+        unsupported_flags |= MARGIN_FLAGS
+    if limits.flags & unsupported_flags:
         return refuse(R.INVALID_FIELD, "flags")
-    fault = limits.fault()
-    if fault:
-        return refuse(R.INVALID_FIELD, fault)
-    former = state.risk.stated(limits.account_id)
-    return refuse(R.NO_CHANGE) if limits == former else Verdict(target_id=limits.account_id)
+    if bad_field := limits.fault():
+        return refuse(R.INVALID_FIELD, bad_field)
+    previous = state.risk.stated(limits.account_id)
+    return refuse(R.NO_CHANGE) if limits == previous else Verdict(target_id=limits.account_id)
 
 
 def set_account_limits(state: State, out: Emitter, command: SetAccountLimits) -> None:
-    """Replace the limits of an account."""
+    """Replace an account's limits. A new position limit ends its conversions for splits (R1.2)."""
     limits = command.limits
-    former = state.risk.stated(limits.account_id)
-    is_same_unit = not (former.flags ^ limits.flags) & AccountFlag.DISPLAY_POSITION
-    if former.max_position != limits.max_position or not is_same_unit:
+    previous = state.risk.stated(limits.account_id)
+    is_same_unit = not (previous.flags ^ limits.flags) & AccountFlag.DISPLAY_POSITION
+    if previous.max_position != limits.max_position or not is_same_unit:
         state.risk.position_limits.pop(limits.account_id, None)
     put_account_limits(state, limits)
     out.emit(AccountLimitsChanged(limits))
     schedule_sweep(state)
 
 
-def _judge_member(state: State, command: SetMemberLimits) -> Verdict:
+def _validate_member_limits(state: State, command: SetMemberLimits) -> Verdict:
     limits = command.limits
     if limits.member_id not in state.members:
         return refuse(R.UNKNOWN_MEMBER)
-    fault = limits.fault()
-    if fault:
-        return refuse(R.INVALID_FIELD, fault)
-    former = state.risk.member_limits.get(limits.member_id, MemberLimits(limits.member_id))
-    return refuse(R.NO_CHANGE) if limits == former else Verdict(target_id=limits.member_id)
+    if bad_field := limits.fault():
+        return refuse(R.INVALID_FIELD, bad_field)
+    previous = state.risk.member_limits.get(limits.member_id, MemberLimits(limits.member_id))
+    return refuse(R.NO_CHANGE) if limits == previous else Verdict(target_id=limits.member_id)
 
 
-def _set_member(state: State, out: Emitter, command: SetMemberLimits) -> None:
+def _set_member_limits(state: State, out: Emitter, command: SetMemberLimits) -> None:
     limits = command.limits
     if limits.is_empty():
         del state.risk.member_limits[limits.member_id]
@@ -82,26 +84,25 @@ def _set_member(state: State, out: Emitter, command: SetMemberLimits) -> None:
     out.emit(MemberLimitsChanged(limits))
 
 
-def _judge_fees(state: State, command: SetFeeSchedule) -> Verdict:
+def _validate_fees(state: State, command: SetFeeSchedule) -> Verdict:
     schedule = command.schedule
     if schedule.instrument_id and schedule.instrument_id not in state.listings:
         return refuse(R.UNKNOWN_SYMBOL)
-    fault = schedule.fault()
-    if fault:
-        return refuse(R.INVALID_FIELD, fault)
+    if bad_field := schedule.fault():
+        return refuse(R.INVALID_FIELD, bad_field)
     if state.risk.fees.get((schedule.instrument_id, schedule.tier)) == schedule:
         return refuse(R.NO_CHANGE)
     return Verdict(target_id=schedule.instrument_id)
 
 
 def _set_fees(state: State, out: Emitter, command: SetFeeSchedule) -> None:
-    """A schedule of zeros is kept: it frees an instrument from the general one."""
+    """Store a fee schedule, even one of zeros: that exempts an instrument from the default."""
     schedule = command.schedule
     state.risk.fees[schedule.instrument_id, schedule.tier] = schedule
     out.emit(FeeScheduleChanged(schedule))
 
 
-def _judge_reference(state: State, command: SetRiskReference) -> Verdict:
+def _validate_reference(state: State, command: SetRiskReference) -> Verdict:
     reference = command.reference
     if reference.instrument_id not in state.listings:
         return refuse(R.UNKNOWN_SYMBOL)
@@ -113,6 +114,7 @@ def _judge_reference(state: State, command: SetRiskReference) -> Verdict:
 
 
 def _set_reference(state: State, out: Emitter, command: SetRiskReference) -> None:
+    """Store or remove an instrument's average daily volume (R8.10)."""
     reference = command.reference
     if reference.adv_qty:
         state.risk.adv_qty[reference.instrument_id] = reference.adv_qty
@@ -122,8 +124,8 @@ def _set_reference(state: State, out: Emitter, command: SetRiskReference) -> Non
 
 
 LIMIT_RULES: dict[type, AdminRule] = {
-    SetAccountLimits: AdminRule(_judge_account, set_account_limits),
-    SetMemberLimits: AdminRule(_judge_member, _set_member),
-    SetFeeSchedule: AdminRule(_judge_fees, _set_fees),
-    SetRiskReference: AdminRule(_judge_reference, _set_reference),
+    SetAccountLimits: AdminRule(_validate_account_limits, set_account_limits),
+    SetMemberLimits: AdminRule(_validate_member_limits, _set_member_limits),
+    SetFeeSchedule: AdminRule(_validate_fees, _set_fees),
+    SetRiskReference: AdminRule(_validate_reference, _set_reference),
 }

@@ -1,4 +1,4 @@
-"""R8.14, R8.15: derive an account's limits from its own, its main account's and the shard count."""
+"""An account's effective limits: its own, inherited (R8.14), and divided among shards (R8.15)."""
 
 from __future__ import annotations
 
@@ -14,8 +14,9 @@ from exchange.model.venue.editions import DIVIDING_EDITIONS
 
 
 def put_account_limits(state: State, limits: AccountLimits) -> None:
-    """Keep the limits of an account, or none where they bound nothing."""
-    risk, account_id = state.risk, limits.account_id
+    """Store an account's stated limits, or remove empty ones, and derive the limits in force."""
+    risk = state.risk
+    account_id = limits.account_id
     if limits.is_empty():
         risk.stated_limits.pop(account_id, None)
     else:
@@ -28,18 +29,19 @@ def put_account_limits(state: State, limits: AccountLimits) -> None:
 
 
 def derive_limits(state: State, account_id: int) -> None:
-    """Update what is in force for an account and its sub-accounts."""
-    for covered in state.covered_by(account_id):
-        _derive(state, covered)
+    """Update the limits in force of an account and its sub-accounts."""
+    for covered_id in state.covered_by(account_id):
+        _derive_account(state, covered_id)
 
 
 def derive_all_limits(state: State) -> None:
-    """The shards, the edition or the rules version may have changed."""
+    """Update all limits in force after the shards, the edition or the rules version changed."""
     state.risk.shares = 1
     if has_edition(state, DIVIDING_EDITIONS):
-        state.risk.shares = len(list(state.records.irange((MAP,), (MAP + "\0",)))) or 1
+        shard_keys = list(state.records.irange((MAP,), (MAP + "\0",)))
+        state.risk.shares = len(shard_keys) or 1
     for account_id in state.accounts:
-        _derive(state, account_id)
+        _derive_account(state, account_id)
 
 
 def position_limit(state: State, limits: AccountLimits, listing: Listing) -> int:
@@ -49,8 +51,9 @@ def position_limit(state: State, limits: AccountLimits, listing: Listing) -> int
     return limits.position_limit(instrument.qty_decimals) if adjusted is None else adjusted
 
 
-def _derive(state: State, account_id: int) -> None:
-    risk, account = state.risk, state.accounts[account_id]
+def _derive_account(state: State, account_id: int) -> None:
+    risk = state.risk
+    account = state.accounts[account_id]
     limits = risk.stated(account_id)
     if account.parent_id:
         limits = within_main(limits, risk.stated(account.parent_id))
@@ -58,8 +61,9 @@ def _derive(state: State, account_id: int) -> None:
         risk.reducing.add(account_id)
     else:
         risk.reducing.discard(account_id)
+    # The pre-trade checks skip accounts without an entry, so these two kinds always get one.
     if account.parent_id or account.reduce_only or not limits.is_empty():
-        credit = shard_share(limits.credit_limit, risk.shares)
-        risk.account_limits[account_id] = replace(limits, credit_limit=credit)
+        credit_limit = shard_share(limits.credit_limit, risk.shares)
+        risk.account_limits[account_id] = replace(limits, credit_limit=credit_limit)
     else:
         risk.account_limits.pop(account_id, None)

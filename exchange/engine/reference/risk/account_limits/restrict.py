@@ -1,8 +1,8 @@
-"""R8.3: the restricted list: who may not trade what.
+"""The restricted list (R8.3), which bars members and accounts from trading instruments.
 
-A row names a member, an account, an instrument, or an instrument together with one of the others;
-it refuses new orders and replaces that are more than a reduction. Orders that are open stay: mass
-cancel and kill switch are other commands. An index is on it without a row.
+A row names a member, an account, an instrument, or an instrument with one of the other two. It
+rejects new orders, and replaces that do more than reduce. Open orders stay: a mass cancel or a kill
+switch removes them. An index is restricted without a row.
 """
 
 from __future__ import annotations
@@ -22,26 +22,26 @@ _MARKET = BreakerScope.MARKET.value
 def is_restricted(state: State, member_id: int, account_id: int, instrument_id: int) -> bool:
     """Whether any row covers an order of this member, account and instrument.
 
-    Nobody trades an index: one lot of it could halt the whole market (R7.3).
+    Nobody may trade an index, because one lot of it could halt the whole market (R7.3).
     """
     if state.listings[instrument_id].session.rules.breaker_scope == _MARKET:
         return True
-    rows, main_id = state.risk.restrictions, state.main_account(account_id).account_id
-    return bool(rows) and any(
-        Restriction(*row) in rows
-        for row in (
-            (member_id, 0, 0),
-            (0, account_id, 0),
-            (0, 0, instrument_id),
-            (member_id, 0, instrument_id),
-            (0, account_id, instrument_id),
-            (0, main_id, 0),
-            (0, main_id, instrument_id),
-        )
+    restrictions = state.risk.restrictions
+    if not restrictions:
+        return False
+    main_id = state.main_account(account_id).account_id
+    return (
+        Restriction(member_id, 0, 0) in restrictions
+        or Restriction(0, account_id, 0) in restrictions
+        or Restriction(0, 0, instrument_id) in restrictions
+        or Restriction(member_id, 0, instrument_id) in restrictions
+        or Restriction(0, account_id, instrument_id) in restrictions
+        or Restriction(0, main_id, 0) in restrictions
+        or Restriction(0, main_id, instrument_id) in restrictions
     )
 
 
-def _judge(state: State, command: Restrict | Unrestrict) -> Verdict:
+def _validate_restriction(state: State, command: Restrict | Unrestrict) -> Verdict:
     row = command.restriction
     if not command.reason:
         return refuse(R.REASON_REQUIRED)
@@ -57,10 +57,10 @@ def _judge(state: State, command: Restrict | Unrestrict) -> Verdict:
         return refuse(R.UNKNOWN_TARGET, "instrument")
     if state.is_moved(row.instrument_id):
         return refuse(R.SYMBOL_MOVED)
-    listed = row in state.risk.restrictions
+    is_listed = row in state.risk.restrictions
     if isinstance(command, Restrict):
-        return refuse(R.ALREADY_RESTRICTED) if listed else Verdict()
-    return Verdict() if listed else refuse(R.NOT_RESTRICTED)
+        return refuse(R.ALREADY_RESTRICTED) if is_listed else Verdict()
+    return Verdict() if is_listed else refuse(R.NOT_RESTRICTED)
 
 
 def _restrict(state: State, out: Emitter, command: Restrict) -> None:
@@ -69,12 +69,12 @@ def _restrict(state: State, out: Emitter, command: Restrict) -> None:
 
 
 def unrestrict(state: State, out: Emitter, command: Unrestrict) -> None:
-    """Remove a row that is listed."""
+    """Remove a row from the restricted list. The row must be on it."""
     state.risk.restrictions.remove(command.restriction)
     out.emit(RestrictionChanged(0, command.restriction, command.operator, command.reason))
 
 
 RESTRICT_RULES: dict[type, AdminRule] = {
-    Restrict: AdminRule(_judge, _restrict),
-    Unrestrict: AdminRule(_judge, unrestrict),
+    Restrict: AdminRule(_validate_restriction, _restrict),
+    Unrestrict: AdminRule(_validate_restriction, unrestrict),
 }

@@ -1,1 +1,1 @@
-"""Account valuation: equity, exposure, collateral, and losses at cautious prices."""
+"""Account valuation: equity, exposure and collateral, losses at unconfirmed prices, stress."""

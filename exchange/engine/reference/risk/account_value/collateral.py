@@ -1,4 +1,4 @@
-"""R8.11, R13.3, R14.2: the figures on which margin is judged, across a pool of assets."""
+"""Collateral (R8.11, R13.3, R14.2): an account's equity and margin over a pool of assets."""
 
 from __future__ import annotations
 
@@ -29,11 +29,16 @@ from exchange.model.units import CASH_DECIMALS, PRICE_MAX
 
 
 class Collateral(NamedTuple):
-    """As in `Worth`, in the root currency.
+    """An account's equity, exposure and margin over one pool of assets, in the root currency.
 
-    Borrowed assets count in `gross` and `worst`, and the haircuts on what open orders would receive
-    in `fees`. The account's rates apply to `rated_gross` and `rated_worst`; `own_initial` and
-    `own_maintenance` are the margin of everything else.
+    Attributes:
+        equity: the value of cash and positions, after haircuts.
+        gross: long and short positions and borrowed assets, added up.
+        worst: the worst-case exposure with open orders, including assets that would be borrowed.
+        worst_of_one: the released name of `instrument_exposure`.
+        fees: the most that open orders can cost in fees, plus haircuts on what they would receive.
+        rated_gross, rated_worst: the parts of `gross` and `worst` that the account's rates cover.
+        own_maintenance, own_initial: the margin of the rest, by the instruments' own terms.
     """
 
     equity: int = 0
@@ -46,40 +51,57 @@ class Collateral(NamedTuple):
     own_maintenance: int = 0
     own_initial: int = 0
 
+    @property
+    def instrument_exposure(self) -> int:
+        """The worst-case exposure in the instrument whose orders change (R8.12)."""
+        return self.worst_of_one
+
     def initial(self, limits: AccountLimits) -> int:
-        """Initial margin."""
-        return share(self.rated_worst, limits.margins_bp()[0]) + self.own_initial
+        """The initial margin of the positions and open orders."""
+        initial_bp, _ = limits.margins_bp()
+        return share(self.rated_worst, initial_bp) + self.own_initial
 
     def maintenance(self, limits: AccountLimits) -> int:
-        """Maintenance margin."""
-        return share(self.rated_gross, limits.margins_bp()[1]) + self.own_maintenance
+        """The maintenance margin of the positions."""
+        _, maintenance_bp = limits.margins_bp()
+        return share(self.rated_gross, maintenance_bp) + self.own_maintenance
 
     def spare(self, limits: AccountLimits) -> int:
-        """Equity beyond fees and initial margin."""
+        """The spare margin: equity less fees and initial margin. It can be negative."""
         return self.equity - self.fees - self.initial(limits)
 
 
 def collateral(
     state: State, account_id: int, currency: str, change: Change = NO_CHANGE
 ) -> Collateral:
-    """An account in the pool of a currency, as it would be with a change to its open orders."""
+    """Value an account in a currency's pool, as it would be after a change to its open orders."""
     if currency not in asset_links(state):
-        worth = appraise(state, account_id, currency, change)
+        valuation = appraise(state, account_id, currency, change)
+        own_maintenance, own_initial = _own_margins(state, account_id, currency, valuation, change)
+        rated_gross = valuation.gross - valuation.own.gross
+        rated_worst = valuation.worst - valuation.own.worst
         return Collateral(
-            *(worth.equity, worth.gross, worth.worst, worth.worst_of_one, worth.fees),
-            *(worth.gross - worth.own.gross, worth.worst - worth.own.worst),
-            *_own_margin(state, account_id, currency, worth, change),
+            valuation.equity,
+            valuation.gross,
+            valuation.worst,
+            valuation.worst_of_one,
+            valuation.fees,
+            rated_gross,
+            rated_worst,
+            own_maintenance,
+            own_initial,
         )
     assets = state.risk.currencies(account_id)
     for listing in involved(state, account_id, change):
         assets |= {listing.instrument.currency, listing.instrument.base_asset}
     root = root_of(state, currency)
-    parts = [
+    by_asset = [
         asset_collateral(state, account_id, asset, change)
         for asset in sorted(assets)
         if root_of(state, asset) == root
     ]
-    return Collateral(*map(sum, zip(*parts, strict=True)))
+    field_totals = map(sum, zip(*by_asset, strict=True))
+    return Collateral(*field_totals)
 
 
 def owes_elsewhere(state: State, account_id: int, currency: str) -> bool:
@@ -87,67 +109,86 @@ def owes_elsewhere(state: State, account_id: int, currency: str) -> bool:
     limits = state.risk.account_limits.get(account_id)
     if limits is None or not limits.account_type:
         return False
-    others = state.risk.currencies(account_id)
+    currencies = state.risk.currencies(account_id)
     for instrument_id in state.positions.get(account_id, ()):
-        others.add(state.listings[instrument_id].instrument.currency)
+        currencies.add(state.listings[instrument_id].instrument.currency)
     if limits.account_type == AccountType.CASH:
-        worths = (appraise(state, account_id, other) for other in sorted(others - {currency}))
-        return any(min(worth.cash, worth.equity) < 0 for worth in worths)
-    roots = {root_of(state, other) for other in others} - {root_of(state, currency)}
-    pools = (collateral(state, account_id, root) for root in sorted(roots))
+        other_currencies = sorted(currencies - {currency})
+        valuations = (appraise(state, account_id, other) for other in other_currencies)
+        return any(min(valuation.cash, valuation.equity) < 0 for valuation in valuations)
+    other_roots = {root_of(state, other) for other in currencies} - {root_of(state, currency)}
+    pools = (collateral(state, account_id, root) for root in sorted(other_roots))
     return any(pool.equity < pool.maintenance(limits) for pool in pools)
 
 
 def asset_collateral(state: State, account_id: int, asset: str, change: Change) -> Collateral:
-    """One pooled asset's part, with what is traded in that currency."""
-    worth, rate = appraise(state, account_id, asset, change), rate_of(state, asset)
+    """Value an account's balance of one pooled asset, with the instruments quoted in that asset."""
+    valuation = appraise(state, account_id, asset, change)
+    rate = rate_of(state, asset)
     pair = asset_links(state)[asset].pair
     haircut_bp = pair.instrument.haircut_bp if pair else 0
-    equity, one = to_root(worth.equity, rate), worth.worst_of_one
+    instrument_exposure = valuation.worst_of_one
     if change.instrument_id and state.listings[change.instrument_id].instrument.base_asset == asset:
-        one = max(worth.cash + worth.incoming, worth.outgoing - worth.cash)
-    worst = worth.worst + max(worth.outgoing - worth.equity, 0)
-    gross = worth.gross + max(-worth.equity, 0)
+        long_case = valuation.cash + valuation.incoming
+        short_case = valuation.outgoing - valuation.cash
+        instrument_exposure = max(long_case, short_case)
+    # What the account has borrowed of the asset, or would for its orders, needs margin too.
+    worst = valuation.worst + max(valuation.outgoing - valuation.equity, 0)
+    gross = valuation.gross + max(-valuation.equity, 0)
 
-    def exposed(amount: int) -> int:
+    def exposure_in_root(amount: int) -> int:
+        """Round up. An exposure that cannot be converted counts as more than anybody has."""
         is_unknown = amount > (AMOUNT_MAX if rate else 0)
         return UNKNOWN_VALUE + amount if is_unknown else -to_root(-amount, rate)
 
-    maintenance, initial = _own_margin(state, account_id, asset, worth, change)
+    maintenance, initial = _own_margins(state, account_id, asset, valuation, change)
+    equity = to_root(valuation.equity, rate)
+    own_initial = exposure_in_root(initial) if valuation.own.initial > 0 else to_root(initial, rate)
     return Collateral(
-        equity - share(max(equity, 0), haircut_bp),
-        to_root(gross, rate),
-        exposed(worst),
-        to_root(one, rate),
-        to_root(worth.fees + share(worth.incoming, haircut_bp), rate),
-        to_root(gross - worth.own.gross, rate),
-        exposed(worst - worth.own.worst),
-        to_root(maintenance, rate),
-        exposed(initial) if worth.own.initial > 0 else to_root(initial, rate),
+        equity=equity - share(max(equity, 0), haircut_bp),
+        gross=to_root(gross, rate),
+        worst=exposure_in_root(worst),
+        worst_of_one=to_root(instrument_exposure, rate),
+        fees=to_root(valuation.fees + share(valuation.incoming, haircut_bp), rate),
+        rated_gross=to_root(gross - valuation.own.gross, rate),
+        rated_worst=exposure_in_root(worst - valuation.own.worst),
+        own_maintenance=to_root(maintenance, rate),
+        own_initial=own_initial,
     )
 
 
-def _own_margin(
-    state: State, account_id: int, currency: str, worth: Worth, change: Change
+def _own_margins(
+    state: State, account_id: int, currency: str, valuation: Worth, change: Change
 ) -> tuple[int, int]:
-    """Maintenance and initial margin. Before rules version 10, the extra one on short options."""
-    now, worst = worth.own.maintenance, worth.own.initial
+    """The maintenance and initial margin that do not come from the account's rates.
+
+    Before rules version 10, options are not linked to their underlying, and short ones add to both.
+    """
+    maintenance = valuation.own.maintenance
+    initial = valuation.own.initial
     for listing in involved(state, account_id, change):
         instrument = listing.instrument
-        is_unlinked = instrument.option.underlying_id and not listing.underlying
-        if is_unlinked and instrument.currency == currency:
-            key = (account_id, instrument.instrument_id)
-            per_unit = _margin_price(state, instrument) * listing.scale
-            now += max(-state.position(*key), 0) * per_unit
-            worst += max(exposure_with(state, *key, change)[1] - state.position(*key), 0) * per_unit
-    return now, worst
+        is_unlinked_option = instrument.option.underlying_id and not listing.underlying
+        if is_unlinked_option and instrument.currency == currency:
+            unit_margin = _unlinked_option_margin(state, instrument) * listing.scale
+            position = state.position(account_id, instrument.instrument_id)
+            _, sell_qty, _, _ = exposure_with(state, account_id, instrument.instrument_id, change)
+            maintenance += max(-position, 0) * unit_margin
+            initial += max(sell_qty - position, 0) * unit_margin
+    return maintenance, initial
 
 
-def _margin_price(state: State, option: Instrument) -> int:
-    """20 % of the underlying less the amount out of the money; at least 10 % (put: of strike)."""
-    terms, unit = option.option, int(10 ** (CASH_DECIMALS - option.price_decimals))
+def _unlinked_option_margin(state: State, option: Instrument) -> int:
+    """The margin of a short option before rules version 10, in its price units.
+
+    It is 20 % of the underlying less the amount out of the money, and at least 10 % of the
+    underlying for a call or of the strike for a put.
+    """
+    terms = option.option
     strike = terms.strike_price
-    price = min(whole_price(state.listings[terms.underlying_id]) // unit, PRICE_MAX) or strike
+    cash_per_price_unit = int(10 ** (CASH_DECIMALS - option.price_decimals))
+    underlying = state.listings[terms.underlying_id]
+    spot = min(whole_price(underlying) // cash_per_price_unit, PRICE_MAX) or strike
     if terms.option_type == OptionType.CALL:
-        return max(price // 5 - max(strike - price, 0), price // 10)
-    return max(price // 5 - max(price - strike, 0), strike // 10)
+        return max(spot // 5 - max(strike - spot, 0), spot // 10)
+    return max(spot // 5 - max(spot - strike, 0), strike // 10)

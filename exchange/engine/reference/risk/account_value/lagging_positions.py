@@ -1,4 +1,8 @@
-"""R19.7, R19.8: what an account loses if each position counts at the worse of its prices."""
+"""The margin and credit that an account needs for prices that lag its market (R19.7, R19.8).
+
+New risk must be covered with each position at the worst of its valuation price, its latest prices
+and its lending price.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +25,12 @@ from exchange.model.money.risk import AccountLimits
 
 
 class Lag(NamedTuple):
-    """By how much latest and lending prices lower the spare margin and raise the credit in use.
+    """The extra margin and credit that an account needs at latest and lending prices.
 
-    `listing` and `price` name the largest part.
+    Attributes:
+        margin: by how much those prices lower the spare margin.
+        credit: by how much they raise the credit in use.
+        listing, price: the instrument and the price that cause the largest part.
     """
 
     margin: int = 0
@@ -33,7 +40,7 @@ class Lag(NamedTuple):
 
 
 def credit_used(worth: Collateral) -> int:
-    """The exposure, plus losses beyond the account's own money."""
+    """What counts against a credit limit: the exposure, plus losses beyond the account's money."""
     return worth.worst + max(-worth.equity, 0)
 
 
@@ -46,13 +53,17 @@ def lag_of(
     skipped: Listing | None = None,
     with_latest: bool = True,
 ) -> Lag:
-    """The lag of a currency's pool, with a change to its orders and without one instrument."""
-    account_id, lagging = limits.account_id, []
-    for listing in _priced_by(state, account_id, currency, change):
+    """The extra margin and credit in a currency's pool, after a change to the open orders.
+
+    The instrument `skipped` is left out. Without `with_latest`, only lending prices count.
+    """
+    account_id = limits.account_id
+    lagging = []
+    for listing in _listings_that_value(state, account_id, currency, change):
         latest = latest_prices(state, listing) if with_latest else []
-        lending = far_lending_price(state, listing)
-        if listing is not skipped and (latest or lending):
-            lagging.append((listing, latest, lending))
+        lending_price = far_lending_price(state, listing)
+        if listing is not skipped and (latest or lending_price):
+            lagging.append((listing, latest, lending_price))
     if not lagging:
         return Lag()
     confirmed = collateral(state, account_id, currency, change)
@@ -60,41 +71,50 @@ def lag_of(
     unused_margin = min(confirmed.initial(limits), confirmed.equity)
     unused_equity = confirmed.equity  # a loss uses credit only beyond this
     root = root_of(state, currency)
-    in_pairs = pool_losses(state, limits, root, change, skipped)
-    lag, largest = Lag(), 0
-    for listing, latest, lending in lagging:
-        cases = []
+    losses_by_pair = pool_losses(state, limits, root, change, skipped)
+    total = Lag()
+    largest_charge = 0
+    for listing, latest, lending_price in lagging:
+        charges = []
         for price in latest:
             with priced_at(listing, price):
-                worth = collateral(state, account_id, currency, change)
-            margin = confirmed.spare(limits) - worth.spare(limits)
-            cases.append(Lag(margin, credit_used(worth) - credit_used(confirmed), listing, price))
-        if lending and root_of(state, listing.instrument.currency) == root:
+                repriced = collateral(state, account_id, currency, change)
+            margin = confirmed.spare(limits) - repriced.spare(limits)
+            credit = credit_used(repriced) - credit_used(confirmed)
+            charges.append(Lag(margin, credit, listing, price))
+        if lending_price and root_of(state, listing.instrument.currency) == root:
             if listing.instrument.base_asset:
-                loss = in_pairs[listing.instrument.instrument_id]
+                loss = losses_by_pair[listing.instrument.instrument_id]
             else:
-                loss = lending_loss(state, limits, listing, lending, change)
-            covered = max(min(loss.amount, loss.margin, unused_margin), 0)
-            unused_margin -= covered
-            absorbed = max(min(loss.amount - loss.exposure, unused_equity), 0)
-            unused_equity -= absorbed
-            credit = loss.amount - loss.exposure - absorbed
-            cases.append(Lag(loss.amount - covered, credit, listing, lending))
-        margin = credit = 0
-        for case in cases:
-            margin, credit = max(margin, case.margin), max(credit, case.credit)
-            if margin + credit > largest:
-                largest = margin + credit
-                lag = lag._replace(listing=listing, price=case.price)
-        lag = lag._replace(margin=lag.margin + margin, credit=lag.credit + credit)
-    return lag
+                loss = lending_loss(state, limits, listing, lending_price, change)
+            covered_by_margin = max(min(loss.amount, loss.margin, unused_margin), 0)
+            unused_margin -= covered_by_margin
+            covered_by_equity = max(min(loss.amount - loss.exposure, unused_equity), 0)
+            unused_equity -= covered_by_equity
+            margin = loss.amount - covered_by_margin
+            credit = loss.amount - loss.exposure - covered_by_equity
+            charges.append(Lag(margin, credit, listing, lending_price))
+        # Each instrument counts at its worst price, and a gain offsets nothing.
+        worst_margin = worst_credit = 0
+        for charge in charges:
+            worst_margin = max(worst_margin, charge.margin)
+            worst_credit = max(worst_credit, charge.credit)
+            if worst_margin + worst_credit > largest_charge:
+                largest_charge = worst_margin + worst_credit
+                total = total._replace(listing=listing, price=charge.price)
+        total = total._replace(
+            margin=total.margin + worst_margin, credit=total.credit + worst_credit
+        )
+    return total
 
 
-def _priced_by(state: State, account_id: int, currency: str, change: Change) -> list[Listing]:
-    """The instruments whose prices can enter an account's valuation, by id."""
-    held = involved(state, account_id, change)
-    found = [*held, *(share for listing in held for share in listing.delivered)]
+def _listings_that_value(
+    state: State, account_id: int, currency: str, change: Change
+) -> list[Listing]:
+    """The instruments whose prices can enter an account's valuation, sorted by id."""
+    direct = involved(state, account_id, change)
+    listings = [*direct, *(share for listing in direct for share in listing.delivered)]
     if currency in asset_links(state):
-        found += [link.pair for link in asset_links(state).values() if link.pair]
-    by_id = {listing.instrument.instrument_id: listing for listing in found}
-    return [by_id[number] for number in sorted(by_id)]
+        listings += [link.pair for link in asset_links(state).values() if link.pair]
+    by_id = {listing.instrument.instrument_id: listing for listing in listings}
+    return [by_id[instrument_id] for instrument_id in sorted(by_id)]

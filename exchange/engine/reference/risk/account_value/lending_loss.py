@@ -1,4 +1,4 @@
-"""R19.8: what an account loses if its orders fill and the price returns to the lending price."""
+"""An account's loss if its orders fill and a price returns to the lending price (R19.8)."""
 
 from __future__ import annotations
 
@@ -19,7 +19,11 @@ from exchange.model.money.risk import BASIS_POINTS, AccountLimits
 
 
 class LendingLoss(NamedTuple):
-    """The loss in one instrument, and the initial margin and exposure that already cover it."""
+    """An account's loss in one instrument if its price returns to the lending price.
+
+    Attributes:
+        margin, exposure: the initial margin and the exposure that already count against the loss.
+    """
 
     amount: int = 0
     margin: int = 0
@@ -29,22 +33,28 @@ class LendingLoss(NamedTuple):
 def lending_loss(
     state: State, limits: AccountLimits, listing: Listing, price: int, change: Change
 ) -> LendingLoss:
-    """The loss in anything but a pair, with a change to the open orders, in the root currency."""
-    currency, leg = listing.instrument.currency, leg_of(state, limits.account_id, listing, change)
-    loss = leg.position * (leg.mark - price) * listing.scale + _order_loss(leg, price)
+    """The loss at `price` in an instrument other than a spot pair, in the root currency."""
+    currency = listing.instrument.currency
+    leg = leg_of(state, limits.account_id, listing, change)
+    position_loss = leg.position * (leg.mark - price) * listing.scale
+    loss = max(position_loss + _order_loss(leg, price), 0)
     return LendingLoss(
-        RateRange(state, currency).highest(in_root(state, max(loss, 0), currency)),
-        in_root(state, margin_of(limits, leg, Level.INITIAL), currency),
-        in_root(state, leg.worst_case(), currency),
+        amount=RateRange(state, currency).highest(in_root(state, loss, currency)),
+        margin=in_root(state, margin_of(limits, leg, Level.INITIAL), currency),
+        exposure=in_root(state, leg.worst_case(), currency),
     )
 
 
 def _order_loss(leg: Leg, price: int) -> int:
-    """Orders count a width from the mark, since they can be repriced to there without a check."""
-    worst = width_around(leg.listing, leg.mark)
+    """The loss of the open orders at `price`.
+
+    They count as filled a protection width from the mark, since they can be repriced to there
+    without a check.
+    """
+    worst_fills = width_around(leg.listing, leg.mark)
     if price < leg.mark and leg.high > 0:
-        lost_bp = BASIS_POINTS - price * BASIS_POINTS // worst.high
-        return share(leg.buy_value, lost_bp)
+        loss_bp = BASIS_POINTS - price * BASIS_POINTS // worst_fills.high
+        return share(leg.buy_value, loss_bp)
     if price > leg.mark and leg.low < 0:
-        return leg.sell_qty * (price - worst.low) * leg.listing.scale
+        return leg.sell_qty * (price - worst_fills.low) * leg.listing.scale
     return 0

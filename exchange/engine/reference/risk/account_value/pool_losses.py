@@ -1,6 +1,7 @@
-"""R19.8 in spot pairs: what is held counts at its lowest rate, and what is owed at its highest.
+"""An account's loss in a pool of assets if spot pairs return to their lending prices (R19.8).
 
-Assets do not offset each other, because an order that closes one would end the offset.
+Holdings count at their lowest exchange rate, and debts at their highest. Assets do not offset each
+other, because an order that closes one would end the offset.
 """
 
 from __future__ import annotations
@@ -31,7 +32,12 @@ from exchange.model.money.risk import AccountLimits
 
 
 class PairLoss(NamedTuple):
-    """What one side's orders in a pair lose, and the pair whose lending price causes that."""
+    """The loss of an account's open buys or sells in a spot pair at the lending prices.
+
+    Attributes:
+        cause: the pair whose far lending price causes the loss; None if there is no such pair.
+        closes: whether the orders together only close a balance or a debt.
+    """
 
     amount: int = 0
     cause: Listing | None = None
@@ -45,35 +51,39 @@ def pool_losses(
     account_id = limits.account_id
     losses: defaultdict[int, LendingLoss] = defaultdict(LendingLoss)
 
-    def add(cause: Listing, amount: int, margin: int) -> None:
-        key = cause.instrument.instrument_id
-        losses[key] = LendingLoss(losses[key].amount + amount, losses[key].margin + margin)
+    def add_loss(cause: Listing, amount: int, margin: int) -> None:
+        pair_id = cause.instrument.instrument_id
+        previous = losses[pair_id]
+        losses[pair_id] = LendingLoss(previous.amount + amount, previous.margin + margin)
 
     for asset, link in asset_links(state).items():
         rates = RateRange(state, asset, skipped)
         if link.root == root and rates.cause:
-            part = asset_collateral(state, account_id, asset, change)
-            held = max(part.equity, 0)
-            owed = max(-part.equity, 0) + part.fees + part.initial(limits)
-            add(rates.cause, held - rates.lowest(held) + max(rates.highest(owed) - owed, 0), 0)
+            valuation = asset_collateral(state, account_id, asset, change)
+            owned = max(valuation.equity, 0)
+            owed = max(-valuation.equity, 0) + valuation.fees + valuation.initial(limits)
+            loss_on_owned = owned - rates.lowest(owned)
+            loss_on_owed = max(rates.highest(owed) - owed, 0)
+            add_loss(rates.cause, loss_on_owned + loss_on_owed, 0)
     for pair in involved(state, account_id, change):
         if root_of(state, pair.instrument.currency) != root:
             continue
         for side in (Side.BUY, Side.SELL):
             loss = pair_loss(state, account_id, pair, side, change, skipped=skipped)
-            if loss.cause:  # a close may use the margin that it frees
-                add(loss.cause, loss.amount, loss.amount if loss.closes else 0)
+            if loss.cause:  # closing orders may use the margin that they release
+                add_loss(loss.cause, loss.amount, loss.amount if loss.closes else 0)
     return losses
 
 
 def _lagging_cause(state: State, pair: Listing, skipped: Listing | None = None) -> Listing | None:
-    """The first with a far lending price of an active pair and those that value its two assets."""
-    coin, currency = pair.instrument.base_asset, pair.instrument.currency
-    if not (coin and pair.is_active):
+    """The first pair with a far lending price, among an active pair and those that value it."""
+    base = pair.instrument.base_asset
+    quote = pair.instrument.currency
+    if not (base and pair.is_active):
         return None
     if pair is not skipped and far_lending_price(state, pair):
         return pair
-    return RateRange(state, coin, skipped).cause or RateRange(state, currency, skipped).cause
+    return RateRange(state, base, skipped).cause or RateRange(state, quote, skipped).cause
 
 
 def pair_loss(
@@ -85,62 +95,72 @@ def pair_loss(
     *,
     skipped: Listing | None = None,
 ) -> PairLoss:
-    """Orders count a width worse than the mark, unless they close and lose less than a width."""
+    """The loss of one side's open orders in a spot pair, filled a width worse than the mark.
+
+    Orders that only close are exempt if they would lose nothing a width better than the mark.
+    """
     cause = _lagging_cause(state, pair, skipped)
     if cause is None or not quoted_mark(pair):
         return PairLoss()
-    terms, leg = pair.instrument, leg_of(state, account_id, pair, change)
-    near = width_around(pair, leg.mark)
+    instrument = pair.instrument
+    leg = leg_of(state, account_id, pair, change)
+    band = width_around(pair, leg.mark)
     closes = opening_qty(state, account_id, pair, side, change) <= 0
 
-    def value(asset: str, amount: int, *, is_owed: bool) -> int:
-        rates, present = RateRange(state, asset, skipped), in_root(state, amount, asset)
-        return rates.highest(present) if is_owed else rates.lowest(present)
+    def cautious_value(asset: str, amount: int, *, is_owed: bool) -> int:
+        rates = RateRange(state, asset, skipped)
+        current_value = in_root(state, amount, asset)
+        return rates.highest(current_value) if is_owed else rates.lowest(current_value)
 
-    def partly_owed(amount: int, owed: int) -> int:
-        owed, asset = max(min(owed, amount), 0), terms.currency
-        return value(asset, owed, is_owed=True) + value(asset, amount - owed, is_owed=False)
+    def quote_value(amount: int, owed_part: int) -> int:
+        """Value an amount of the quote currency, of which a part adds to or repays a debt."""
+        owed_part = max(min(owed_part, amount), 0)
+        owed_value = cautious_value(instrument.currency, owed_part, is_owed=True)
+        return owed_value + cautious_value(instrument.currency, amount - owed_part, is_owed=False)
 
     def loss_at(price: int) -> int:
         if side == Side.BUY:
             cost = min(leg.buy_value, AMOUNT_MAX)
-            coins = cost // pair.scale * terms.base_scale // price
-            borrowed = _excess(state, account_id, terms.currency, Side.SELL, change)
-            spent = partly_owed(cost, borrowed)
-            received = value(terms.base_asset, coins, is_owed=closes)
+            coins = cost // pair.scale * instrument.base_scale // price
+            borrowed = _asset_excess(state, account_id, instrument.currency, Side.SELL, change)
+            spent = quote_value(cost, borrowed)
+            received = cautious_value(instrument.base_asset, coins, is_owed=closes)
         else:
-            surplus = _excess(state, account_id, terms.currency, Side.BUY, change)
-            spent = value(terms.base_asset, leg.sell_qty * terms.base_scale, is_owed=not closes)
+            surplus = _asset_excess(state, account_id, instrument.currency, Side.BUY, change)
+            coins = leg.sell_qty * instrument.base_scale
+            spent = cautious_value(instrument.base_asset, coins, is_owed=not closes)
             repaid = leg.sell_value - max(surplus, 0)
-            received = partly_owed(leg.sell_qty * price * pair.scale, repaid)
+            received = quote_value(leg.sell_qty * price * pair.scale, repaid)
         return max(spent - received, 0)
 
-    better, worse = (near.low, near.high) if side == Side.BUY else (near.high, near.low)
-    is_exempt = closes and not loss_at(better)
-    return PairLoss(0 if is_exempt else loss_at(worse), cause, closes)
+    better_price = band.low if side == Side.BUY else band.high
+    worse_price = band.high if side == Side.BUY else band.low
+    is_exempt = closes and not loss_at(better_price)
+    return PairLoss(0 if is_exempt else loss_at(worse_price), cause, closes)
 
 
 def opening_qty(
     state: State, account_id: int, listing: Listing, side: int, change: Change = NO_CHANGE
 ) -> int:
     """How far a side's orders take the position past zero. A coin's orders in all pairs count."""
-    terms = listing.instrument
-    if terms.base_asset:
-        return _excess(state, account_id, terms.base_asset, side, change) // terms.base_scale
+    instrument = listing.instrument
+    if instrument.base_asset:
+        excess = _asset_excess(state, account_id, instrument.base_asset, side, change)
+        return excess // instrument.base_scale
     leg = leg_of(state, account_id, listing, change)
     return leg.high if side == Side.BUY else -leg.low
 
 
-def _excess(state: State, account_id: int, asset: str, side: int, change: Change) -> int:
+def _asset_excess(state: State, account_id: int, asset: str, side: int, change: Change) -> int:
     """How much more of an asset the orders would buy than is owed, or sell than is owned."""
-    worth = appraise(state, account_id, asset, change)
+    valuation = appraise(state, account_id, asset, change)
     if side == Side.BUY:
-        return worth.incoming + max(worth.cash, worth.equity)
-    return worth.outgoing - min(worth.cash, worth.equity)
+        return valuation.incoming + max(valuation.cash, valuation.equity)
+    return valuation.outgoing - min(valuation.cash, valuation.equity)
 
 
 def only_closes(state: State, account_id: int, change: Change) -> bool:
-    """Whether all orders of the change's side together add no risk."""
+    """Whether the orders on the side of a change together only close, without a lending loss."""
     listing = state.listings[change.instrument_id]
     closes = opening_qty(state, account_id, listing, change.side, change) <= 0
     return closes and not pair_loss(state, account_id, listing, change.side, change).amount

@@ -1,4 +1,4 @@
-"""R19.4: how much of a margin account's equity rests on stale prices."""
+"""The part of a margin account's equity that rests on stale prices (R19.4)."""
 
 from __future__ import annotations
 
@@ -20,19 +20,23 @@ from exchange.model.money.risk import AccountLimits, AccountType
 def stale_value(
     state: State, account_id: int, currency: str, limits: AccountLimits | None = None
 ) -> int:
-    """The value of such holdings in a currency's pool, with `limits` less their initial margin.
+    """The value of an account's holdings with stale prices in a currency's pool.
 
-    Options count at least at their strike.
+    Options count at least at their strike. If `limits` is passed, other positions count less their
+    initial margin.
     """
-    root, total = root_of(state, currency), 0
-    for number, qty in state.positions.get(account_id, {}).items():
-        listing = state.listings[number]
-        is_stale = any(x.guard.valuation.is_stale for x in (listing, *listing.delivered))
+    root = root_of(state, currency)
+    total = 0
+    for instrument_id, qty in state.positions.get(account_id, {}).items():
+        listing = state.listings[instrument_id]
+        price_sources = (listing, *listing.delivered)
+        is_stale = any(source.guard.valuation.is_stale for source in price_sources)
         if is_stale and root_of(state, listing.instrument.currency) == root:
             price = max(quoted_mark(listing), listing.instrument.option.strike_price)
             value = abs(qty) * price * listing.scale
             if limits and not listing.underlying:
-                value = max(value - outright(limits, listing, Level.INITIAL, value, abs(qty)), 0)
+                initial_margin = outright(limits, listing, Level.INITIAL, value, abs(qty))
+                value = max(value - initial_margin, 0)
             total += in_root(state, value, listing.instrument.currency)
     for asset, link in asset_links(state).items():
         if link.pair and link.pair.guard.valuation.is_stale and link.root == root:
@@ -41,30 +45,36 @@ def stale_value(
 
 
 def stale_margin(state: State, limits: AccountLimits, currency: str) -> int:
-    """What such holdings need beyond their initial margin, so that they secure nothing."""
+    """The extra initial margin on holdings with stale prices, so that they secure nothing."""
     return stale_value(state, limits.account_id, currency, limits)
 
 
 def free_margin(state: State, limits: AccountLimits, currency: str) -> int:
-    """The spare margin that rests on current prices; it can be negative."""
+    """The spare margin less the charges for stale and lagging prices. It can be negative."""
     spare = collateral(state, limits.account_id, currency).spare(limits)
     return spare - stale_margin(state, limits, currency) - lag_of(state, limits, currency).margin
 
 
 def is_exit(state: State, account_id: int, change: Change, qty: int) -> bool:
-    """Whether a quantity only closes, and its side has at most a stop and a take-profit in all."""
-    held = held_qty(state, account_id, state.listings[change.instrument_id])
-    buys, sells = open_quantities(state, account_id, change.instrument_id)
-    room, total = (-held, buys) if change.side == Side.BUY else (held, sells)
-    return qty <= room and total + change.qty <= 2 * room
+    """Whether an order of `qty` only closes, and its side totals at most twice the position.
+
+    Twice the position leaves room for both a stop and a take-profit order.
+    """
+    position = held_qty(state, account_id, state.listings[change.instrument_id])
+    buy_qty, sell_qty = open_quantities(state, account_id, change.instrument_id)
+    is_buy = change.side == Side.BUY
+    closable_qty = -position if is_buy else position
+    open_qty = buy_qty if is_buy else sell_qty
+    return qty <= closable_qty and open_qty + change.qty <= 2 * closable_qty
 
 
 def needs_stale_collateral(state: State, limits: AccountLimits, change: Change) -> bool:
-    """Whether only such holdings would cover a change to the account's orders."""
-    account_id, listing = limits.account_id, state.listings[change.instrument_id]
-    currency, is_margin = listing.instrument.currency, limits.account_type == AccountType.MARGIN
-    if not (doubt := is_margin and stale_margin(state, limits, currency)):
+    """Whether a margin account covers a change to its orders only with holdings at stale prices."""
+    if limits.account_type != AccountType.MARGIN:
         return False
-    if is_exit(state, account_id, change, change.qty):
+    account_id = limits.account_id
+    currency = state.listings[change.instrument_id].instrument.currency
+    stale_charge = stale_margin(state, limits, currency)
+    if not stale_charge or is_exit(state, account_id, change, change.qty):
         return False
-    return 0 <= collateral(state, account_id, currency, change).spare(limits) < doubt
+    return 0 <= collateral(state, account_id, currency, change).spare(limits) < stale_charge

@@ -1,4 +1,4 @@
-"""A query that values accounts at supposed prices. It leaves the state as it was."""
+"""The stress test query, which values accounts at hypothetical prices and changes no state."""
 
 from __future__ import annotations
 
@@ -28,22 +28,34 @@ from exchange.model.units import PRICE_MAX
 
 
 def stress(state: State, query: StressQuery) -> StressPage:
-    """The pools of the next accounts."""
-    found, account_id, budget = list[PoolRiskView](), query.after, query.budget
+    """The next page of margin pools and margin accounts within `query.within` of liquidation."""
+    views: list[PoolRiskView] = []
+    account_id = query.after
+    budget = query.budget
     with ExitStack() as undo:
-        for row in list(_supposed_marks(state, query)):
-            _suppose(state, row, undo)
+        # All shocks are computed before any is applied, since one price can depend on another.
+        for mark in list(_stressed_marks(state, query)):
+            _apply_mark(state, mark, undo)
         while budget > 0 and account_id < len(state.accounts):
             account_id += 1
             budget -= 1 + len(state.positions.get(account_id, ()))
-            found += [*_pools(state, account_id), *_margin_account(state, account_id)]
-    near = [pool for pool in found if pool.distance <= query.within]
-    return StressPage(near, account_id if account_id < len(state.accounts) else 0)
+            views += _perpetual_pool_views(state, account_id)
+            views += _margin_account_views(state, account_id)
+    at_risk = [view for view in views if view.distance <= query.within]
+    next_after = account_id if account_id < len(state.accounts) else 0
+    return StressPage(at_risk, next_after)
 
 
-def _supposed_marks(state: State, query: StressQuery) -> Iterator[SuppliedMark]:
-    market = (SuppliedMark(n) for n, x in state.listings.items() if _moves_with_market(state, x))
-    for row in market if query.move_bp and not query.marks else query.marks:
+def _stressed_marks(state: State, query: StressQuery) -> Iterator[SuppliedMark]:
+    """The query's prices. A row without a price moves by `move_bp`, as all do without any row."""
+    rows = query.marks
+    if query.move_bp and not rows:
+        rows = tuple(
+            SuppliedMark(instrument_id)
+            for instrument_id, listing in state.listings.items()
+            if _moves_with_market(state, listing)
+        )
+    for row in rows:
         listing = state.listings.get(row.instrument_id)
         if listing is None or not listing.is_active:
             continue
@@ -56,51 +68,75 @@ def _supposed_marks(state: State, query: StressQuery) -> Iterator[SuppliedMark]:
 
 
 def _moves_with_market(state: State, listing: Listing) -> bool:
-    """An option follows its underlying, and a cross rate stays if both its assets move."""
+    """Whether a market-wide move shocks an instrument's own price.
+
+    An option follows its underlying instead, and a cross rate stays if both its assets move.
+    """
     instrument = listing.instrument
     is_cross = instrument.base_asset and root_of(state, instrument.currency) != instrument.currency
     return not (instrument.option.underlying_id or is_cross)
 
 
-def _suppose(state: State, row: SuppliedMark, undo: ExitStack) -> None:
-    listing = state.listings[row.instrument_id]
+def _apply_mark(state: State, mark: SuppliedMark, undo: ExitStack) -> None:
+    """Price an instrument as if `mark` had been supplied, until `undo` is closed."""
+    listing = state.listings[mark.instrument_id]
     if listing.perpetual:
         for name, value in asdict(listing.contract).items():
             undo.callback(setattr, listing.contract, name, value)
-        take_index(state, listing, row)
+        take_index(state, listing, mark)
         return
     valuation = listing.guard.valuation
     undo.callback(setattr, listing, "supplied", listing.supplied)
     undo.callback(setattr, listing.guard, "valuation", valuation)
-    listing.supplied = replace(listing.supplied, mark=row)
+    listing.supplied = replace(listing.supplied, mark=mark)
     price = near_index(listing, valuation.price) if valuation.protection_bp else 0
     if not valuation.low < price < valuation.high:
         listing.guard.valuation = centered(listing, price)
 
 
-def _pools(state: State, account_id: int) -> Iterator[PoolRiskView]:
-    for pool in sorted({x.pool for x in state.perpetuals.of_account(account_id)}):
-        if positions := pools.open_positions(state, pool):
-            worst = min(positions, key=lambda x: pools.unrealised_of(state, x))
-            worth, listing = pools.worth_of(state, pool), state.listings[worst.instrument_id]
-            figures = worth.equity, worth.maintenance, worth.gross
-            whose = account_id, worst.mode, worst.instrument_id
-            yield PoolRiskView(_distance(*figures), *whose, *figures, listing.instrument.currency)
+def _perpetual_pool_views(state: State, account_id: int) -> Iterator[PoolRiskView]:
+    account_pools = {position.pool for position in state.perpetuals.of_account(account_id)}
+    for pool in sorted(account_pools):
+        positions = pools.open_positions(state, pool)
+        if not positions:
+            continue
+        worst_position = min(positions, key=lambda position: pools.unrealised_of(state, position))
+        valuation = pools.worth_of(state, pool)
+        yield PoolRiskView(
+            distance=_distance(valuation.equity, valuation.maintenance, valuation.gross),
+            account_id=account_id,
+            mode=worst_position.mode,
+            instrument_id=worst_position.instrument_id,
+            equity=valuation.equity,
+            maintenance=valuation.maintenance,
+            gross=valuation.gross,
+            currency=state.listings[worst_position.instrument_id].instrument.currency,
+        )
 
 
-def _margin_account(state: State, account_id: int) -> Iterator[PoolRiskView]:
+def _margin_account_views(state: State, account_id: int) -> Iterator[PoolRiskView]:
     if account_id not in state.risk.margin_accounts:
         return
-    held = (state.listings[n].instrument.currency for n in state.positions.get(account_id, ()))
-    for currency in sorted(
-        {root_of(state, x) for x in (*held, *state.risk.currencies(account_id))}
-    ):
-        worth = collateral(state, account_id, currency)
-        if (required := maintenance(state, account_id, worth)) > 0:
-            figures = worth.equity, required, worth.gross
-            yield PoolRiskView(_distance(*figures), account_id, 0, 0, *figures, currency)
+    currencies = state.risk.currencies(account_id)
+    for instrument_id in state.positions.get(account_id, ()):
+        currencies.add(state.listings[instrument_id].instrument.currency)
+    for root in sorted({root_of(state, currency) for currency in currencies}):
+        valuation = collateral(state, account_id, root)
+        required = maintenance(state, account_id, valuation)
+        if required > 0:
+            yield PoolRiskView(
+                distance=_distance(valuation.equity, required, valuation.gross),
+                account_id=account_id,
+                mode=0,
+                instrument_id=0,
+                equity=valuation.equity,
+                maintenance=required,
+                gross=valuation.gross,
+                currency=root,
+            )
 
 
 def _distance(equity: int, required: int, gross: int) -> int:
+    """The distance to liquidation: equity above maintenance margin, in millionths of `gross`."""
     distance = (equity - required) * DISTANCE_SCALE // max(gross, 1)
     return max(-DISTANCE_MAX, min(distance, DISTANCE_MAX))

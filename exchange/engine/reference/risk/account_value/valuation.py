@@ -1,18 +1,18 @@
-"""Account valuation: marks, equity, worst-case exposure and margin requirements.
+"""Account valuation: equity, worst-case exposure, reservations and margin in one currency.
 
-Figures, computed from the books when they are needed; nothing is kept. All amounts are cash units
-of one currency, exact; a requirement is rounded up. Cost: the instruments in which the account has
-a position or an open order.
+The figures are computed from the state when they are needed, and nothing is cached. The work grows
+with the instruments in which the account has a position or an open order. Amounts are exact cash
+units, and requirements are rounded up.
 
-- mark: `marks.py`. Without one a position counts at cost.
-- worst case in one instrument: the larger of what it can come to long and short, positions at the
-  mark, orders at their price, sales at the mark where that is higher: a sale executes at its limit
-  or better. Orders that only close are left out; those that turn a position count whole, as closing
-  it may lose what the rest of them needs. R8.9, R8.11.
-- equity: cash, plus positions at the mark, plus amounts receivable, less amounts payable; of a
-  future, what it gained since it was last settled.
-- What is retired nobody can sell: it secures nothing, as if it had been taken out (`cash.py`). Who
-  owes it still does.
+- Positions count at their valuation price (`marks.py`), or at cost if there is none.
+- Equity is cash, plus positions, plus receivables, less payables. A future counts with its P&L
+  since it was last settled.
+- The worst-case exposure in an instrument is the larger of the long and the short that the position
+  and open orders can reach (R8.9, R8.11). Orders count at their price. A sale executes at its limit
+  or better, so it counts at the mark if that is higher. Orders that only close are left out. Orders
+  that reverse a position count in full, because closing it may lose what the rest of them needs.
+- Delisted holdings have no collateral value, as if they had been withdrawn (`cash.py`). Short
+  positions in them remain owed.
 """
 
 from __future__ import annotations
@@ -51,7 +51,12 @@ _HELD_MAX = 1 << 100
 
 
 class Change(NamedTuple):
-    """What an order, or a replace, would add to the open orders of its side; `orders` counts."""
+    """What a new order or a replace would add to an account's open orders on one side.
+
+    Attributes:
+        qty, value: the added base units and cash units. A replace can make them negative.
+        orders: the number of added orders, for fees that are charged per order.
+    """
 
     instrument_id: int
     side: int
@@ -64,7 +69,12 @@ NO_CHANGE = Change(0, 0, 0, 0)
 
 
 class OwnMargin(NamedTuple):
-    """Parts of `gross` and `worst`, and the margin that replaces the account's rates on them."""
+    """An account's totals in options and in instruments with their own margin terms.
+
+    Attributes:
+        gross, worst: these instruments' part of the account's gross and worst-case exposure.
+        initial, maintenance: their margin after offsets, which replaces the account's rates.
+    """
 
     gross: int = 0
     worst: int = 0
@@ -73,22 +83,22 @@ class OwnMargin(NamedTuple):
 
 
 class Worth(NamedTuple):
-    """An account in one currency.
+    """An account's cash, equity, exposure and reservations in one currency, in cash units.
 
     Attributes:
-        cash: balance.
-        equity: cash and positions.
-        gross: positions at the mark, long and short added up.
-        worst: sum of the worst cases.
-        worst_of_one: worst case in the instrument of the change.
-        buys: open buys at their price.
+        cash: the balance.
+        equity: cash, positions and receivables, less payables.
+        gross: long and short positions at the mark, added up.
+        worst: the worst-case exposure, summed over the instruments.
+        worst_of_one: the released name of `instrument_exposure`.
+        buys: open buys at their price, except in futures and spot pairs.
         fees: the most that open orders can cost in fees and accrued interest.
-        buy_fees: those of the buys; the fee of a sale comes out of what it brings.
-        owed: amounts payable, and what securities that it owes cost at the mark, beyond the buys
-            that are open there.
+        buy_fees: the buys' part of `fees`. A sale pays its fee from its proceeds.
+        owed: payables, plus the cost at the mark of the securities that the account owes, beyond
+            its open buys of them.
         outgoing, incoming: what open orders in spot pairs would spend, with fees, and receive.
-        secured: what a cash account keeps for its short puts.
-        own: a margin account in the instruments that have their own margin.
+        secured: the cash that secures a cash account's short puts.
+        own: a margin account's totals in the instruments that have their own margin.
     """
 
     cash: int
@@ -106,155 +116,214 @@ class Worth(NamedTuple):
     own: OwnMargin
 
     @property
+    def instrument_exposure(self) -> int:
+        """The worst-case exposure in the instrument whose orders change (R8.12)."""
+        return self.worst_of_one
+
+    @property
     def reserved(self) -> int:
         """Cash that open buys and short puts may need, fees included (R8.11 for cash accounts)."""
         return self.buys + self.buy_fees + self.outgoing + self.secured
 
 
 def position_value(state: State, account_id: int, instrument_id: int) -> int:
-    """A position at the mark, signed."""
+    """The signed value of a position at its valuation price."""
     return _value_at(state, account_id, instrument_id, quoted_mark(state.listings[instrument_id]))
 
 
 def unrealised_of(state: State, account_id: int, instrument_id: int) -> int:
-    """Gain or loss of a position at the mark against its cost."""
+    """The unrealised P&L of a position: its value less its cost."""
     cost = state.risk.cost(account_id, instrument_id)
     return position_value(state, account_id, instrument_id) - cost
 
 
 def involved(state: State, account_id: int, change: Change = NO_CHANGE) -> list[Listing]:
-    """The instruments in which an account has a position, an open order or the change, by id.
+    """The instruments of an account's positions, its open orders and a change, sorted by id.
 
-    Perpetuals are left out: their margin pools stand apart from the rest of the account (R18.5).
+    Perpetuals are left out, because their margin pools stand apart from the account (R18.5).
     """
-    ids = {
+    instrument_ids = {
         *state.positions.get(account_id, _NO_POSITIONS),
         *state.risk.exposures.of_account(account_id),
         change.instrument_id,
     }
-    return [state.listings[n] for n in sorted(ids) if n and not state.listings[n].perpetual]
+    return [
+        state.listings[instrument_id]
+        for instrument_id in sorted(instrument_ids)
+        if instrument_id and not state.listings[instrument_id].perpetual
+    ]
 
 
 def leg_of(state: State, account_id: int, listing: Listing, change: Change = NO_CHANGE) -> Leg:
-    """An account in one instrument, as it would be with a change to its open orders."""
-    number, mark = listing.instrument.instrument_id, quoted_mark(listing)
-    position = state.position(account_id, number)
-    value = _value_at(state, account_id, number, mark) if position else 0
-    if not listing.is_active:
+    """An account's position and open orders in one instrument, as they would be after a change."""
+    instrument_id = listing.instrument.instrument_id
+    mark = quoted_mark(listing)
+    position = state.position(account_id, instrument_id)
+    value = _value_at(state, account_id, instrument_id, mark) if position else 0
+    if not listing.is_active:  # a delisted long is no collateral, but a short remains owed
         value = min(value, 0)
-    return Leg(listing, position, mark, value, *exposure_with(state, account_id, number, change))
+    buy_qty, sell_qty, buy_value, sell_value = exposure_with(
+        state, account_id, instrument_id, change
+    )
+    return Leg(listing, position, mark, value, buy_qty, sell_qty, buy_value, sell_value)
 
 
 def appraise(state: State, account_id: int, currency: str, change: Change = NO_CHANGE) -> Worth:
-    """The worth of an account in a currency, as it would be with a change to its open orders."""
+    """Value an account in one currency, as it would be after a change to its open orders."""
     risk = state.risk
     limits = risk.account_limits.get(account_id)
-    is_cash = limits is not None and limits.account_type == AccountType.CASH
+    is_cash_account = limits is not None and limits.account_type == AccountType.CASH
     member_id = state.accounts[account_id].member_id
-    cash, (receivable, owed) = risk.balance(account_id, currency), risk.owed(account_id, currency)
-    equity, own = cash + receivable - owed, []
-    gross = worst = worst_of_one = buys = fees = buy_fees = outgoing = incoming = 0
+    cash = risk.balance(account_id, currency)
+    receivable, owed = risk.owed(account_id, currency)
+    equity = cash + receivable - owed
+    own_legs = []  # in the instruments that have their own margin
+    gross = worst = instrument_exposure = buys = fees = buy_fees = outgoing = incoming = 0
     for listing in involved(state, account_id, change):
-        instrument, number = listing.instrument, listing.instrument.instrument_id
+        instrument = listing.instrument
+        instrument_id = instrument.instrument_id
         if instrument.base_asset and currency in {instrument.base_asset, instrument.currency}:
             spent, received = _pair_flow(state, account_id, listing, currency, change)
-            outgoing, incoming = outgoing + spent, incoming + received
+            outgoing += spent
+            incoming += received
         if instrument.base_asset or instrument.currency != currency:
             continue
         leg = leg_of(state, account_id, listing, change)
-        value, case = leg.value, leg.worst_case()
-        equity += value - risk.cost(account_id, number) if listing.is_future and value else value
-        if number == change.instrument_id:
-            worst_of_one = case
+        value = leg.value
+        exposure = leg.worst_case()
+        equity += value
+        if listing.is_future and value:  # only its P&L since the last settlement counts
+            equity -= risk.cost(account_id, instrument_id)
+        if instrument_id == change.instrument_id:
+            instrument_exposure = exposure
         gross += abs(value)
-        worst += case
+        worst += exposure
         if not listing.is_future:
             buys += leg.buy_value
         if leg.position < 0 and not (listing.is_future or listing.underlying):
             owed += max(-value - leg.buy_value, 0)
         if has_own_margin(listing):
-            own.append(leg)
+            own_legs.append(leg)
         interest = worst_interest(state, instrument, leg.buy_qty)
-        fees, buy_fees = fees + interest, buy_fees + interest
-        schedule = schedule_of(risk, number, member_id)
+        fees += interest
+        buy_fees += interest
+        schedule = schedule_of(risk, instrument_id, member_id)
         if schedule is not None:
-            orders = _buy_orders(state, account_id, listing, schedule, change)
-            buy_fee = worst_fee(schedule, instrument, leg.buy_value, leg.buy_qty, orders)
+            buy_count = _buy_order_count(state, account_id, listing, schedule, change)
+            buy_fee = worst_fee(schedule, instrument, leg.buy_value, leg.buy_qty, buy_count)
             buy_fees += buy_fee
             fees += buy_fee + worst_fee(schedule, instrument, leg.sell_value, leg.sell_qty, 0)
-    secured, margin = 0, OwnMargin()
-    if own and is_cash:
-        secured = sum(map(secured_cash, own))
-        owed += sum(_uncovered_in(state, account_id, (group, currency)) for group in grouped(own))
-    elif own and limits is not None and limits.account_type == AccountType.MARGIN:
-        margin = _own_margin(state, limits, own, change)
-    sums = (cash, equity, gross, worst, worst_of_one, buys, fees, buy_fees, owed)
-    return Worth(*sums, outgoing, incoming, secured, margin)
+    secured = 0
+    own = OwnMargin()
+    if own_legs and is_cash_account:
+        secured = sum(map(secured_cash, own_legs))
+        for group_id in grouped(own_legs):
+            owed += _missing_cover_in(state, account_id, group_id, currency)
+    elif own_legs and limits is not None and limits.account_type == AccountType.MARGIN:
+        own = _own_margin_totals(state, limits, own_legs, change)
+    return Worth(
+        cash,
+        equity,
+        gross,
+        worst,
+        instrument_exposure,
+        buys,
+        fees,
+        buy_fees,
+        owed,
+        outgoing,
+        incoming,
+        secured,
+        own,
+    )
 
 
-def _own_margin(state: State, limits: AccountLimits, legs: list[Leg], change: Change) -> OwnMargin:
-    def held(listing: Listing) -> Leg:
+def _own_margin_totals(
+    state: State, limits: AccountLimits, legs: list[Leg], change: Change
+) -> OwnMargin:
+    def leg_in(listing: Listing) -> Leg:
         return leg_of(state, limits.account_id, listing, change)
 
-    initial, maintenance = (
-        sum(own_margin(limits, leg, level) for leg in legs)
-        - sum(relief(state, limits, group, held, level) for group in grouped(legs).values())
-        for level in Level
-    )
-    gross, worst = sum(abs(leg.value) for leg in legs), sum(leg.worst_case() for leg in legs)
+    def margin_at(level: Level) -> int:
+        before_offsets = sum(own_margin(limits, leg, level) for leg in legs)
+        groups = grouped(legs).values()
+        return before_offsets - sum(relief(state, limits, group, leg_in, level) for group in groups)
+
+    initial = margin_at(Level.INITIAL)
+    maintenance = margin_at(Level.MAINTENANCE)
+    gross = sum(abs(leg.value) for leg in legs)
+    worst = sum(leg.worst_case() for leg in legs)
     return OwnMargin(gross, worst, initial, maintenance)
 
 
 def uncovered(state: State, account_id: int, listing: Listing, change: Change = NO_CHANGE) -> int:
-    """The value of the cover that short calls lack in the risk groups that an instrument covers."""
-    groups = {group_of(x) for x in (listing, *(listing.underlying or listing).extra_of)}
+    """The value of the cover that short calls lack, in the risk groups that use an instrument."""
+    underlying = listing.underlying or listing
+    group_ids = {group_of(member) for member in (listing, *underlying.extra_of)}
     currency = listing.instrument.currency
-    return sum(_uncovered_in(state, account_id, (x, currency), change) for x in sorted(groups))
+    return sum(
+        _missing_cover_in(state, account_id, group_id, currency, change)
+        for group_id in sorted(group_ids)
+    )
 
 
-def _uncovered_in(
-    state: State, account_id: int, key: tuple[int, str], change: Change = NO_CHANGE
+def _missing_cover_in(
+    state: State, account_id: int, group_id: int, currency: str, change: Change = NO_CHANGE
 ) -> int:
-    def held(one: Listing) -> Leg:
-        return leg_of(state, account_id, one, change)
+    """The value of the cover that short calls lack in one risk group."""
 
-    listings = involved(state, account_id, change)
-    options = [x for x in listings if x.underlying and (group_of(x), x.instrument.currency) == key]
-    return uncovered_calls([held(option) for option in options], held)
+    def leg_in(listing: Listing) -> Leg:
+        return leg_of(state, account_id, listing, change)
+
+    options = [
+        listing
+        for listing in involved(state, account_id, change)
+        if listing.underlying
+        and group_of(listing) == group_id
+        and listing.instrument.currency == currency
+    ]
+    return uncovered_calls([leg_in(option) for option in options], leg_in)
 
 
 @contextmanager
 def supposing(
     state: State, account_id: int, trades: list[tuple[Listing, int, int]]
 ) -> Iterator[None]:
-    """For valuation only: the account as if it had bought (instrument, signed qty, price)."""
-    moved, money, positions = set(state.moved), [], []
+    """Change an account temporarily as if it had traded. Use this only to value the account.
+
+    Each trade is an instrument, the signed quantity bought, and the price.
+    """
+    previously_moved = set(state.moved)
+    cash_changes = []
+    position_changes = []
     for listing, qty, price in trades:
-        instrument, number = listing.instrument, listing.instrument.instrument_id
+        instrument = listing.instrument
+        instrument_id = instrument.instrument_id
         paid = qty * price * listing.scale
-        if listing.is_future and state.position(account_id, number) == -qty:
-            paid += state.risk.cost(account_id, number)
-        money.append((instrument.currency, -paid))
+        if listing.is_future and state.position(account_id, instrument_id) == -qty:
+            # The cost of a flat future no longer counts in equity, so it is taken from cash.
+            paid += state.risk.cost(account_id, instrument_id)
+        cash_changes.append((instrument.currency, -paid))
         if instrument.base_asset:
-            money.append((instrument.base_asset, qty * instrument.base_scale))
+            cash_changes.append((instrument.base_asset, qty * instrument.base_scale))
         else:
-            positions.append((number, qty))
+            position_changes.append((instrument_id, qty))
 
-    def move(sign: int) -> None:
-        for currency, amount in money:
+    def apply(sign: int) -> None:
+        for currency, amount in cash_changes:
             state.risk.add_cash(account_id, currency, sign * amount)
-        for number, qty in positions:
-            state.move_position(account_id, number, sign * qty)
+        for instrument_id, qty in position_changes:
+            state.move_position(account_id, instrument_id, sign * qty)
 
-    move(1)
+    apply(1)
     yield
-    move(-1)
-    state.moved = moved
+    apply(-1)
+    state.moved = previously_moved
 
 
 @contextmanager
 def priced_at(listing: Listing, price: int) -> Iterator[None]:
-    """For valuation only: an instrument as if a mark had been supplied."""
+    """Price an instrument temporarily as if a mark had been supplied. Use this only to value."""
     supplied = listing.supplied
     listing.supplied = replace(supplied, mark=replace(supplied.mark, mark_price=price))
     try:
@@ -273,92 +342,107 @@ def held_qty(state: State, account_id: int, listing: Listing) -> int:
 
 
 def opened_by(state: State, account_id: int, listing: Listing, side: int) -> int:
-    """The signed position that an order of a side works on, unless it is reduce-only."""
-    number = listing.instrument.instrument_id
-    if not state.is_hedged(account_id, number):
+    """The signed position that an order of a side changes, unless the order is reduce-only.
+
+    In hedge mode (R18.13) that is the long for a buy and the short for a sale.
+    """
+    instrument_id = listing.instrument.instrument_id
+    if not state.is_hedged(account_id, instrument_id):
         return held_qty(state, account_id, listing)
-    return state.perpetuals.position(account_id, number, position_side_of(side, 0)).side_qty
+    return state.perpetuals.position(account_id, instrument_id, position_side_of(side, 0)).side_qty
 
 
 def unexited_qty(state: State, account_id: int, instrument_id: int) -> int:
-    """The size of a position less its reduce-only orders; negative where they overlap."""
+    """The size of a position less its reduce-only orders. It is negative if they exceed it."""
     position = state.position(account_id, instrument_id)
-    closing = Side.SELL if position > 0 else Side.BUY
-    return abs(position) - _reducing_qty(state, account_id, instrument_id, closing)
+    closing_side = Side.SELL if position > 0 else Side.BUY
+    return abs(position) - _reduce_only_qty(state, account_id, instrument_id, closing_side)
 
 
-def _reducing_qty(state: State, account_id: int, instrument_id: int, side: int) -> int:
+def _reduce_only_qty(state: State, account_id: int, instrument_id: int, side: int) -> int:
+    """The open quantity of a side's reduce-only orders.
+
+    An OCO counts with its larger order, and only if both of its orders are reduce-only.
+    """
     qty = 0
     for order in state.reduce_only.get((account_id, instrument_id), {}).values():
         twin = state.twin_of(order)
         if order.side != side or (twin and not twin.flags & OrderFlag.REDUCE_ONLY):
             continue
-        shared = twin.leaves_qty if twin and twin.order_id < order.order_id else 0
-        qty += max(order.leaves_qty - shared, 0)
+        counted_with_twin = twin.leaves_qty if twin and twin.order_id < order.order_id else 0
+        qty += max(order.leaves_qty - counted_with_twin, 0)
     return qty
 
 
 def open_quantities(state: State, account_id: int, instrument_id: int) -> tuple[int, int]:
-    """What open buys and sells can execute: reduce-only orders no more than the position.
+    """How much the open buys and sells can execute. Reduce-only orders count up to the position.
 
-    In hedge mode only those count that open, as the others work on the other position.
+    In hedge mode only opening orders count, because the others change the opposite position.
     """
-    key = (account_id, instrument_id)
-    exposure = state.risk.exposures.of(*key)
-    if key not in state.reduce_only or state.rules_version < RULES_9:
+    exposure = state.risk.exposures.of(account_id, instrument_id)
+    if (account_id, instrument_id) not in state.reduce_only or state.rules_version < RULES_9:
         return exposure.buy_qty, exposure.sell_qty
-    if state.is_hedged(*key):
-        buys, sells = (_reducing_qty(state, *key, side) for side in (Side.BUY, Side.SELL))
-        return exposure.buy_qty - buys, exposure.sell_qty - sells
-    overlap = max(-unexited_qty(state, *key), 0)
-    if state.position(*key) > 0:
-        return exposure.buy_qty, exposure.sell_qty - overlap
-    return exposure.buy_qty - overlap, exposure.sell_qty
+    if state.is_hedged(account_id, instrument_id):
+        closing_buys = _reduce_only_qty(state, account_id, instrument_id, Side.BUY)
+        closing_sells = _reduce_only_qty(state, account_id, instrument_id, Side.SELL)
+        return exposure.buy_qty - closing_buys, exposure.sell_qty - closing_sells
+    excess_qty = max(-unexited_qty(state, account_id, instrument_id), 0)
+    if state.position(account_id, instrument_id) > 0:
+        return exposure.buy_qty, exposure.sell_qty - excess_qty
+    return exposure.buy_qty - excess_qty, exposure.sell_qty
 
 
 def exposure_with(
     state: State, account_id: int, instrument_id: int, change: Change
 ) -> tuple[int, int, int, int]:
-    """Open buy and sell quantity, then buy and sell value, as they would be after a change."""
+    """The open buy quantity, sell quantity, buy value and sell value after a change."""
     exposure = state.risk.exposures.of(account_id, instrument_id)
     buy_qty, sell_qty = open_quantities(state, account_id, instrument_id)
-    qty, value = (change.qty, change.value) if instrument_id == change.instrument_id else (0, 0)
+    if instrument_id != change.instrument_id:
+        return buy_qty, sell_qty, exposure.buy_value, exposure.sell_value
     if change.side == _BUY:
-        return buy_qty + qty, sell_qty, exposure.buy_value + value, exposure.sell_value
-    return buy_qty, sell_qty + qty, exposure.buy_value, exposure.sell_value + value
+        buy_value = exposure.buy_value + change.value
+        return buy_qty + change.qty, sell_qty, buy_value, exposure.sell_value
+    sell_value = exposure.sell_value + change.value
+    return buy_qty, sell_qty + change.qty, exposure.buy_value, sell_value
 
 
 def _pair_flow(
     state: State, account_id: int, listing: Listing, asset: str, change: Change
 ) -> tuple[int, int]:
-    """How much of one of its assets the open orders in a pair would spend and receive."""
+    """How much of one of a spot pair's assets the open orders in it would spend and receive."""
     pair = listing.instrument
-    buy_qty, sell_qty, buys, sells = exposure_with(state, account_id, pair.instrument_id, change)
+    buy_qty, sell_qty, buy_value, sell_value = exposure_with(
+        state, account_id, pair.instrument_id, change
+    )
     schedule = schedule_of(state.risk, pair.instrument_id, state.accounts[account_id].member_id)
     if asset == pair.base_asset:
-        bought = buy_qty * pair.base_scale
+        received = buy_qty * pair.base_scale
         if schedule and schedule.in_received_asset:
-            bought -= worst_fee(schedule, pair, bought, 0, 0)
-        return sell_qty * pair.base_scale, bought
+            received -= worst_fee(schedule, pair, received, 0, 0)
+        return sell_qty * pair.base_scale, received
     if schedule is None or schedule.in_received_asset:
-        return buys, sells
-    orders = _buy_orders(state, account_id, listing, schedule, change)
-    return buys + worst_fee(schedule, pair, buys, buy_qty, orders), sells
+        return buy_value, sell_value
+    buy_count = _buy_order_count(state, account_id, listing, schedule, change)
+    return buy_value + worst_fee(schedule, pair, buy_value, buy_qty, buy_count), sell_value
 
 
-def _buy_orders(
+def _buy_order_count(
     state: State, account_id: int, listing: Listing, schedule: FeeSchedule, change: Change
 ) -> int:
     """How many open buys must reserve the fee per order."""
     if not schedule.per_order:
         return 0
-    number = listing.instrument.instrument_id
-    orders = state.open_orders.select(account_id=account_id, instrument_id=number, side=_BUY)
-    is_added = (change.instrument_id, change.side) == (number, _BUY)
-    return sum(not order.is_suspended for order in orders) + change.orders * is_added
+    instrument_id = listing.instrument.instrument_id
+    orders = state.open_orders.select(account_id=account_id, instrument_id=instrument_id, side=_BUY)
+    count = sum(not order.is_suspended for order in orders)
+    if change.instrument_id == instrument_id and change.side == _BUY:
+        count += change.orders
+    return count
 
 
 def _value_at(state: State, account_id: int, instrument_id: int, mark: int) -> int:
+    """The signed value of a position at a mark, or its cost if the mark is 0."""
     if not mark:
         return state.risk.cost(account_id, instrument_id)
     return state.position(account_id, instrument_id) * mark * state.listings[instrument_id].scale

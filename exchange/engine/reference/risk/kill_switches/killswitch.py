@@ -1,8 +1,7 @@
-"""R9.1, R9.2: kill switches, and the operator's mass cancel.
+"""The admin commands for kill switches (R9.1) and for the operator's mass cancel (R9.2).
 
-Engaging and releasing; that new orders are refused meanwhile is left to validation. Engaging
-cancels all open orders in scope by order_id. A switch stays engaged until it is released, also when
-the session it names has ended.
+Engaging a switch cancels all open orders in its scope, in the order of their ids. Order validation
+then rejects new ones. A switch stays engaged until it is released, even if its session has ended.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from exchange.model.event import KillSwitchChanged
 from exchange.model.reject import RejectReason as R
 
 
-def _targets(state: State, scope: int) -> Container[int]:
+def _valid_targets(state: State, scope: int) -> Container[int]:
     match scope:
         case KillScope.SESSION:
             return state.sessions
@@ -37,14 +36,17 @@ def _targets(state: State, scope: int) -> Container[int]:
             return (0,)
 
 
-def _ended_by_switch(state: State, command: EngageKillSwitch) -> list[Order]:
+def _orders_in_scope(state: State, command: EngageKillSwitch) -> list[Order]:
+    """The open orders that a kill switch cancels. An account's includes its sub-accounts'."""
     target_id = command.target_id
     match command.scope:
         case KillScope.SESSION:
             return state.open_orders.of_session(target_id)
         case KillScope.ACCOUNT:
-            lists = (state.open_orders.select(account_id=x) for x in state.covered_by(target_id))
-            return sorted((x for some in lists for x in some), key=lambda order: order.order_id)
+            orders = []
+            for account_id in state.covered_by(target_id):
+                orders += state.open_orders.select(account_id=account_id)
+            return sorted(orders, key=lambda order: order.order_id)
         case KillScope.MEMBER:
             return state.open_orders.select(member_id=target_id)
         case KillScope.INSTRUMENT:
@@ -53,37 +55,38 @@ def _ended_by_switch(state: State, command: EngageKillSwitch) -> list[Order]:
             return state.open_orders.select()
 
 
-def _judge(state: State, command: EngageKillSwitch | ReleaseKillSwitch) -> Verdict:
-    engaging = isinstance(command, EngageKillSwitch)
+def _validate_switch(state: State, command: EngageKillSwitch | ReleaseKillSwitch) -> Verdict:
+    is_engaging = isinstance(command, EngageKillSwitch)
     if not command.reason:
         return refuse(R.REASON_REQUIRED)
     if not is_number_of(KillScope, command.scope):
         return refuse(R.INVALID_FIELD, "scope")
-    engaged = (command.scope, command.target_id) in state.kill_switches
-    if not engaged and command.target_id not in _targets(state, command.scope):
+    is_engaged = (command.scope, command.target_id) in state.kill_switches
+    if not is_engaged and command.target_id not in _valid_targets(state, command.scope):
         return refuse(R.UNKNOWN_TARGET)
     if command.scope == KillScope.INSTRUMENT and state.is_moved(command.target_id):
         return refuse(R.SYMBOL_MOVED)
-    if engaged and engaging:
+    if is_engaged and is_engaging:
         return refuse(R.ALREADY_ENGAGED)
-    if not engaged and not engaging:
+    if not is_engaged and not is_engaging:
         return refuse(R.NOT_ENGAGED)
     return Verdict(target_id=command.target_id)
 
 
 def engage(state: State, out: Emitter, command: EngageKillSwitch) -> None:
-    """Engage a switch and cancel the orders in its scope."""
-    scope, target_id = command.scope, command.target_id
-    operator, reason = command.operator, command.reason
-    switch = KillSwitchView(scope, target_id, operator, reason, state.now_ns)
+    """Engage a kill switch, and cancel the orders in its scope."""
+    scope = command.scope
+    target_id = command.target_id
+    switch = KillSwitchView(scope, target_id, command.operator, command.reason, state.now_ns)
     state.kill_switches[scope, target_id] = switch
-    out.emit(KillSwitchChanged(scope, target_id, 1, operator, reason))
-    cancel_all(state, out, _ended_by_switch(state, command), CancelReason.KILL_SWITCH)
+    out.emit(KillSwitchChanged(scope, target_id, 1, command.operator, command.reason))
+    cancel_all(state, out, _orders_in_scope(state, command), CancelReason.KILL_SWITCH)
 
 
 def release(state: State, out: Emitter, command: ReleaseKillSwitch) -> None:
-    """Release an engaged switch."""
-    scope, target_id = command.scope, command.target_id
+    """Release an engaged kill switch, and start new windows for its target's runaway limits."""
+    scope = command.scope
+    target_id = command.target_id
     del state.kill_switches[scope, target_id]
     if scope == KillScope.MARKET:
         state.risk.is_emergency = 0
@@ -92,23 +95,21 @@ def release(state: State, out: Emitter, command: ReleaseKillSwitch) -> None:
     out.emit(KillSwitchChanged(scope, target_id, 0, command.operator, command.reason))
 
 
-def _judge_operator_cancel(state: State, command: OperatorCancel) -> Verdict:
+def _validate_operator_cancel(state: State, command: OperatorCancel) -> Verdict:
     if not command.reason:
         return refuse(R.REASON_REQUIRED)
     if command.side and not is_number_of(Side, command.side):
         return refuse(R.INVALID_SIDE, "side")
-    filters: tuple[tuple[str, int, Container[int]], ...] = (
-        ("member", command.member_id, state.members),
-        ("account", command.account_id, state.accounts),
-        ("instrument", command.instrument_id, state.listings),
-    )
-    for name, target_id, known in filters:
-        if target_id and target_id not in known:
-            return refuse(R.UNKNOWN_TARGET, name)
+    if command.member_id and command.member_id not in state.members:
+        return refuse(R.UNKNOWN_TARGET, "member")
+    if command.account_id and command.account_id not in state.accounts:
+        return refuse(R.UNKNOWN_TARGET, "account")
+    if command.instrument_id and command.instrument_id not in state.listings:
+        return refuse(R.UNKNOWN_TARGET, "instrument")
     return refuse(R.SYMBOL_MOVED) if state.is_moved(command.instrument_id) else Verdict()
 
 
-def _ended_by_operator(state: State, command: OperatorCancel) -> list[Order]:
+def _orders_in_filter(state: State, command: OperatorCancel) -> list[Order]:
     return state.open_orders.select(
         member_id=command.member_id,
         account_id=command.account_id,
@@ -118,13 +119,13 @@ def _ended_by_operator(state: State, command: OperatorCancel) -> list[Order]:
 
 
 def _operator_cancel(state: State, out: Emitter, command: OperatorCancel) -> None:
-    orders = _ended_by_operator(state, command)
+    orders = _orders_in_filter(state, command)
     cancel_all(state, out, orders, CancelReason.CANCELED_BY_OPERATOR)
     note_mass_cancel(state, command)
 
 
 KILL_SWITCH_RULES: dict[type, AdminRule] = {
-    EngageKillSwitch: AdminRule(_judge, engage, _ended_by_switch),
-    ReleaseKillSwitch: AdminRule(_judge, release),
-    OperatorCancel: AdminRule(_judge_operator_cancel, _operator_cancel, _ended_by_operator),
+    EngageKillSwitch: AdminRule(_validate_switch, engage, _orders_in_scope),
+    ReleaseKillSwitch: AdminRule(_validate_switch, release),
+    OperatorCancel: AdminRule(_validate_operator_cancel, _operator_cancel, _orders_in_filter),
 }

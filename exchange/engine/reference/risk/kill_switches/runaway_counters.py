@@ -1,4 +1,7 @@
-"""R9.5: count an account's or member's activity per window. `runaway.py` acts on the counts."""
+"""The counters of runaway limits (R9.5): an account's or member's activity in each window.
+
+`runaway_limits.py` acts on them.
+"""
 
 from __future__ import annotations
 
@@ -14,55 +17,67 @@ from exchange.model.reject import RejectReason
 
 
 def start_window(state: State, guard: RunawayGuard) -> None:
-    """Count from zero. The loss counts from the positions at their marks now."""
+    """Reset a guard's counters. Its loss counts from the current marks of the positions."""
     limits = guard.counts.limits
-    guard.counts, guard.held = RunawayCounts(limits, later(state.now_ns, limits.window_ns)), {}
+    guard.counts = RunawayCounts(limits, later(state.now_ns, limits.window_ns))
+    guard.held = {}
     if not limits.max_loss:
         return
-    accounts = state.covered_by(limits.target_id)
     if limits.scope == KillScope.MEMBER:
-        accounts = [n for n, one in state.accounts.items() if one.member_id == limits.target_id]
-    for account_id in accounts:
+        account_ids = [
+            account_id
+            for account_id, account in state.accounts.items()
+            if account.member_id == limits.target_id
+        ]
+    else:
+        account_ids = state.covered_by(limits.target_id)
+    for account_id in account_ids:
         hold_positions(state, guard, account_id)
 
 
 def hold_positions(state: State, guard: RunawayGuard, account_id: int) -> None:
-    """Count the P&L of an account's positions from their marks now."""
+    """Add an account's positions to a guard's P&L, as if they were bought at their marks now."""
     limits = guard.counts.limits
-    if limits.max_loss:
-        for number, qty in state.positions.get(account_id, {}).items():
-            listing = state.listings[number]
-            if listing.instrument.currency == limits.currency and (mark := quoted_mark(listing)):
-                _hold(guard, number, qty, qty * mark * listing.scale)
+    if not limits.max_loss:
+        return
+    for instrument_id, qty in state.positions.get(account_id, {}).items():
+        listing = state.listings[instrument_id]
+        if listing.instrument.currency == limits.currency and (mark := quoted_mark(listing)):
+            _add_to_pnl(guard, instrument_id, qty, qty * mark * listing.scale)
 
 
 def measures(state: State, guard: RunawayGuard) -> tuple[int, int, int, int]:
-    """The window's figures, in the order of `RunawayMeasure`."""
+    """The window's loss, notional, executions and rejections, as `RunawayMeasure` orders them."""
     counts = guard.counts
-    worth = sum(_value(state.listings[number], qty) for number, qty in guard.held.items())
-    return -counts.cash - worth, counts.notional, counts.executions, counts.rejections
+    positions_value = sum(
+        _marked_value(state.listings[instrument_id], qty)
+        for instrument_id, qty in guard.held.items()
+    )
+    loss = -counts.cash - positions_value
+    return loss, counts.notional, counts.executions, counts.rejections
 
 
 def count_execution(state: State, trade: TradeRecord) -> None:
-    """Count a trade for both sides, before it is booked."""
-    value = state.listings[trade.instrument_id].instrument.traded_value(trade.price, trade.qty)
+    """Count a trade for both sides. Call it before the trade is booked."""
+    notional = state.listings[trade.instrument_id].instrument.traded_value(trade.price, trade.qty)
     for account_id in (trade.buy_account_id, trade.sell_account_id):
-        for guard in _current(state, account_id):
+        for guard in _touch_guards(state, account_id):
             guard.counts.executions += 1
             if guard.counts.limits.currency == trade.currency:
-                guard.counts.notional += value
+                guard.counts.notional += notional
     count_pnl(state, trade, 1)
 
 
 def count_pnl(state: State, trade: TradeRecord, sign: int) -> None:
-    """Add (1) a trade to the P&L of both sides, or take it back (-1)."""
-    sides = ((trade.buy_account_id, 1, trade.buy_fee), (trade.sell_account_id, -1, trade.sell_fee))
-    for account_id, side, fee in sides:
-        qty = sign * side * trade.qty
-        for _, guard in _guards(state, account_id):
+    """Add a trade to the P&L of both sides if `sign` is 1, or take it back if `sign` is -1."""
+    buyer = (trade.buy_account_id, trade.qty, trade.buy_fee)
+    seller = (trade.sell_account_id, -trade.qty, trade.sell_fee)
+    for account_id, bought_qty, fee in (buyer, seller):
+        for _, guard in _guards_of(state, account_id):
             limits = guard.counts.limits
             if limits.max_loss and limits.currency == trade.currency:
-                _hold(guard, trade.instrument_id, qty, qty * trade.price * trade.scale + sign * fee)
+                paid = bought_qty * trade.price * trade.scale + fee
+                _add_to_pnl(guard, trade.instrument_id, sign * bought_qty, sign * paid)
 
 
 def count_rejection(state: State, member_id: int, account_id: int, reason: int) -> None:
@@ -70,57 +85,69 @@ def count_rejection(state: State, member_id: int, account_id: int, reason: int) 
     if not state.risk.guards or reason == RejectReason.KILL_SWITCH_ENGAGED:
         return
     account = state.accounts.get(account_id)
-    is_own = account is not None and account.member_id == member_id
-    for guard in _current(state, account_id if is_own else 0, member_id):
+    is_own_account = account is not None and account.member_id == member_id
+    for guard in _touch_guards(state, account_id if is_own_account else 0, member_id):
         guard.counts.rejections += 1
 
 
 def set_aside(state: State, listing: Listing) -> list[tuple[RunawayGuard, int]]:
-    """Take an instrument out of every P&L at its mark, before an operator changes its units."""
-    number, found = listing.instrument.instrument_id, []
+    """Take an instrument out of every guard's P&L at its mark, before its units change.
+
+    Return each guard with its quantity, for `take_back`.
+    """
+    instrument_id = listing.instrument.instrument_id
+    removed = []
     for guards in state.risk.guards.values():
         for guard in guards.values():
-            if qty := guard.held.get(number, 0):
-                _hold(guard, number, -qty, -_value(listing, qty))
-                found.append((guard, qty))
-    return found
+            if qty := guard.held.get(instrument_id, 0):
+                _add_to_pnl(guard, instrument_id, -qty, -_marked_value(listing, qty))
+                removed.append((guard, qty))
+    return removed
 
 
 def take_back(
     listing: Listing, aside: list[tuple[RunawayGuard, int]], ratio: tuple[int, int] = (1, 1)
 ) -> None:
-    """Put it back at its new mark, so that the change is neither gain nor loss."""
-    for guard, former in aside:
-        qty = former * ratio[0] // ratio[1]
-        _hold(guard, listing.instrument.instrument_id, qty, _value(listing, qty))
+    """Put removed quantities back at the new mark, so that a change of units is no gain or loss.
+
+    `ratio` is the fraction by which a split multiplies them.
+    """
+    numerator, denominator = ratio
+    for guard, old_qty in aside:
+        qty = old_qty * numerator // denominator
+        _add_to_pnl(guard, listing.instrument.instrument_id, qty, _marked_value(listing, qty))
 
 
-def _value(listing: Listing, qty: int) -> int:
+def _marked_value(listing: Listing, qty: int) -> int:
     return qty * quoted_mark(listing) * listing.scale
 
 
-def _hold(guard: RunawayGuard, number: int, qty: int, paid: int) -> None:
+def _add_to_pnl(guard: RunawayGuard, instrument_id: int, qty: int, paid: int) -> None:
+    """Record the purchase of a signed quantity for `paid` cash units."""
     guard.counts.cash -= paid
-    if now := guard.held.pop(number, 0) + qty:
-        guard.held[number] = now
+    position = guard.held.pop(instrument_id, 0) + qty
+    if position:
+        guard.held[instrument_id] = position
 
 
-def _guards(
+def _guards_of(
     state: State, account_id: int, member_id: int = 0
 ) -> Iterator[tuple[tuple[int, int], RunawayGuard]]:
-    keys = []
+    """The guards of an account (0 = none), its main account and its member, with their targets."""
+    account_targets = []
     if account := state.accounts.get(account_id):
         member_id = account.member_id
-        keys = [(KillScope.ACCOUNT.value, x) for x in (account_id, account.parent_id)]
-    for key in (*keys, (KillScope.MEMBER.value, member_id)):
-        for guard in state.risk.guards.get(key, {}).values():
-            yield key, guard
+        scope = KillScope.ACCOUNT.value
+        account_targets = [(scope, account_id), (scope, account.parent_id)]
+    for target in (*account_targets, (KillScope.MEMBER.value, member_id)):
+        for guard in state.risk.guards.get(target, {}).values():
+            yield target, guard
 
 
-def _current(state: State, account_id: int, member_id: int = 0) -> Iterator[RunawayGuard]:
-    """The guards of an account and its member, each in a running window and due for review."""
-    for key, guard in _guards(state, account_id, member_id):
+def _touch_guards(state: State, account_id: int, member_id: int = 0) -> Iterator[RunawayGuard]:
+    """Yield an account's and member's guards, each in a running window and marked for review."""
+    for target, guard in _guards_of(state, account_id, member_id):
         if guard.counts.window_end_ns <= state.now_ns:
             start_window(state, guard)
-        state.risk.guards_touched.add(key)
+        state.risk.guards_touched.add(target)
         yield guard

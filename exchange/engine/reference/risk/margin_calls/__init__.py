@@ -1,1 +1,1 @@
-"""What follows a lack of margin: the sweep, margin calls and forced liquidation."""
+"""Margin after the trade: the sweep, margin calls, forced liquidation and variation margin."""

@@ -1,11 +1,10 @@
-"""The venue's own orders, with which it liquidates an account.
+"""Forced orders: the venue's own orders, with which it liquidates an account.
 
-A forced order is an IOC market order for the account, with a cl_ord_id "LIQ-" and its order id; it
-skips validation, as to be refused is what it must never be, and takes no token from the member's
-other accounts. It takes no stub quotes: it keeps to the static band, or where there is none to 5 %
-around the mark (`price_protection.py`). With the orders of those accounts it trades like with any:
-where it finds some, the account itself has none left. It closes whole lots; what is beyond them
-stays.
+A forced order is an IOC market order for the account. Its client order id is "LIQ-" and its order
+id. It must never be rejected, so it skips validation, and it takes no rate token from the member's
+other accounts. To avoid stub quotes it stays inside the static band, or without one within 5 % of
+the mark (`price_protection.py`). Self-trade prevention is off: the account's own opposite orders
+are canceled first, and it may trade with the member's other accounts. It closes only whole lots.
 """
 
 from __future__ import annotations
@@ -35,7 +34,12 @@ from exchange.model.versions.rules_version import RULES_11
 
 
 class Forced(NamedTuple):
-    """A forced order: the signed quantity that it buys, and how it is marked."""
+    """The quantity and labels of an order that the venue enters to liquidate or deleverage.
+
+    Attributes:
+        qty: positive for a buy, and negative for a sale.
+        prefix: the start of its client order id.
+    """
 
     qty: int
     prefix: str = "LIQ"
@@ -44,35 +48,42 @@ class Forced(NamedTuple):
 
 
 def is_called(state: State, call: Call, listing: Listing) -> bool:
-    """Whether a margin call covers an instrument."""
-    is_pooled = root_of(state, listing.instrument.currency) == root_of(state, call.currency)
-    return is_pooled and not listing.perpetual
+    """Whether a margin call covers an instrument: one in its pool that is no perpetual."""
+    is_same_pool = root_of(state, listing.instrument.currency) == root_of(state, call.currency)
+    return is_same_pool and not listing.perpetual
 
 
 def conversions(state: State, call: Call) -> Iterator[tuple[Listing, int]]:
-    """Pairs and signed quantities to sell that turn the account's assets into the root currency.
+    """The spot pairs and signed quantities to sell that turn an account's assets into the root.
 
-    The farthest asset comes first, and each balance is read when its turn comes.
+    The asset farthest from the root comes first. Each balance is read only when its turn comes, so
+    it includes what the earlier conversions brought.
     """
-    for asset, (root, _, pair) in reversed(asset_links(state).items()):
+    for asset, link in reversed(asset_links(state).items()):
+        pair = link.pair
         balance = state.risk.balance(call.account_id, asset)
-        if pair is None or not balance or root != root_of(state, call.currency):
+        if pair is None or not balance or link.root != root_of(state, call.currency):
             continue
         is_base = asset == pair.instrument.base_asset
-        unit = pair.instrument.base_scale if is_base else mark_of(pair) * pair.scale
-        if unit and (qty := abs(balance) // unit) >= pair.instrument.lot_size:
-            yield pair, qty if is_base == (balance > 0) else -qty
+        amount_per_unit = pair.instrument.base_scale if is_base else mark_of(pair) * pair.scale
+        if not amount_per_unit:
+            continue
+        qty = abs(balance) // amount_per_unit
+        if qty >= pair.instrument.lot_size:
+            is_sale = is_base == (balance > 0)  # to spend the base asset, or to repay the quote
+            yield pair, qty if is_sale else -qty
 
 
 def forced_qty(listing: Listing, position: int) -> int:
-    """How much of a signed quantity one order can close."""
+    """How much of a signed position one order can close: whole lots, up to the maximum size."""
     instrument = listing.instrument
     return min(abs(position), instrument.qty_ceiling) // instrument.lot_size * instrument.lot_size
 
 
 def force(state: State, out: Emitter, account_id: int, listing: Listing, position: int) -> int:
-    """Enter the venue's order that closes a signed quantity; returns how much it closed."""
-    if not (qty := forced_qty(listing, position)):
+    """Enter and match a forced order that closes a signed quantity. Return how much it closed."""
+    qty = forced_qty(listing, position)
+    if not qty:
         return 0
     source = LIQUIDATION if state.rules_version >= RULES_11 else ""
     forced = Forced(-qty if position > 0 else qty, source=source)
@@ -91,7 +102,7 @@ def force(state: State, out: Emitter, account_id: int, listing: Listing, positio
 def accept_forced(
     state: State, out: Emitter, account_id: int, listing: Listing, forced: Forced
 ) -> Order:
-    """Accept and report the venue's order; the caller executes it."""
+    """Accept and report a forced order. The caller executes it."""
     side = Side.BUY.value if forced.qty > 0 else Side.SELL.value
     member_id = state.accounts[account_id].member_id
     cl_ord_id = f"{forced.prefix}-{state.last_order_id + 1}"

@@ -1,4 +1,4 @@
-"""R16.9: how much of a position can be closed without raising the worst-case loss."""
+"""The payoff at expiry of hedged positions, which limits what a liquidation may close (R16.9)."""
 
 from __future__ import annotations
 
@@ -14,60 +14,77 @@ from exchange.engine.reference.state import Listing
 from exchange.model.units import PRICE_MAX
 
 FAR = 3
-"""The highest price looked at, as a multiple of the highest strike or mark."""
+"""The highest price of a payoff, as a multiple of the highest strike or the mark."""
 
 
 class Payoff:
     """The P&L at expiry of positions in one underlying and its options, from today's marks.
 
-    It is linear between zero, the mark, the strikes and a far price. The worst loss below the mark,
-    the worst above it, and the slope beyond the far price are each kept from getting worse.
-    The further shares that an option delivers stay at their marks.
+    A liquidation uses it to close a position only as far as the worst loss below the mark, the
+    worst loss above it, and the slope beyond a far price get no worse. The P&L is linear between
+    zero, the mark, the strikes and that far price, so only those points are stored. The further
+    shares that an option delivers stay at their marks.
     """
 
     def __init__(self, underlying: Listing, positions: list[tuple[Listing, int]]) -> None:
-        self._underlying, self._offset = underlying, underlying.instrument.price_offset
-        self._marks = {x.instrument.instrument_id: quoted_mark(x) for x, _ in positions}
-        spot = max(quoted_mark(underlying) - self._offset, 0)
-        self._extras = {x.instrument.instrument_id: extras_price(x) for x, _ in positions}
-        options = (x for x, _ in positions if x.underlying)
-        strikes = (min(strike_of(x, underlying, extras_price(x)), PRICE_MAX) for x in options)
-        self._prices = sorted({0, spot, *strikes})
+        self._underlying = underlying
+        self._price_offset = underlying.instrument.price_offset
+        self._marks: dict[int, int] = {}
+        self._extras_prices: dict[int, int] = {}
+        spot = max(quoted_mark(underlying) - self._price_offset, 0)
+        prices = {0, spot}
+        for listing, _ in positions:
+            instrument_id = listing.instrument.instrument_id
+            self._marks[instrument_id] = quoted_mark(listing)
+            self._extras_prices[instrument_id] = extras_price(listing)
+            if listing.underlying:
+                strike = strike_of(listing, underlying, self._extras_prices[instrument_id])
+                prices.add(min(strike, PRICE_MAX))
+        self._prices = sorted(prices)
         self._prices.append(min(self._prices[-1] * FAR + 1, PRICE_MAX))
-        at = self._prices.index(spot)
-        self._ranges = (range(at + 1), range(at, len(self._prices)))
-        self._totals, self._slope = [0] * len(self._prices), 0
+        spot_index = self._prices.index(spot)
+        self._points_below = range(spot_index + 1)
+        self._points_above = range(spot_index, len(self._prices))
+        self._pnl = [0] * len(self._prices)  # at each of the prices
+        self._slope = 0  # beyond the last of them
         for listing, qty in positions:
             self.add(listing, qty)
 
     def add(self, listing: Listing, qty: int) -> None:
-        """Change one of its positions by a signed quantity."""
-        for at, gain in enumerate(self._gains(listing)):
-            self._totals[at] += qty * gain
-        self._slope += qty * self._slope_of(listing)
+        """Change one of the positions by a signed quantity."""
+        for point, gain in enumerate(self._unit_gains(listing)):
+            self._pnl[point] += qty * gain
+        self._slope += qty * self._unit_slope(listing)
 
     def closable(self, listing: Listing, position: int) -> int:
-        """How much of a signed position can be closed alone, >= 0."""
-        most, sign, gains = abs(position), 1 if position > 0 else -1, self._gains(listing)
-        for points in self._ranges:
-            worst = min(0, *(self._totals[at] for at in points))
-            for at in points:
-                if sign * gains[at] > 0:
-                    most = min(most, (self._totals[at] - worst) // abs(gains[at]))
-        if sign * self._slope_of(listing) > 0:
-            most = min(most, max(self._slope, 0) // self._slope_of(listing))
-        return most
+        """How much of a signed position can be closed alone. The result is not negative."""
+        qty = abs(position)
+        sign = 1 if position > 0 else -1
+        gains = self._unit_gains(listing)
+        for points in (self._points_below, self._points_above):
+            worst_pnl = min(0, *(self._pnl[point] for point in points))
+            for point in points:
+                if sign * gains[point] > 0:  # closing the position gives up a gain here
+                    qty = min(qty, (self._pnl[point] - worst_pnl) // abs(gains[point]))
+        if sign * self._unit_slope(listing) > 0:
+            qty = min(qty, max(self._slope, 0) // self._unit_slope(listing))
+        return qty
 
-    def _gains(self, listing: Listing) -> list[int]:
-        mark, prices = self._marks[listing.instrument.instrument_id], self._prices
-        if listing.underlying:
-            extras = self._extras[listing.instrument.instrument_id]
-            spots = (min(spot_at(listing, self._underlying, x) + extras, PRICE_MAX) for x in prices)
-            values = [intrinsic(listing, spot) for spot in spots]
-        else:
-            values = [price + self._offset for price in prices]
-        return [(value - mark) * listing.scale for value in values]
+    def _unit_gains(self, listing: Listing) -> list[int]:
+        """The P&L of one long base unit at each of the prices."""
+        instrument_id = listing.instrument.instrument_id
+        gains = []
+        for price in self._prices:
+            if listing.underlying:
+                spot = spot_at(listing, self._underlying, price)
+                spot += self._extras_prices[instrument_id]
+                value = intrinsic(listing, min(spot, PRICE_MAX))
+            else:
+                value = price + self._price_offset
+            gains.append((value - self._marks[instrument_id]) * listing.scale)
+        return gains
 
     @staticmethod
-    def _slope_of(listing: Listing) -> int:
-        return 0 if listing.underlying and not listing.is_call else weight_of(listing)
+    def _unit_slope(listing: Listing) -> int:
+        is_put = listing.underlying and not listing.is_call
+        return 0 if is_put else weight_of(listing)

@@ -1,15 +1,15 @@
-"""R16.9: restore an account's margin, plus a buffer, by closing as little as will do.
+"""Liquidation (R16.9): close as little as restores an account's maintenance margin and a buffer.
 
-First go the positions that can be closed alone, the largest margin first, and assets that repay a
-debt. Hedged positions go last, all their legs in proportion. No step raises the worst-case loss.
-Further shares that cover short options (R14.5) are legs of those options' group.
+Positions that can be closed alone go first, largest margin first, and then assets that repay a
+debt. Hedged positions go last, with all their legs in proportion. No step raises the worst-case
+loss. Further shares that cover short options (R14.5) are legs of those options' group.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from functools import partial
 from math import gcd
+from typing import NamedTuple
 
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.market_cost import market_cost
@@ -38,131 +38,168 @@ from exchange.model.money.risk import BASIS_POINTS, POSITION_MAX
 BUFFER_BP = 1_000
 """By how much equity should exceed the maintenance margin afterwards."""
 PASSES = 2
-"""The second one makes up for what the first lost against the marks."""
+"""The second pass makes up for what the first one lost against the marks."""
 _REASON = CancelReason.FORCED_LIQUIDATION
 
 
 def restore_margin(state: State, out: Emitter, call: Call) -> None:
-    """Cancel the orders that do not reduce, then close positions while margin is short."""
+    """Cancel an account's opening orders, and then close positions while it lacks margin."""
     orders = [
         order
         for order in state.open_orders.select(account_id=call.account_id)
         if is_called(state, call, state.listings[order.instrument_id]) and not order.is_suspended
     ]
-    opening = [
-        order
-        for order in orders
-        for held in [held_qty(state, call.account_id, state.listings[order.instrument_id])]
-        if (held >= 0 if order.side == Side.BUY else held <= 0)
-    ]
-    cancel_all(state, out, opening, _REASON)
+    opening_orders = []
+    for order in orders:
+        position = held_qty(state, call.account_id, state.listings[order.instrument_id])
+        is_opening = position >= 0 if order.side == Side.BUY else position <= 0
+        if is_opening:
+            opening_orders.append(order)
+    cancel_all(state, out, opening_orders, _REASON)
     fit_to_position(state, out, orders, _REASON)
     liquidation = _Liquidation(state, out, call)
     for _ in range(PASSES):
         liquidation.run()
 
 
-def _part(whole: int, gap: int, saving: int) -> int:
-    """How many of `whole` equal parts, which together save `saving`, close the gap."""
-    return whole if gap >= saving else -(-whole * gap // saving)
+def _parts_needed(parts: int, gap: int, saving: int) -> int:
+    """How many of `parts` equal parts, which together save `saving`, close a gap in equity."""
+    return parts if gap >= saving else -(-parts * gap // saving)
 
 
-def _in_lots(listing: Listing, qty: int) -> int:
+def _round_up_to_lots(listing: Listing, qty: int) -> int:
     return -(-qty // listing.instrument.lot_size) * listing.instrument.lot_size
 
 
-def _step(listing: Listing, held: int, parts: int) -> int:
-    lot = listing.instrument.lot_size
-    return abs(held) // lot // parts * lot * (1 if held > 0 else -1)
+def _part_of(listing: Listing, position: int, parts: int) -> int:
+    """One of `parts` equal parts of a signed position, in whole lots."""
+    lot_size = listing.instrument.lot_size
+    qty = abs(position) // lot_size // parts * lot_size
+    return qty if position > 0 else -qty
+
+
+def _closing_rank(leg: tuple[Listing, int]) -> int:
+    """The order of a strategy's legs: short options, then the underlying, then long options."""
+    listing, position = leg
+    if not listing.underlying:
+        return 1
+    return 2 if position > 0 else 0
+
+
+class _MarginFigures(NamedTuple):
+    """A liquidated account's equity, its maintenance margin, and the equity to be restored."""
+
+    equity: int
+    required: int
+    target: int
 
 
 class _Liquidation:
+    """One attempt to meet an overdue margin call by closing the account's positions."""
+
     def __init__(self, state: State, out: Emitter, call: Call) -> None:
-        self._state, self._out, self._call = state, out, call
-        self._account_id, self._limits = call.account_id, state.risk.account_limits[call.account_id]
-        self._exhausted: set[int] = set()
+        self._state = state
+        self._out = out
+        self._call = call
+        self._account_id = call.account_id
+        self._limits = state.risk.account_limits[call.account_id]
+        self._exhausted: set[int] = set()  # instruments whose book did not fill an order
         self._payoffs: dict[int, Payoff] = {}
 
     def run(self) -> None:
+        """Make one pass: single positions, then assets in spot pairs, then hedged groups."""
         if not self._is_deficient():
             return
         listings = self._holdings()
         self._payoffs = self._payoffs_of(listings)
         for listing in listings:
-            if (
-                not listing.instrument.base_asset
-                and self._is_open(listing)
-                and self._is_deficient()
-            ):
+            is_position = not listing.instrument.base_asset
+            if is_position and self._is_tradable(listing) and self._is_deficient():
                 self._close_alone(listing, listings)
         for pair, qty in conversions(self._state, self._call):
-            if self._is_open(pair) and self._is_deficient():
+            if self._is_tradable(pair) and self._is_deficient():
                 self._convert(pair, qty)
         groups = defaultdict(list)
         for listing in listings:
             groups[group_of(listing)].append(listing)
         for group in groups.values():
-            further = {one.instrument.instrument_id: one for x in group for one, _ in x.extras}
-            cover = [(x, self._cover(x, group)) for _, x in sorted(further.items())]
-            if cover and self._is_deficient():
-                self._close_together([(x, self._held(x)) for x in group] + cover)
-            if self._is_deficient():  # also if the further shares have no market
-                self._close_together([(x, self._held(x)) for x in group])
+            self._close_group(group)
 
-    def _figures(self) -> tuple[int, int, int]:
-        """Equity, maintenance margin, and the equity to aim for."""
-        whole = collateral(self._state, self._account_id, self._call.currency)
-        required = whole.maintenance(self._limits)
-        return whole.equity, required, required + share(required, BUFFER_BP)
+    def _close_group(self, group: list[Listing]) -> None:
+        """Close a risk group's legs together, if possible with the further shares that cover it."""
+        extras = {
+            extra.instrument.instrument_id: extra for option in group for extra, _ in option.extras
+        }
+        cover = [(extra, self._cover_qty(extra, group)) for _, extra in sorted(extras.items())]
+        if cover and self._is_deficient():
+            self._close_together(self._positions_in(group) + cover)
+        if self._is_deficient():  # the further shares may have no market
+            self._close_together(self._positions_in(group))
+
+    def _figures(self) -> _MarginFigures:
+        pool = collateral(self._state, self._account_id, self._call.currency)
+        required = pool.maintenance(self._limits)
+        return _MarginFigures(pool.equity, required, required + share(required, BUFFER_BP))
 
     def _is_deficient(self) -> bool:
-        equity, required, _ = self._figures()
-        return required > 0 and equity < required
+        figures = self._figures()
+        return figures.required > 0 and figures.equity < figures.required
 
     def _gap(self) -> int:
-        equity, _, target = self._figures()
-        return target - equity
+        """How much equity is missing to the target."""
+        figures = self._figures()
+        return figures.target - figures.equity
 
     def _saving(self, closed: list[tuple[Listing, int]]) -> int:
-        """By how much closing these signed quantities at their marks narrows the gap."""
+        """By how much closing these signed quantities at their marks would narrow the gap."""
         trades = [(listing, -qty, quoted_mark(listing)) for listing, qty in closed]
         gap = self._gap()
         with supposing(self._state, self._account_id, trades):
             return gap - self._gap()
 
-    def _held(self, listing: Listing) -> int:
-        """The position, less what covers options as a further share."""
-        held = held_qty(self._state, self._account_id, listing)
-        held -= self._cover(listing, listing.extra_of)
-        return max(min(held, POSITION_MAX), -POSITION_MAX)
+    def _position(self, listing: Listing) -> int:
+        """The signed position, less the part that covers options as a further share."""
+        position = held_qty(self._state, self._account_id, listing)
+        position -= self._cover_qty(listing, listing.extra_of)
+        return max(min(position, POSITION_MAX), -POSITION_MAX)
 
-    def _cover(self, further: Listing, options: list[Listing]) -> int:
-        """The signed part of a position that these options need as a further share."""
-        position = partial(self._state.position, self._account_id)
-        held = position(further.instrument.instrument_id)
-        needed = sum(
-            min(max(-position(x.instrument.instrument_id), 0), POSITION_MAX) * qty
-            for x in options
-            for one, qty in x.extras
-            if one is further and x.is_active and x.is_call == (held > 0)
-        )
-        return min(needed, abs(held), POSITION_MAX) * (1 if held > 0 else -1)
+    def _positions_in(self, listings: list[Listing]) -> list[tuple[Listing, int]]:
+        return [(listing, self._position(listing)) for listing in listings]
 
-    def _is_open(self, listing: Listing) -> bool:
+    def _cover_qty(self, extra: Listing, options: list[Listing]) -> int:
+        """The signed part of the position in a further share that covers these short options."""
+        position = self._state.position(self._account_id, extra.instrument.instrument_id)
+        is_long = position > 0
+        needed_qty = 0
+        for option in options:
+            for delivered, qty_per_unit in option.extras:
+                if delivered is extra and option.is_active and option.is_call == is_long:
+                    option_id = option.instrument.instrument_id
+                    short_qty = max(-self._state.position(self._account_id, option_id), 0)
+                    needed_qty += min(short_qty, POSITION_MAX) * qty_per_unit
+        qty = min(needed_qty, abs(position), POSITION_MAX)
+        return qty if is_long else -qty
+
+    def _is_tradable(self, listing: Listing) -> bool:
         is_exhausted = listing.instrument.instrument_id in self._exhausted
         is_regular = listing.phase == Phase.CONTINUOUS and not listing.hours.extended_from
         return is_regular and not is_exhausted
 
     def _holdings(self) -> list[Listing]:
-        """The positions by falling margin, and the spot pairs on which it holds options."""
+        """The call's positions, and the spot pairs under its options, largest margin first."""
         state = self._state
-        held = [state.listings[n] for n in state.positions.get(self._account_id, {})]
-        found = {x.instrument.instrument_id: x for x in held if is_called(state, self._call, x)}
-        for pair in [x.underlying for x in found.values()]:
-            if pair and pair.instrument.base_asset:
-                found[pair.instrument.instrument_id] = pair
+        by_id = {}
+        for instrument_id in state.positions.get(self._account_id, {}):
+            listing = state.listings[instrument_id]
+            if not is_called(state, self._call, listing):
+                continue
+            by_id[instrument_id] = listing
+            underlying = listing.underlying
+            if underlying and underlying.instrument.base_asset:
+                by_id[underlying.instrument.instrument_id] = underlying
         return sorted(
-            found.values(), key=lambda x: (-self._margin_of(x), x.instrument.instrument_id)
+            by_id.values(),
+            key=lambda listing: (-self._margin_of(listing), listing.instrument.instrument_id),
         )
 
     def _margin_of(self, listing: Listing) -> int:
@@ -170,85 +207,119 @@ class _Liquidation:
         return margin_of(self._limits, leg, Level.MAINTENANCE)
 
     def _payoffs_of(self, listings: list[Listing]) -> dict[int, Payoff]:
-        """By instrument, where options are involved."""
-        legs = defaultdict(list)
+        """The shared payoff of each instrument that has the same underlying as another, by id."""
+        by_underlying = defaultdict(list)
         for listing in listings:
-            legs[(listing.underlying or listing).instrument.instrument_id].append(listing)
-        found: dict[int, Payoff] = {}
-        for number, members in legs.items():
-            underlying = self._state.listings[number]
+            underlying = listing.underlying or listing
+            by_underlying[underlying.instrument.instrument_id].append(listing)
+        payoffs = {}
+        for underlying_id, members in by_underlying.items():
+            underlying = self._state.listings[underlying_id]
             if len(members) > 1 and quoted_mark(underlying):
-                payoff = Payoff(underlying, [(x, self._held(x)) for x in members])
-                found |= {x.instrument.instrument_id: payoff for x in members}
-        return found
+                payoff = Payoff(underlying, self._positions_in(members))
+                for member in members:
+                    payoffs[member.instrument.instrument_id] = payoff
+        return payoffs
 
     def _closable(self, listing: Listing, position: int) -> int:
+        """How much of a position one order can close without raising the worst loss at expiry."""
         payoff = self._payoffs.get(listing.instrument.instrument_id)
         return forced_qty(listing, payoff.closable(listing, position) if payoff else position)
 
     def _close_alone(self, listing: Listing, listings: list[Listing]) -> None:
-        position = self._held(listing)
+        """Close as much of one position's unhedged part as the gap requires."""
+        position = self._position(listing)
         sign = 1 if position > 0 else -1
-        if listing.is_future:  # only what the product's other contracts do not offset
-            months = (x for x in listings if x.is_future and group_of(x) == group_of(listing))
-            position = sign * min(abs(position), max(sign * sum(map(self._held, months)), 0))
+        if listing.is_future:  # close only what the product's other contracts do not offset
+            net_position = sum(
+                self._position(contract)
+                for contract in listings
+                if contract.is_future and group_of(contract) == group_of(listing)
+            )
+            position = sign * min(abs(position), max(sign * net_position, 0))
         qty = self._closable(listing, position) if position else 0
         saving = self._saving([(listing, sign * qty)]) if qty else 0
-        if not quoted_mark(listing):
+        if not quoted_mark(listing):  # without a mark the order cannot be sized
             self._close(listing, sign * qty)
         elif saving > 0:
-            self._close(listing, sign * _in_lots(listing, _part(qty, self._gap(), saving)))
+            needed_qty = _round_up_to_lots(listing, _parts_needed(qty, self._gap(), saving))
+            self._close(listing, sign * needed_qty)
 
     def _convert(self, pair: Listing, position: int) -> None:
-        """What a conversion saves shows only after the next one, so size it by its value."""
-        qty, instrument = (
-            self._closable(pair, max(min(position, POSITION_MAX), -POSITION_MAX)),
-            pair.instrument,
-        )
-        value = to_root(
-            qty * quoted_mark(pair) * pair.scale, rate_of(self._state, instrument.currency)
-        )
-        bp = self._limits.margins_bp()[1] + (instrument.haircut_bp if position > 0 else 0)
-        qty = _in_lots(pair, _part(qty, self._gap(), value * bp // BASIS_POINTS))
-        self._close(pair, qty if position > 0 else -qty)
+        """Convert an asset towards the root currency in a spot pair.
+
+        What that saves can show only after the next conversion, so it is estimated from the value.
+        """
+        instrument = pair.instrument
+        qty = self._closable(pair, max(min(position, POSITION_MAX), -POSITION_MAX))
+        quote_amount = qty * quoted_mark(pair) * pair.scale
+        value = to_root(quote_amount, rate_of(self._state, instrument.currency))
+        _, saving_bp = self._limits.margins_bp()
+        if position > 0:
+            saving_bp += instrument.haircut_bp
+        saving = value * saving_bp // BASIS_POINTS
+        needed_qty = _round_up_to_lots(pair, _parts_needed(qty, self._gap(), saving))
+        self._close(pair, needed_qty if position > 0 else -needed_qty)
 
     def _close_together(self, positions: list[tuple[Listing, int]]) -> None:
-        """Close the same part of every leg, as far as the books allow; the risks go first."""
-        legs = [(x, qty) for x, qty in positions if abs(qty) >= x.instrument.lot_size]
-        if len(legs) <= 1 or not all(self._is_open(x) for x, _ in legs):
+        """Close the same fraction of every leg, as far as all their books allow."""
+        legs = [
+            (listing, qty) for listing, qty in positions if abs(qty) >= listing.instrument.lot_size
+        ]
+        if len(legs) <= 1 or not all(self._is_tradable(listing) for listing, _ in legs):
             return
-        whole = gcd(*(abs(qty) // x.instrument.lot_size for x, qty in legs))
-        steps = [(x, _step(x, qty, whole)) for x, qty in legs]
-        saving = self._saving([(x, step * whole) for x, step in steps])
+        # Divide the strategy into as many equal parts of whole lots as possible.
+        parts = gcd(*(abs(qty) // listing.instrument.lot_size for listing, qty in legs))
+        one_part = [(listing, _part_of(listing, qty, parts)) for listing, qty in legs]
+        saving = self._saving([(listing, qty * parts) for listing, qty in one_part])
         if saving <= 0:
             return
-        count = _part(whole, self._gap(), saving)
-        for listing, step in steps:
-            side = Side.SELL.value if step > 0 else Side.BUY.value
-            wanted = forced_qty(listing, step * count)
-            cap = reach_of_forced(listing, side)
-            count = min(count, market_cost(listing, side, cap, wanted).qty // abs(step))
-        steps.sort(
-            key=lambda one: (not one[0].underlying) + 2 * bool(one[0].underlying and one[1] > 0)
-        )
-        for listing, step in steps:
-            count = self._close(listing, step * count, is_strategy=True) // abs(step)
+        parts_to_close = _parts_needed(parts, self._gap(), saving)
+        for listing, qty in one_part:
+            side = Side.SELL.value if qty > 0 else Side.BUY.value
+            order_qty = forced_qty(listing, qty * parts_to_close)
+            limit = reach_of_forced(listing, side)
+            available_qty = market_cost(listing, side, limit, order_qty).qty
+            parts_to_close = min(parts_to_close, available_qty // abs(qty))
+        # The risks go first, and their hedges follow only as far as they were closed.
+        for listing, qty in sorted(one_part, key=_closing_rank):
+            closed_qty = self._close(listing, qty * parts_to_close, is_strategy=True)
+            parts_to_close = closed_qty // abs(qty)
 
     def _close(self, listing: Listing, position: int, *, is_strategy: bool = False) -> int:
-        """Close a signed quantity; returns how much of it traded."""
-        state, out, number = self._state, self._out, listing.instrument.instrument_id
-        qty, sign = forced_qty(listing, position), 1 if position > 0 else -1
+        """Send a forced order that closes a signed quantity. Return how much of it traded."""
+        state = self._state
+        out = self._out
+        instrument_id = listing.instrument.instrument_id
+        qty = forced_qty(listing, position)
+        sign = 1 if position > 0 else -1
         if not qty or listing.phase != Phase.CONTINUOUS:
             return 0
-        orders = state.open_orders.select(account_id=self._account_id, instrument_id=number)
-        met = [x for x in orders if (x.side == Side.BUY) == (sign > 0) and not x.is_suspended]
-        cancel_all(state, out, met, _REASON)
-        head = (self._account_id, number, state.last_order_id + 1, -sign * qty)
-        out.emit(LiquidationOrdered(*head, *self._figures(), int(is_strategy), self._call.currency))
-        closed = force(state, out, self._account_id, listing, sign * qty)
-        if closed < qty:
-            self._exhausted.add(number)
-        if payoff := self._payoffs.get(number):
-            payoff.add(listing, -sign * closed)
+        orders = state.open_orders.select(account_id=self._account_id, instrument_id=instrument_id)
+        # The forced order must not trade with the account's own orders.
+        opposite_side = Side.BUY if position > 0 else Side.SELL
+        opposite_orders = [
+            order for order in orders if order.side == opposite_side and not order.is_suspended
+        ]
+        cancel_all(state, out, opposite_orders, _REASON)
+        figures = self._figures()
+        out.emit(
+            LiquidationOrdered(
+                account_id=self._account_id,
+                instrument_id=instrument_id,
+                order_id=state.last_order_id + 1,
+                qty=-sign * qty,
+                equity=figures.equity,
+                requirement=figures.required,
+                target=figures.target,
+                is_strategy=int(is_strategy),
+                currency=self._call.currency,
+            )
+        )
+        closed_qty = force(state, out, self._account_id, listing, sign * qty)
+        if closed_qty < qty:
+            self._exhausted.add(instrument_id)
+        if payoff := self._payoffs.get(instrument_id):
+            payoff.add(listing, -sign * closed_qty)
         fit_to_position(state, out, orders, _REASON)
-        return closed
+        return closed_qty

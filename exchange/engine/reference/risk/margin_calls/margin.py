@@ -1,24 +1,23 @@
-"""R8.11 after the trade: maintenance margin, margin calls, forced liquidation, variation margin.
+"""Margin calls from the sweep to their deadline (R8.11), and the daily variation margin of futures.
 
-Everything here begins with a timer or with the end of the trading day; all of it is per account and
+Everything here starts with a timer or with the end of the trading day, and works per account and
 currency.
 
-- Sweep (`sweep.py` says when): an account whose equity is below the maintenance margin of its
-  positions is called (MarginCall CALLED) and may only reduce; the deadline is its grace later. When
-  equity is back, the call is met (MET).
-- Deadline: if equity is still below, `liquidation.py` restores the margin. Before rules version 10
-  the account's open orders in that currency are canceled
-  (FORCED_LIQUIDATION) and its positions closed by market orders of the venue, the largest value
-  first, until equity covers maintenance or nothing is left: LIQUIDATED. What cannot be closed now
-  (no other side, instrument not in CONTINUOUS) is tried again a minute later; meanwhile the orders
-  that reduce such a position stay, in the book and for the next auction.
-- Less than a lot, or what is retired, no order can close. Where only that is left, LIQUIDATED shows
-  what is missing, and the call stands, past its deadline, until equity is back or a sweep finds
-  something to close.
-- Another node takes the lead: all sessions are lost, and with them most of the book. No position is
-  closed for a minute, until those are back who would pay more than whatever order was left.
-- Variation: at the end of the trading day each future is marked to the closing price (R6.6), which
-  is the reference price by then, and the difference to its cost is paid in cash (VariationSettled).
+- The sweep (`sweep_timer.py` schedules it) calls an account whose equity is below its maintenance
+  margin (CALLED). The account may then only reduce, and has a grace period. The call is MET when
+  its equity has recovered.
+- At the deadline, `liquidation.py` restores the margin (LIQUIDATED). What cannot be closed yet,
+  because there is no opposite order or no continuous trading, is tried again a minute later.
+- Before rules version 10, the account's orders in that currency are canceled instead, and whole
+  positions are closed, largest value first, until equity covers the margin or none is left. Orders
+  that reduce a position which cannot be closed yet stay, in the book and for the next auction.
+- No order can close less than a lot, or a delisted instrument. If only those remain, LIQUIDATED
+  reports the shortfall. The call then stands past its deadline, until equity recovers or a sweep
+  finds something to close.
+- A failover ends all sessions, and with them most of the book. No position is closed for a minute,
+  so that members can reconnect and offer better prices than the orders that remain.
+- At the end of the trading day, each future is marked to its closing price (R6.6), which is the
+  reference price by then. The difference from its cost is paid in cash (`VariationSettled`).
 """
 
 from __future__ import annotations
@@ -48,25 +47,30 @@ from exchange.model.money.risk_event import MarginCall, VariationSettled
 from exchange.model.versions.rules_version import RULES_10
 
 GRACE_NS = 3_600 * 1_000_000_000
+"""The time from a margin call to its liquidation, unless the account's limits set another."""
 RETRY_NS = 60 * 1_000_000_000
+"""The time until an unfinished liquidation is tried again."""
 
 
 def sweep(state: State, out: Emitter, _target_id: int) -> None:
-    """Timer MARGIN_SWEEP: judge every margin account, by account and currency."""
+    """Handle the timer MARGIN_SWEEP: check the loss limits, and each margin account's margin."""
     risk = state.risk
     risk.sweep_ts_ns = 0
     review_losses(state, out)
-    for account_id in sorted({*risk.margin_accounts, *(key[0] for key in risk.calls)}):
+    called_accounts = {account_id for account_id, _ in risk.calls}
+    for account_id in sorted(risk.margin_accounts | called_accounts):
         if account_id in state.fences.of_account:
-            continue
-        for currency in _currencies(state, account_id):
-            worth = collateral(state, account_id, currency)
-            required = maintenance(state, account_id, worth)
+            continue  # margin calls wait behind a fence (R20.3)
+        for currency in _margin_currencies(state, account_id):
+            pool = collateral(state, account_id, currency)
+            required = maintenance(state, account_id, pool)
             call = risk.calls.get((account_id, currency))
-            is_deficient = required > 0 and worth.equity < required
+            is_deficient = required > 0 and pool.equity < required
             if call is None:
                 if is_deficient:
-                    _call(state, out, account_id, currency, (worth.equity, required))
+                    _issue_call(
+                        state, out, account_id, currency, equity=pool.equity, required=required
+                    )
             elif not is_deficient:
                 _end_call(state, out, call, MarginCallStatus.MET)
             elif call.deadline_ts_ns <= state.now_ns and _can_close(state, call):
@@ -74,21 +78,22 @@ def sweep(state: State, out: Emitter, _target_id: int) -> None:
 
 
 def liquidate(state: State, out: Emitter, account_id: int) -> None:
-    """Timer LIQUIDATION: the calls of an account whose deadline has come."""
+    """Handle the timer LIQUIDATION: act on an account's margin calls that are past the deadline."""
     if account_id in state.fences.of_account:
         return  # the sweep that follows the fence sets the timer again
-    due = [
+    overdue_calls = [
         call
-        for key, call in sorted(state.risk.calls.items())
-        if key[0] == account_id and call.deadline_ts_ns <= state.now_ns
+        for _, call in sorted(state.risk.calls.items())
+        if call.account_id == account_id and call.deadline_ts_ns <= state.now_ns
     ]
-    for call in due:
+    for call in overdue_calls:
         if not _is_deficient(state, account_id, call.currency):
             _end_call(state, out, call, MarginCallStatus.MET)
             continue
-        doubt = stale_value(state, account_id, call.currency)
-        doubt += kept_interest(state, account_id, call.currency)
-        if doubt and not _is_deficient(state, account_id, call.currency, doubt):
+        # Wait while stale prices (R19.4) or reserved interest (R14.4) could explain the deficiency.
+        allowance = stale_value(state, account_id, call.currency)
+        allowance += kept_interest(state, account_id, call.currency)
+        if allowance and not _is_deficient(state, account_id, call.currency, allowance):
             _set_deadline(state, call, state.now_ns + RETRY_NS)
             continue
         if state.rules_version >= RULES_10:
@@ -101,18 +106,18 @@ def liquidate(state: State, out: Emitter, account_id: int) -> None:
         elif _can_close(state, call):
             _set_deadline(state, call, state.now_ns + RETRY_NS)
         else:
-            _tell(state, out, call, MarginCallStatus.LIQUIDATED)
+            _report_call(state, out, call, MarginCallStatus.LIQUIDATED)
 
 
 def postpone_liquidations(state: State, until_ns: int) -> None:
-    """Close no position before a time."""
+    """Move earlier deadlines of margin calls to `until_ns`, so that no position is closed first."""
     for call in list(state.risk.calls.values()):
         if call.deadline_ts_ns < until_ns and _can_close(state, call):
             _set_deadline(state, call, until_ns)
 
 
 def settle_variation(state: State, out: Emitter, only: Listing | None = None) -> None:
-    """Mark every future, or one, to its reference price, and pay the difference."""
+    """Pay variation margin: mark every dated future, or `only` one, to its reference price."""
     for account_id in sorted(state.positions):
         for instrument_id, qty in sorted(state.positions[account_id].items()):
             listing = state.listings[instrument_id]
@@ -122,10 +127,10 @@ def settle_variation(state: State, out: Emitter, only: Listing | None = None) ->
                 continue
             if listing.guard.valuation.withheld_price or only not in {None, listing}:
                 continue
-            held = state.risk.holding(account_id, instrument_id)
-            amount = qty * mark * listing.scale - held.cost
-            held.cost += amount
-            held.realised += amount
+            holding = state.risk.holding(account_id, instrument_id)
+            amount = qty * mark * listing.scale - holding.cost
+            holding.cost += amount
+            holding.realised += amount
             state.risk.add_cash(account_id, instrument.currency, amount)
             out.emit(
                 VariationSettled(account_id, instrument_id, mark, qty, amount, instrument.currency)
@@ -134,78 +139,82 @@ def settle_variation(state: State, out: Emitter, only: Listing | None = None) ->
 
 
 def maintenance(state: State, account_id: int, worth: Collateral) -> int:
-    """Maintenance margin of the positions, cash units; 0 for any but a margin account."""
+    """An account's maintenance margin in cash units; 0 unless it is a margin account."""
     limits = state.risk.account_limits.get(account_id)
     if limits is None or limits.account_type != AccountType.MARGIN:
         return 0
     return worth.maintenance(limits)
 
 
-def _currencies(state: State, account_id: int) -> list[str]:
+def _margin_currencies(state: State, account_id: int) -> list[str]:
+    """The root currencies of an account's margin calls, positions and pooled assets, sorted."""
     risk = state.risk
-    found = {key[1] for key in risk.calls if key[0] == account_id}
+    roots = {currency for called_id, currency in risk.calls if called_id == account_id}
     for instrument_id in state.positions.get(account_id, {}):
-        found.add(root_of(state, state.listings[instrument_id].instrument.currency))
+        roots.add(root_of(state, state.listings[instrument_id].instrument.currency))
     links = asset_links(state)
-    found.update(links[asset].root for asset in risk.currencies(account_id) if asset in links)
-    return sorted(found)
+    roots.update(links[asset].root for asset in risk.currencies(account_id) if asset in links)
+    return sorted(roots)
 
 
-def _is_deficient(state: State, account_id: int, currency: str, doubt: int = 0) -> bool:
-    worth = collateral(state, account_id, currency)
-    required = maintenance(state, account_id, worth)
-    return required > 0 and worth.equity + doubt < required
+def _is_deficient(state: State, account_id: int, currency: str, allowance: int = 0) -> bool:
+    """Whether equity plus an allowance is below the maintenance margin."""
+    pool = collateral(state, account_id, currency)
+    required = maintenance(state, account_id, pool)
+    return required > 0 and pool.equity + allowance < required
 
 
-def _call(
-    state: State, out: Emitter, account_id: int, currency: str, figures: tuple[int, int]
+def _issue_call(
+    state: State, out: Emitter, account_id: int, currency: str, *, equity: int, required: int
 ) -> None:
     grace_ns = state.risk.account_limits[account_id].call_grace_ns or GRACE_NS
     call = Call(account_id, currency, state.now_ns + grace_ns)
     _set_deadline(state, call, call.deadline_ts_ns)
     status = MarginCallStatus.CALLED.value
-    out.emit(MarginCall(account_id, status, call.deadline_ts_ns, *figures, currency))
+    out.emit(MarginCall(account_id, status, call.deadline_ts_ns, equity, required, currency))
 
 
 def _set_deadline(state: State, call: Call, deadline_ts_ns: int) -> None:
     account_id = call.account_id
     state.risk.calls[account_id, call.currency] = call._replace(deadline_ts_ns=deadline_ts_ns)
-    # Two currencies may share a deadline: one timer serves both.
+    # Calls in two currencies may share a deadline. One timer then serves both.
     state.timers.discard(deadline_ts_ns, TimerKind.LIQUIDATION, account_id)
     state.timers.add(deadline_ts_ns, TimerKind.LIQUIDATION, account_id)
 
 
 def _end_call(state: State, out: Emitter, call: Call, status: MarginCallStatus) -> None:
-    account_id, currency, deadline_ts_ns = call
-    del state.risk.calls[account_id, currency]
-    others = (key[0] for key, other in state.risk.calls.items() if other[2] == deadline_ts_ns)
-    if account_id not in others:
-        state.timers.discard(deadline_ts_ns, TimerKind.LIQUIDATION, account_id)
-    _tell(state, out, call, status)
+    del state.risk.calls[call.account_id, call.currency]
+    is_timer_shared = any(
+        other.account_id == call.account_id and other.deadline_ts_ns == call.deadline_ts_ns
+        for other in state.risk.calls.values()
+    )
+    if not is_timer_shared:
+        state.timers.discard(call.deadline_ts_ns, TimerKind.LIQUIDATION, call.account_id)
+    _report_call(state, out, call, status)
 
 
-def _tell(state: State, out: Emitter, call: Call, status: MarginCallStatus) -> None:
-    account_id, currency, _ = call
-    worth = collateral(state, account_id, currency)
-    required = maintenance(state, account_id, worth)
-    out.emit(MarginCall(account_id, status.value, 0, worth.equity, required, currency))
+def _report_call(state: State, out: Emitter, call: Call, status: MarginCallStatus) -> None:
+    """Publish the outcome of a margin call, with the account's current figures."""
+    pool = collateral(state, call.account_id, call.currency)
+    required = maintenance(state, call.account_id, pool)
+    out.emit(MarginCall(call.account_id, status.value, 0, pool.equity, required, call.currency))
 
 
 def _can_close(state: State, call: Call) -> bool:
-    """Whether an order could make a position in the currency smaller, now or later."""
+    """Whether an order could reduce a position or balance under a margin call, now or later."""
     for instrument_id, position in state.positions.get(call.account_id, {}).items():
         listing = state.listings[instrument_id]
         instrument = listing.instrument
-        is_live = instrument.status == InstrumentStatus.ACTIVE and not listing.is_expired(
-            state.now_ns
-        )
-        is_whole = abs(position) >= instrument.lot_size
-        if is_called(state, call, listing) and is_live and is_whole:
+        is_active = instrument.status == InstrumentStatus.ACTIVE
+        is_live = is_active and not listing.is_expired(state.now_ns)
+        has_whole_lot = abs(position) >= instrument.lot_size
+        if is_called(state, call, listing) and is_live and has_whole_lot:
             return True
     return any(conversions(state, call))
 
 
 def _cancel_orders(state: State, out: Emitter, call: Call) -> None:
+    """Before rules version 10: cancel the orders under a margin call, unless they may reduce."""
     orders = [
         order
         for order in state.open_orders.select(account_id=call.account_id)
@@ -216,13 +225,13 @@ def _cancel_orders(state: State, out: Emitter, call: Call) -> None:
 
 
 def _may_reduce(state: State, order: Order) -> bool:
-    """Whether all orders of its side do nothing but reduce a position that cannot be closed now."""
+    """Whether the orders of this side only reduce a position that the venue cannot close now."""
     listing = state.listings[order.instrument_id]
-    reach = reach_of_forced(listing, order.side)
-    # The venue's order is as large as the position, and may meet what this one is too small for.
-    room = reducible(state, order.account_id, order.instrument_id, order.side)
-    is_met = price_taken(state, listing, order.side, reach, room)
-    if listing.phase == Phase.CONTINUOUS and is_met:
+    limit = reach_of_forced(listing, order.side)
+    # The forced order has the size of the position, so it may trade where this one is too small to.
+    closable_qty = reducible(state, order.account_id, order.instrument_id, order.side)
+    would_trade = price_taken(state, listing, order.side, limit, closable_qty)
+    if listing.phase == Phase.CONTINUOUS and would_trade:
         return False
     position = held_qty(state, order.account_id, listing)
     exposure = state.risk.exposures.of(order.account_id, order.instrument_id)
@@ -232,12 +241,13 @@ def _may_reduce(state: State, order: Order) -> bool:
 
 
 def _close_positions(state: State, out: Emitter, call: Call) -> None:
+    """Before rules version 10: close whole positions, largest first, and then convert assets."""
     account_id = call.account_id
-    sized = [
+    largest_first = sorted(
         (-abs(position_value(state, account_id, instrument_id)), instrument_id)
         for instrument_id in state.positions.get(account_id, {})
-    ]
-    for _, instrument_id in sorted(sized):
+    )
+    for _, instrument_id in largest_first:
         listing = state.listings[instrument_id]
         if not is_called(state, call, listing) or listing.phase != Phase.CONTINUOUS:
             continue

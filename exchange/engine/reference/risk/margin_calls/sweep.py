@@ -1,4 +1,4 @@
-"""Schedule the margin sweep one second after a change of marks, cash or limits."""
+"""The timer of the margin sweep, which runs one second after a change of marks, cash or limits."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ SWEEP_DELAY_NS = 1_000_000_000
 
 
 def schedule_sweep(state: State) -> None:
-    """Have margin accounts and loss limits checked soon, if there are any."""
+    """Set the sweep's timer, unless it is set or there is no account or limit to check."""
     risk = state.risk
     if risk.sweep_ts_ns or not (risk.margin_accounts or risk.calls or risk.guards):
         return
@@ -19,7 +19,7 @@ def schedule_sweep(state: State) -> None:
 
 
 def expire_supplied(state: State, out: Emitter, instrument_id: int) -> None:
-    """Drop supplied prices that have lapsed, or whose units have changed."""
+    """Drop an instrument's supplied prices, because they have lapsed or its units have changed."""
     listing = state.listings[instrument_id]
     if listing.supplied.until_ts_ns:
         state.drop_supplied(listing)

@@ -1,1 +1,1 @@
-"""How much margin positions need: rates, offsets between hedges, and portfolio margin."""
+"""Initial and maintenance margin: rates and terms, offsets between hedges, portfolio margin."""

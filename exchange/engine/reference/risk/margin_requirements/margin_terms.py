@@ -1,4 +1,4 @@
-"""R16.2, R16.5: an operator sets margin terms, and a service supplies marks."""
+"""The admin commands that set margin terms (R16.2) and supply marks and index prices (R16.5)."""
 
 from __future__ import annotations
 
@@ -28,73 +28,79 @@ from exchange.model.money.margin import (
 from exchange.model.reject import RejectReason as R
 
 
-def _judge_rows(state: State, name: str, rows: Iterable[MarginTerms | SuppliedMark]) -> Verdict:
-    """The detail of a refusal is the list, the symbol and the field: `terms[ABC].initial_bp`."""
-    seen: set[int] = set()
-    for row in rows:
+def _validate_rows(
+    state: State, list_name: str, rows: Iterable[MarginTerms | SuppliedMark]
+) -> Verdict:
+    """Check each row by itself. A rejection names list, symbol and field: terms[ABC].initial_bp."""
+    instrument_ids: set[int] = set()
+    for index, row in enumerate(rows):
         listing = state.listings.get(row.instrument_id)
         if listing is None:
-            return refuse(R.UNKNOWN_SYMBOL, f"{name}[{len(seen)}]")
-        place = f"{name}[{listing.instrument.symbol}]"
+            return refuse(R.UNKNOWN_SYMBOL, f"{list_name}[{index}]")
+        row_name = f"{list_name}[{listing.instrument.symbol}]"
         if not listing.is_active:
-            return refuse(listing.why_gone(), place)
-        if fault := "symbol" if row.instrument_id in seen else row.fault():
-            return refuse(R.INVALID_FIELD, f"{place}.{fault}")
-        seen.add(row.instrument_id)
-    return Verdict() if 1 <= len(seen) <= ROWS_MAX else refuse(R.INVALID_FIELD, name)
+            return refuse(listing.why_gone(), row_name)
+        bad_field = "symbol" if row.instrument_id in instrument_ids else row.fault()
+        if bad_field:
+            return refuse(R.INVALID_FIELD, f"{row_name}.{bad_field}")
+        instrument_ids.add(row.instrument_id)
+    return Verdict() if 1 <= len(instrument_ids) <= ROWS_MAX else refuse(R.INVALID_FIELD, list_name)
 
 
-def _judge_terms(state: State, command: SetMarginTerms) -> Verdict:
-    verdict = _judge_rows(state, "terms", command.terms)
+def _validate_terms(state: State, command: SetMarginTerms) -> Verdict:
+    verdict = _validate_rows(state, "terms", command.terms)
     if verdict.reason:
         return verdict
-    changed = {row.instrument_id: row for row in command.terms}
+    new_terms = {row.instrument_id: row for row in command.terms}
 
     def terms_of(listing: Listing) -> MarginTerms:
-        return changed.get(listing.instrument.instrument_id, listing.margin)
+        return new_terms.get(listing.instrument.instrument_id, listing.margin)
 
-    for number, listing in state.listings.items():
-        is_affected = number in changed or listing.margin.spread_group_id in changed
-        if is_affected and listing.is_active and (fault := _misfit(state, listing, terms_of)):
-            return refuse(R.INVALID_FIELD, f"terms[{listing.instrument.symbol}].{fault}")
-    is_same = all(row == state.listings[number].margin for number, row in changed.items())
-    return refuse(R.NO_CHANGE) if is_same else verdict
+    for instrument_id, listing in state.listings.items():
+        is_affected = instrument_id in new_terms or listing.margin.spread_group_id in new_terms
+        if not (is_affected and listing.is_active):
+            continue
+        if bad_field := _unsuitable_field(state, listing, terms_of):
+            return refuse(R.INVALID_FIELD, f"terms[{listing.instrument.symbol}].{bad_field}")
+    is_unchanged = all(row == state.listings[row.instrument_id].margin for row in command.terms)
+    return refuse(R.NO_CHANGE) if is_unchanged else verdict
 
 
-def _misfit(state: State, listing: Listing, terms_of: Callable[[Listing], MarginTerms]) -> str:
-    """The first field that does not fit the instrument or the rest of the table."""
-    terms, instrument = terms_of(listing), listing.instrument
+def _unsuitable_field(
+    state: State, listing: Listing, terms_of: Callable[[Listing], MarginTerms]
+) -> str:
+    """The first field of an instrument's terms that suits neither it nor its group, or ""."""
+    terms = terms_of(listing)
+    instrument = listing.instrument
     is_option = instrument.option.underlying_id
     root = state.listings.get(terms.spread_group_id or instrument.instrument_id)
-    checks = (
-        ("symbol", listing.perpetual),
-        ("initial_bp", terms.initial_bp and (is_option or instrument.base_asset)),
-        ("initial_amount", terms.initial_amount and (is_option or instrument.base_asset)),
-        ("option_bp", is_option and (terms.option_bp or terms.option_floor_bp)),
-        ("scan_bp", terms.scan_bp and (is_option or root is not listing)),
-        (
-            "spread_initial_amount",
-            terms.spread_initial_amount and not (listing.is_future and root is listing),
-        ),
-        (
-            "spread_group_id",
-            terms.spread_group_id and not (root and _is_group(listing, root, terms_of(root))),
-        ),
-    )
-    return next((name for name, is_wrong in checks if is_wrong), "")
+    if listing.perpetual:
+        return "symbol"
+    if terms.initial_bp and (is_option or instrument.base_asset):
+        return "initial_bp"
+    if terms.initial_amount and (is_option or instrument.base_asset):
+        return "initial_amount"
+    if is_option and (terms.option_bp or terms.option_floor_bp):
+        return "option_bp"
+    if terms.scan_bp and (is_option or root is not listing):
+        return "scan_bp"
+    if terms.spread_initial_amount and not (listing.is_future and root is listing):
+        return "spread_initial_amount"
+    if terms.spread_group_id and not (root and _can_join_group(listing, root, terms_of(root))):
+        return "spread_group_id"
+    return ""
 
 
-def _is_group(listing: Listing, root: Listing, terms: MarginTerms) -> bool:
-    one, other = (
-        (
-            x.is_future,
-            x.instrument.currency,
-            x.instrument.contract_multiplier,
-            x.instrument.qty_decimals,
-        )
-        for x in (listing, root)
+def _can_join_group(listing: Listing, root: Listing, root_terms: MarginTerms) -> bool:
+    """Whether two futures have the same currency and size, and `root` has a spread charge."""
+    return (
+        listing.is_future
+        and root.is_future
+        and listing.instrument.currency == root.instrument.currency
+        and listing.instrument.contract_multiplier == root.instrument.contract_multiplier
+        and listing.instrument.qty_decimals == root.instrument.qty_decimals
+        and root_terms.spread_initial_amount > 0
     )
-    return listing.is_future and one == other and terms.spread_initial_amount > 0
 
 
 def _set_terms(state: State, out: Emitter, command: SetMarginTerms) -> None:
@@ -104,11 +110,13 @@ def _set_terms(state: State, out: Emitter, command: SetMarginTerms) -> None:
     schedule_sweep(state)
 
 
-def _judge_marks(state: State, command: SetMarks) -> Verdict:
+def _validate_marks(state: State, command: SetMarks) -> Verdict:
     if not 1 <= command.valid_ns <= MARK_VALID_MAX_NS:
         return refuse(R.INVALID_FIELD, "valid_ns")
-    verdict = _judge_rows(state, "marks", command.marks)
-    for row in () if verdict.reason else command.marks:
+    verdict = _validate_rows(state, "marks", command.marks)
+    if verdict.reason:
+        return verdict
+    for row in command.marks:
         listing = state.listings[row.instrument_id]
         if row.scenarios and not listing.underlying:
             return refuse(R.INVALID_FIELD, f"marks[{listing.instrument.symbol}].scenarios")
@@ -119,15 +127,17 @@ def _judge_marks(state: State, command: SetMarks) -> Verdict:
 
 def _set_marks(state: State, out: Emitter, command: SetMarks) -> None:
     until_ns = later(state.now_ns, command.valid_ns)
-    for given in command.marks:
-        if awaited_by_price(state, given.instrument_id):
-            continue
-        listing = state.listings[given.instrument_id]
-        row = take_index(state, listing, given) if listing.perpetual else given
+    for row in command.marks:
+        if awaited_by_price(state, row.instrument_id):
+            continue  # a fenced instrument takes no marks (R20.4)
+        listing = state.listings[row.instrument_id]
+        mark = row
+        if listing.perpetual:
+            mark = take_index(state, listing, row)
         state.drop_supplied(listing)
-        if row != listing.supplied.mark:
-            listing.supplied = MarkChanged(until_ns, row)
-            state.timers.add(until_ns, TimerKind.MARK_EXPIRY, row.instrument_id)
+        if mark != listing.supplied.mark:  # a row without prices only removes the former ones
+            listing.supplied = MarkChanged(until_ns, mark)
+            state.timers.add(until_ns, TimerKind.MARK_EXPIRY, mark.instrument_id)
         out.emit(listing.supplied)
         take_supplied(state, out, listing)
         show_supplied(listing)
@@ -135,11 +145,11 @@ def _set_marks(state: State, out: Emitter, command: SetMarks) -> None:
             schedule_sweep(state)
         if listing.perpetual:
             note_outdated_orders(state, listing)
-            fix_funding(state, out, row.instrument_id)
+            fix_funding(state, out, mark.instrument_id)
     review_holders(state, [row.instrument_id for row in command.marks])
 
 
 MARGIN_RULES: dict[type, AdminRule] = {
-    SetMarginTerms: AdminRule(_judge_terms, _set_terms),
-    SetMarks: AdminRule(_judge_marks, _set_marks),
+    SetMarginTerms: AdminRule(_validate_terms, _set_terms),
+    SetMarks: AdminRule(_validate_marks, _set_marks),
 }

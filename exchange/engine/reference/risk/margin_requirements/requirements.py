@@ -1,4 +1,8 @@
-"""R16.2, R16.3: the margin of one position and its open orders, before any offset."""
+"""The margin of one position and its open orders, before any offset (R16.2, R16.3).
+
+Most instruments need the account's margin rates on their value. Options, and instruments with
+margin terms, have their *own margin* instead.
+"""
 
 from __future__ import annotations
 
@@ -10,18 +14,24 @@ from exchange.engine.reference.state import Listing
 from exchange.model.money.risk import BASIS_POINTS, AccountFlag, AccountLimits
 
 UNKNOWN_VALUE = 1 << 160
-"""What an order may come to where nothing says a price: more than anybody has, cash units."""
+"""The value of an order for which no price is available: more cash units than anybody has."""
 
 
 class Level(IntEnum):
-    """Initial margin covers open orders too; maintenance margin only positions."""
+    """The kind of margin: initial covers positions and open orders, maintenance only positions."""
 
     INITIAL = 0
     MAINTENANCE = 1
 
 
 class Leg(NamedTuple):
-    """An account in one instrument. `value` is the position at the mark, signed."""
+    """An account's position and open orders in one instrument, as the input of margin formulas.
+
+    Attributes:
+        mark: the valuation price; 0 = there is none.
+        value: the position at the mark, signed, in cash units.
+        buy_value, sell_value: the open orders at their reserved prices, in cash units.
+    """
 
     listing: Listing
     position: int
@@ -47,77 +57,83 @@ class Leg(NamedTuple):
         return (self.low, self.high) if level == Level.INITIAL else (self.position, self.position)
 
     def at_mark(self, qty: int) -> int:
-        """A quantity at the mark, cash units."""
+        """The value of a quantity at the mark, in cash units."""
         return qty * self.mark * self.listing.scale
 
     def long_case(self, buys: int) -> int:
-        """The long position with open buys worth `buys`; buys that only close are left out."""
+        """The long exposure if open buys worth `buys` execute. Buys that only close add none."""
         if self.position >= 0:
             return self.value + buys
         return buys if self.high > 0 else 0
 
     def short_case(self) -> int:
-        """The short position with open sells, which execute at the mark if that is higher."""
+        """The short exposure if the open sells execute, at the mark if that is higher."""
         sells = max(self.sell_value, self.at_mark(self.sell_qty))
         if self.position <= 0:
             return sells - self.value
         return sells if self.low < 0 else 0
 
     def worst_case(self) -> int:
-        """The larger of the two cases."""
+        """The worst-case exposure: the larger of the long and the short case."""
         return max(self.long_case(self.buy_value), self.short_case(), 0)
 
 
 def share(value: int, bp: int) -> int:
-    """`bp` basis points of an amount, rounded up: requirements are against the account."""
+    """`bp` basis points of an amount. It is rounded up, so a requirement is never too low."""
     return -(-value * bp // BASIS_POINTS)
 
 
 def has_own_margin(listing: Listing) -> bool:
-    """Whether its margin is anything but the account's rates on its value."""
+    """Whether an instrument is an option or has margin terms. A spot pair's terms do not count."""
     return bool(listing.underlying) or (
         listing.has_margin_terms and not listing.instrument.base_asset
     )
 
 
 def counts_slippage(listing: Listing) -> bool:
-    """Whether margin is so thin that an order's distance from the mark must be paid too."""
+    """Whether an instrument's margin is so thin that orders must cover their loss to the mark."""
     return bool(listing.underlying) or (listing.is_future and listing.has_margin_terms)
 
 
 def outright(limits: AccountLimits, listing: Listing, level: Level, value: int, qty: int) -> int:
-    """The margin of an unhedged position that is no option."""
+    """The margin of an unhedged position in anything but an option (R16.2)."""
     terms = listing.margin
     if not terms.has_requirement:
         return share(value, limits.margins_bp()[level])
-    bp = (terms.initial_bp, terms.maintenance_bp)[level]
-    amount = (terms.initial_amount, terms.maintenance_amount)[level]
-    own: int = share(value, bp) - (-amount * qty // 10**listing.instrument.qty_decimals)
+    is_initial = level == Level.INITIAL
+    rate_bp = terms.initial_bp if is_initial else terms.maintenance_bp
+    amount_per_unit = terms.initial_amount if is_initial else terms.maintenance_amount
+    fixed_margin: int = -(-amount_per_unit * qty // 10**listing.instrument.qty_decimals)
+    by_terms = share(value, rate_bp) + fixed_margin
     if limits.flags & AccountFlag.HOUSE_ADD_ON:
-        return own + share(value, limits.add_on_bp()[level])
-    floor_bp = max(limits.maintenance_margin_bp, 0 if level else limits.initial_margin_bp)
-    return max(own, share(value, floor_bp))
+        return by_terms + share(value, limits.add_on_bp()[level])
+    floor_bp = max(limits.maintenance_margin_bp, limits.initial_margin_bp if is_initial else 0)
+    return max(by_terms, share(value, floor_bp))
 
 
 def naked_price(limits: AccountLimits, option: Listing, level: Level) -> int:
-    """The margin of an uncovered short option beyond its premium, in its price units."""
+    """The margin of an uncovered short option beyond its premium, in its price units (R16.3)."""
     strike = option.instrument.option.strike_price
     spot = spot_of(option) or strike
     terms = (option.underlying or option).margin
-    rate, floor = (bp + limits.add_on_bp()[level] for bp in terms.option_rates_bp())
+    rate_bp, floor_bp = terms.option_rates_bp()
+    add_on_bp = limits.add_on_bp()[level]
     out_of_the_money = max(strike - spot if option.is_call else spot - strike, 0)
-    least = (spot if option.is_call else strike) * floor // BASIS_POINTS
-    return max(spot * rate // BASIS_POINTS - out_of_the_money, least)
+    floor = (spot if option.is_call else strike) * (floor_bp + add_on_bp) // BASIS_POINTS
+    return max(spot * (rate_bp + add_on_bp) // BASIS_POINTS - out_of_the_money, floor)
 
 
 def buy_slippage(leg: Leg) -> int:
-    """What open buys would lose against the mark."""
+    """What open buys would lose against the mark.
+
+    Buys that only close count nothing, except beyond the closing range of a written option.
+    """
     if leg.high > 0:
         return max(leg.buy_value - leg.at_mark(leg.buy_qty), 0) if leg.mark else 0
     if not leg.listing.underlying:
         return 0
-    most = leg.mark + closing_range(leg.listing, leg.mark)
-    return max(leg.buy_value - leg.buy_qty * most * leg.listing.scale, 0)
+    highest_price = leg.mark + closing_range(leg.listing, leg.mark)
+    return max(leg.buy_value - leg.buy_qty * highest_price * leg.listing.scale, 0)
 
 
 def sell_slippage(leg: Leg) -> int:
@@ -126,30 +142,38 @@ def sell_slippage(leg: Leg) -> int:
 
 
 def own_margin(limits: AccountLimits, leg: Leg, level: Level) -> int:
-    """The margin of a leg that `has_own_margin`."""
+    """The margin of a leg in an option, or in an instrument with margin terms."""
     listing = leg.listing
     if listing.underlying:
-        short_qty = max(-leg.range_at(level)[0], 0)
-        held = max(leg.value, 0) + short_qty * naked_price(limits, listing, level) * listing.scale
+        lowest_position, _ = leg.range_at(level)
+        short_qty = max(-lowest_position, 0)
+        margin = max(leg.value, 0)  # a long option needs its full value
+        margin += short_qty * naked_price(limits, listing, level) * listing.scale
         if level == Level.MAINTENANCE:
-            return held
-        margin = held + sell_slippage(leg) + (leg.buy_value if leg.high > 0 else buy_slippage(leg))
+            return margin
+        margin += sell_slippage(leg)
+        margin += leg.buy_value if leg.high > 0 else buy_slippage(leg)
     elif level == Level.MAINTENANCE:
         return outright(limits, listing, level, abs(leg.value), abs(leg.position))
     else:
-        margin = _linear_initial(limits, leg)
-    return margin + (UNKNOWN_VALUE if leg.worst_case() >= UNKNOWN_VALUE else 0)
+        margin = _linear_initial_margin(limits, leg)
+    if leg.worst_case() >= UNKNOWN_VALUE:  # an order without a price must fail the check
+        margin += UNKNOWN_VALUE
+    return margin
 
 
-def _linear_initial(limits: AccountLimits, leg: Leg) -> int:
-    listing, buys, slippage = leg.listing, leg.buy_value, 0
+def _linear_initial_margin(limits: AccountLimits, leg: Leg) -> int:
+    """The initial margin of a leg that is no option: that of its worse side, plus slippage."""
+    listing = leg.listing
+    buy_value = leg.buy_value
+    slippage = 0
     if listing.is_future:
-        buys = max(buys, leg.at_mark(leg.buy_qty))
+        buy_value = max(buy_value, leg.at_mark(leg.buy_qty))
         slippage = buy_slippage(leg) + sell_slippage(leg)
     long_qty = max(leg.high, leg.buy_qty) if leg.high > 0 else 0
     short_qty = max(-leg.low, leg.sell_qty) if leg.low < 0 else 0
     return slippage + max(
-        outright(limits, listing, Level.INITIAL, max(leg.long_case(buys), 0), long_qty),
+        outright(limits, listing, Level.INITIAL, max(leg.long_case(buy_value), 0), long_qty),
         outright(limits, listing, Level.INITIAL, max(leg.short_case(), 0), short_qty),
     )
 
@@ -163,10 +187,10 @@ def margin_of(limits: AccountLimits, leg: Leg, level: Level) -> int:
 
 
 def secured_cash(leg: Leg) -> int:
-    """What a cash account keeps for short puts: their strikes, less the buys that close them."""
+    """The cash that secures a cash account's short puts: their strikes, less closing buys."""
     listing = leg.listing
     if not listing.underlying or listing.is_call or leg.low >= 0:
         return 0
-    strike = listing.instrument.option.strike_price * listing.scale
-    closing = min(leg.buy_value, -leg.position * strike) if leg.high <= 0 else 0
-    return -leg.low * strike - min(closing, leg.buy_qty * strike)
+    strike_value = listing.instrument.option.strike_price * listing.scale
+    closing_value = min(leg.buy_value, -leg.position * strike_value) if leg.high <= 0 else 0
+    return -leg.low * strike_value - min(closing_value, leg.buy_qty * strike_value)

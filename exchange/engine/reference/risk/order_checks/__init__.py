@@ -1,1 +1,1 @@
-"""Pre-trade checks of an order against its account's funds and limits, and price protection."""
+"""Pre-trade checks of an order against its account's funds and limits, and their rejection text."""

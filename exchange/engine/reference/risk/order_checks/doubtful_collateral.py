@@ -1,4 +1,7 @@
-"""R19.4, R19.7, R19.8: refuse new risk that only stale or lagging prices would cover."""
+"""Pre-trade check that rejects new risk which only stale or unconfirmed prices would cover.
+
+The rules are R19.4 for stale prices, R19.7 for latest prices and R19.8 for lending prices.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ from exchange.model.versions.rules_version import RULES_12
 
 
 def refuse_doubtful(state: State, limits: AccountLimits, change: Change, order_qty: int) -> int:
-    """The reason why a change to an order of `order_qty` is refused, or 0."""
+    """Check a change to an order of `order_qty` at those prices. Return the reject reason or 0."""
     if state.rules_version < RULES_12:
         return R.STALE_PRICE if needs_stale_collateral(state, limits, change) else 0
     is_margin = limits.account_type == AccountType.MARGIN
@@ -32,52 +35,66 @@ def refuse_doubtful(state: State, limits: AccountLimits, change: Change, order_q
         return 0
     listing = state.listings[change.instrument_id]
     currency = listing.instrument.currency
-    # A stop and a take-profit can reverse a position, so the lending price applies to them.
+    # An exit is exempt from stale and latest prices. The lending price still applies to it, since a
+    # stop and a take-profit together can reverse a position.
     opens = not is_exit(state, limits.account_id, change, order_qty if change.qty > 0 else 0)
-    stale = stale_margin(state, limits, currency) if is_margin and opens else 0
+    stale_charge = stale_margin(state, limits, currency) if is_margin and opens else 0
     lag = lag_of(state, limits, currency, change, with_latest=opens)
-    if not (stale or lag.listing):
+    if not (stale_charge or lag.listing):
         return 0
-    then = collateral(state, limits.account_id, currency, change)
-    spare, used = then.spare(limits), credit_used(then)
-    if 0 <= spare < stale:
+    after = collateral(state, limits.account_id, currency, change)
+    spare_margin = after.spare(limits)
+    used_credit = credit_used(after)
+    if 0 <= spare_margin < stale_charge:
         return R.STALE_PRICE
     if lag.listing is None:
         return 0
-    # Later checks refuse an account that is already over its limits, unless it repays in a pair.
+    # An account that is already over its limits is left to the later checks. They let it repay a
+    # debt in a spot pair, so an order that loses at the lending prices is rejected here.
     loses = pair_loss(state, limits.account_id, listing, change.side, change).amount > 0
-    room = limits.credit_limit - used
-    if is_margin and (spare >= 0 or loses) and max(spare, 0) < stale + lag.margin:
-        reason, what = R.INSUFFICIENT_MARGIN, "initial margin"
-        figures = then.equity - spare + stale + lag.margin, then.equity
-    elif limits.credit_limit and (room >= 0 or loses) and max(room, 0) < lag.credit:
-        reason, what = R.CREDIT_LIMIT_EXCEEDED, "credit"
-        figures = used + lag.credit, limits.credit_limit
+    spare_credit = limits.credit_limit - used_credit
+    margin_charge = stale_charge + lag.margin
+    if is_margin and (spare_margin >= 0 or loses) and max(spare_margin, 0) < margin_charge:
+        reason = R.INSUFFICIENT_MARGIN
+        subject = "initial margin"
+        needed = after.equity - spare_margin + margin_charge
+        available = after.equity
+    elif limits.credit_limit and (spare_credit >= 0 or loses) and max(spare_credit, 0) < lag.credit:
+        reason = R.CREDIT_LIMIT_EXCEEDED
+        subject = "credit"
+        needed = used_credit + lag.credit
+        available = limits.credit_limit
     else:
         return 0
-    needs = needs_text(what, *figures, root_of(state, currency))
-    state.perpetuals.refusal = _with_prices(state, needs, lag.listing, lag.price)
+    shortfall = needs_text(subject, needed, available, root_of(state, currency))
+    state.perpetuals.refusal = _with_prices(state, shortfall, lag.listing, lag.price)
     return reason
 
 
 def withdrawal_detail(state: State, command: AdjustCash, free: int) -> str:
-    """The detail of a refused withdrawal: its currency, or the price that lowers `free`."""
+    """The detail of a rejected withdrawal: its currency, or the price that lowers `free`."""
     lacks_cash = command.amount > state.risk.balance(command.account_id, command.currency)
     if lacks_cash or command.account_id not in state.risk.margin_accounts:
         return command.currency
     lag = lag_of(state, state.risk.account_limits[command.account_id], command.currency)
     if not (lag.margin and lag.listing):
         return command.currency
-    needs = needs_text("the withdrawal", command.amount, free, command.currency)
-    return _with_prices(state, needs, lag.listing, lag.price)
+    shortfall = needs_text("the withdrawal", command.amount, free, command.currency)
+    return _with_prices(state, shortfall, lag.listing, lag.price)
 
 
-def _with_prices(state: State, needs: str, listing: Listing, price: int) -> str:
-    counted, mark = price_text(listing, price), price_text(listing, quoted_mark(listing))
+def _with_prices(state: State, shortfall: str, listing: Listing, price: int) -> str:
+    """Append to a shortfall's text the price at which an instrument counts, and why."""
+    counted_price = price_text(listing, price)
+    mark = price_text(listing, quoted_mark(listing))
     if price == far_lending_price(state, listing):
-        why = f"is at {mark}, but credit is based on its lending price {counted}, which catches "
-        why += "up daily or with staff approval"
+        explanation = (
+            f"is at {mark}, but credit is based on its lending price {counted_price}, "
+            "which catches up daily or with staff approval"
+        )
     else:
-        why = f"counts at {counted}, not at its valuation price {mark}, until further trading "
-        why += "confirms one"
-    return f"{needs}; {listing.instrument.symbol} {why}"[:TEXT_MAX]
+        explanation = (
+            f"counts at {counted_price}, not at its valuation price {mark}, "
+            "until further trading confirms one"
+        )
+    return f"{shortfall}; {listing.instrument.symbol} {explanation}"[:TEXT_MAX]

@@ -1,15 +1,15 @@
-"""R8: what open orders reserve, per account and instrument, exactly and at every moment.
+"""Reservations (R8): the quantity and value of open orders, per account and instrument.
 
-An order reserves its open quantity, and that quantity at its own price (at its reach where it has
-none, or may move) as notional in cash units. `hold` is called wherever an order's open quantity or
-price changes; it moves the sums by the difference to what the order reserved before, which the
-order itself remembers. Invariant: the sums are those of the live orders, and an order that is done
-reserves nothing.
+An order reserves its open quantity, and the notional of that quantity in cash units. The notional
+is at the order's limit, or at its protection price if it has no limit or its price may move. `hold`
+is called wherever an order's open quantity or price changes. Each order remembers what it has
+reserved, so the totals move by the difference. They are always exactly those of the live orders,
+and a finished order reserves nothing.
 
-Of two orders of an OCO on one side only one executes (R3.3). Together they reserve the larger
-quantity and the larger notional: the earlier order its own, the later one what it has beyond that.
+Only one order of an OCO on one side can execute (R3.3), so the two together reserve the larger
+quantity and the larger notional. The earlier order reserves its own, and the later one its excess.
 
-Not here: whether there is enough (`pre_trade.py`), fees on top (`valuation.py`).
+`pre_trade.py` checks whether the account can afford them, and `valuation.py` adds the fees.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _BUY = Side.BUY.value
 
 
 class Exposure(msgspec.Struct, gc=False):
-    """Open orders of one account in one instrument: base units and cash units, by side."""
+    """The totals of one account's open orders in one instrument, in base units and cash units."""
 
     buy_qty: int = 0
     sell_qty: int = 0
@@ -32,13 +32,13 @@ class Exposure(msgspec.Struct, gc=False):
 
 
 NO_EXPOSURE = Exposure()
-"""Stands for no open orders; never changed."""
+"""The shared totals of an account without open orders in an instrument. Never change it."""
 
-_NOTHING: dict[int, Exposure] = {}
+_NO_INSTRUMENTS: dict[int, Exposure] = {}
 
 
 class Exposures:
-    """The exposures of all accounts; an exposure of nothing is not kept."""
+    """What all accounts' open orders reserve, by account and instrument. Zeros are not stored."""
 
     __slots__ = ("by_account",)
 
@@ -46,39 +46,46 @@ class Exposures:
         self.by_account: dict[int, dict[int, Exposure]] = {}
 
     def of(self, account_id: int, instrument_id: int) -> Exposure:
-        """Open orders of an account in an instrument; not to be changed."""
-        return self.by_account.get(account_id, _NOTHING).get(instrument_id, NO_EXPOSURE)
+        """An account's totals in one instrument. The caller must not change them."""
+        return self.by_account.get(account_id, _NO_INSTRUMENTS).get(instrument_id, NO_EXPOSURE)
 
     def of_account(self, account_id: int) -> dict[int, Exposure]:
-        """Open orders of an account, by instrument; not to be changed."""
-        return self.by_account.get(account_id, _NOTHING)
+        """An account's totals by instrument. The caller must not change them."""
+        return self.by_account.get(account_id, _NO_INSTRUMENTS)
 
     def hold(self, order: Order, twin: Order | None, scale: int) -> None:
-        """Make what is reserved for an order that which it needs now.
+        """Bring an order's reservation up to date with its open quantity and price.
 
         Args:
-            order: as it is now; `leaves_qty` 0 releases everything.
-            twin: the other order of its OCO if that is on the same side.
-            scale: cash units per price unit and base unit of its instrument.
+            order: the order as it is now. A `leaves_qty` of 0 releases everything.
+            twin: the other order of its OCO, if that is on the same side.
+            scale: the instrument's cash units per price unit and base unit.
         """
-        qty, value = (0, 0) if order.is_suspended else (order.leaves_qty, order.open_value())
+        qty = value = 0
+        if not order.is_suspended:
+            qty = order.leaves_qty
+            value = order.open_value()
         if twin is not None and twin.order_id < order.order_id:
-            qty, value = max(qty - twin.leaves_qty, 0), max(value - twin.open_value(), 0)
-        more_qty, more_value = qty - order.held_qty, (value - order.held_value) * scale
-        order.held_qty, order.held_value = qty, value
-        if not more_qty and not more_value:
+            qty = max(qty - twin.leaves_qty, 0)
+            value = max(value - twin.open_value(), 0)
+        added_qty = qty - order.held_qty
+        added_value = (value - order.held_value) * scale
+        order.held_qty = qty
+        order.held_value = value
+        if not added_qty and not added_value:
             return
-        held = self.by_account.setdefault(order.account_id, {})
-        exposure = held.get(order.instrument_id)
+        by_instrument = self.by_account.setdefault(order.account_id, {})
+        exposure = by_instrument.get(order.instrument_id)
         if exposure is None:
-            exposure = held[order.instrument_id] = Exposure()
+            exposure = Exposure()
+            by_instrument[order.instrument_id] = exposure
         if order.side == _BUY:
-            exposure.buy_qty += more_qty
-            exposure.buy_value += more_value
+            exposure.buy_qty += added_qty
+            exposure.buy_value += added_value
         else:
-            exposure.sell_qty += more_qty
-            exposure.sell_value += more_value
+            exposure.sell_qty += added_qty
+            exposure.sell_value += added_value
         if exposure == NO_EXPOSURE:
-            del held[order.instrument_id]
-            if not held:
+            del by_instrument[order.instrument_id]
+            if not by_instrument:
                 del self.by_account[order.account_id]

@@ -1,23 +1,23 @@
-"""R8: the pre-trade checks on money, positions and rates, ordered by `validation.py`.
+"""Pre-trade risk checks (R8) of new orders and replaces. `validation.py` sets their order.
 
-An account without limits passes all of them. What an order would add to the open orders of its
-account is an `Ask`; one that adds nothing (a replace that only reduces) is refused by none of the
-checks 9 to 13. Checks:
+An account without limits passes all of them. An `Ask` says what an order would add to its account's
+open orders. One that adds nothing, such as a replace that only reduces, passes checks 9 to 13. The
+checks, by their numbers in R8:
 
-- 3, 5: restricted list (`restrict.py`) and order rate (`rate.py`).
+- 3, 5: the restricted list (`restricted_list.py`) and the order rate (`order_rate.py`).
 - 6: the account's own maximum order quantity and notional.
-- 7: collar, only towards the other side: a limit that waits far away is no danger. A market order
-  is checked at the far touch, and a waiting stop from its stop price.
-- 9, 10: position limit on the worst case, and share of the average daily volume.
-- 11: account type, margin call, credit, cash or securities, initial margin.
-- 12, 13: concentration in one instrument, and the pattern day trader's minimum equity.
+- 7: the collar. It applies only on the aggressive side, since a passive limit far from the market
+  is no danger. A market order is checked at the far touch, and a waiting stop from its stop price.
+- 9, 10: the position limit on the worst case, and the share of the average daily volume.
+- 11: account type, margin call, credit, cash or securities, and initial margin.
+- 12, 13: concentration in one instrument, and a pattern day trader's minimum equity.
 
-Two orders of an OCO on one side are asked for as they are reserved (`exposure.py`): the second adds
-what it has beyond the first.
+Two orders of an OCO on one side are checked as they are reserved (`reservations.py`): the second adds
+only its excess over the first.
 
-Checks 11 to 13 let pass what neither raises the worst case nor opens a position: an account can
-always reduce. In a margin call it can do nothing else. The same holds while it owes in another
-currency: what it has in this one it could lose to a friend.
+An order that neither raises the exposure nor opens a position passes checks 11 to 13, so an account
+can always reduce. Under a margin call it can do nothing else. The same holds while it has a deficit
+in another currency, because it could lose its funds in this one to a colluding account.
 """
 
 from __future__ import annotations
@@ -88,10 +88,14 @@ _FUTURE = AssetClass.FUTURE.value
 
 
 class Ask(NamedTuple):
-    """What an order or replace would add to the open orders of its account.
+    """A new order or replace as the pre-trade checks see it: what it adds to an account's risk.
 
-    `order_qty` is the whole order's; `change` is zero or negative where it asks for less. `price`
-    is what the order is reserved at. `flags` are those of a new or replaced order, else 0.
+    Attributes:
+        order_qty: the quantity of the whole order.
+        change: what it adds to the open orders. It is zero or negative where it asks for less.
+        price: the price at which the order is reserved.
+        is_stop_loss: whether it is a stop to buy an option near its stop price (R16.2).
+        flags: those of a new or replaced order, and 0 when the engine extends an order.
     """
 
     member_id: int
@@ -104,7 +108,7 @@ class Ask(NamedTuple):
     flags: int = 0
 
     def adds_nothing(self, state: State) -> bool:
-        """Whether it adds nothing. Where slippage counts, a lower limit of a sale adds risk."""
+        """Whether it adds no risk. Where slippage needs margin, a sale's lower limit does add."""
         if self.change.side != _BUY and _counts_slippage(state, self.account_id, self.listing):
             return False
         return self.is_less
@@ -116,7 +120,7 @@ class Ask(NamedTuple):
 
 
 class Asked(NamedTuple):
-    """What a replace would make of a live order."""
+    """The total quantity, price and terms that a replace request would give a live order."""
 
     order_qty: int
     price: int
@@ -124,14 +128,14 @@ class Asked(NamedTuple):
 
 
 def is_order_restricted(state: State, _listing: Listing, order: NewOrder) -> bool:
-    """R8.3."""
+    """Whether the restricted list covers a new order (R8.3)."""
     return is_restricted(state, order.member_id, order.account_id, order.instrument_id)
 
 
 def is_over_account_qty(
     state: State, listing: Listing, order: NewOrder, _terms: OrderTerms
 ) -> bool:
-    """R8.6: the account's own max order quantity."""
+    """Whether an order exceeds its account's maximum order quantity (R8.6)."""
     limits = state.risk.account_limits.get(order.account_id)
     return limits is not None and limits.is_order_too_large(
         order.order_qty, listing.instrument.qty_decimals
@@ -141,133 +145,157 @@ def is_over_account_qty(
 def is_over_account_notional(
     state: State, listing: Listing, order: NewOrder, terms: OrderTerms
 ) -> bool:
-    """R8.6: the account's own max order notional, at the worst price."""
+    """Whether an order at its worst price exceeds its account's maximum order notional (R8.6)."""
     limits = state.risk.account_limits.get(order.account_id)
     if limits is None or not limits.max_order_notional:
         return False
-    price, _ = reach_of(state, listing, order, terms)
-    return price * order.order_qty * listing.scale > limits.max_order_notional
+    worst_price, _ = reach_of(state, listing, order, terms)
+    return worst_price * order.order_qty * listing.scale > limits.max_order_notional
 
 
 def is_outside_collar(state: State, listing: Listing, order: NewOrder, terms: OrderTerms) -> bool:
-    """R8.7."""
+    """Whether an order's limit, or a market order's far touch, is beyond the collar (R8.7)."""
     limits = state.risk.account_limits.get(order.account_id)
     if limits is None:
         return False
     price = order.price
-    waits = terms.stop_price and state.rules_version >= RULES_10
-    if not (price or waits) and listing.phase == _CONTINUOUS:
+    is_checked_on_release = terms.stop_price and state.rules_version >= RULES_10
+    if not (price or is_checked_on_release) and listing.phase == _CONTINUOUS:
         price = listing.book.opposite(order.side).best_price()
     return breaks_collar(state, limits, order, price, terms.stop_price)
 
 
 def refuse_exposure(state: State, ask: Ask, *, is_request: bool = True) -> int:
-    """R8.9 to R8.13: the reason why an ask is refused, or 0.
+    """Run checks R8.9 to R8.13. Return the reject reason, or 0 if they pass.
 
-    `is_request` is false where the engine extends an order that it has accepted.
+    `is_request` is false when the engine extends an order that it has already accepted.
     """
     limits = state.risk.account_limits.get(ask.account_id)
     if limits is None or ask.adds_nothing(state):
         return 0
+    reason = _refuse_fenced(state, limits, ask) if is_request else 0
     reason = (
-        (_refuse_fenced(state, limits, ask) if is_request else 0)
+        reason
         or _refuse_commission(state, limits, ask)
-        or _refuse_owner(state, limits, ask)
-        or _refuse_exposure(state, limits, ask)
+        or _refuse_by_account_status(state, limits, ask)
+        or _refuse_position_or_funds(state, limits, ask)
     )
     if reason and state.rules_version >= RULES_10:
-        state.risk.refused = (ask.account_id, ask.change)
+        state.risk.refused = (ask.account_id, ask.change)  # for the rejection's detail
     return reason
 
 
-def _refuse_fenced(state: State, limits: AccountLimits, ask: Ask) -> int:
-    """R20.3. Perpetuals have their own wallets, which no event touches."""
-    if ask.account_id not in state.fences.of_account or ask.listing.perpetual:
+def _refuse_fenced(state: State, limits: AccountLimits, request: Ask) -> int:
+    """Reject an order of an account that waits for clearing to book an event (R20.3).
+
+    Perpetuals are exempt, because they have their own wallets, which no such event touches.
+    """
+    if request.account_id not in state.fences.of_account or request.listing.perpetual:
         return 0
-    spends_cash = limits.account_type == _CASH and ask.change.side == _BUY
-    reduces = not (spends_cash or _exceeds_position(state, ask))
-    event = awaited_by_order(state, ask.account_id, ask.listing, reduces=reduces)
+    spends_cash = limits.account_type == _CASH and request.change.side == _BUY
+    reduces = not (spends_cash or _exceeds_position(state, request))
+    event = awaited_by_order(state, request.account_id, request.listing, reduces=reduces)
     if not event:
         return 0
     state.perpetuals.refusal = fence_detail(event)
     return R.AWAITS_CLEARING
 
 
-def _refuse_commission(state: State, limits: AccountLimits, ask: Ask) -> int:
-    """R20.7. A buy that is short of cash even without commissions is left to the later checks."""
-    if limits.account_type != _CASH or ask.change.side != _BUY or ask.listing.is_future:
+def _refuse_commission(state: State, limits: AccountLimits, request: Ask) -> int:
+    """Reject a cash account's buy that leaves too little cash for commissions (R20.7).
+
+    A buy that lacks cash even without commissions is left to the later checks.
+    """
+    if limits.account_type != _CASH or request.change.side != _BUY or request.listing.is_future:
         return 0
-    currency = ask.listing.instrument.currency
-    commission = commission_reserve(state, ask.account_id, currency, ask.change)
+    currency = request.listing.instrument.currency
+    commission = commission_reserve(state, request.account_id, currency, request.change)
     if not commission:
         return 0
-    then = appraise(state, ask.account_id, currency, ask.change)
-    left = then.cash - then.reserved - then.owed
-    if not 0 <= left < commission or _buys_back(state, ask):
+    after = appraise(state, request.account_id, currency, request.change)
+    free_cash = after.cash - after.reserved - after.owed
+    if not 0 <= free_cash < commission or _buys_back(state, request):
         return 0
-    figures = then.reserved + commission, then.cash - then.owed
-    state.perpetuals.refusal = needs_text("buying with commission", *figures, currency)
+    needed = after.reserved + commission
+    available = after.cash - after.owed
+    state.perpetuals.refusal = needs_text("buying with commission", needed, available, currency)
     return R.INSUFFICIENT_CASH
 
 
-def _refuse_owner(state: State, limits: AccountLimits, ask: Ask) -> int:
-    """Checks of accounts that are frozen (R16.10), reduce-only (R9.6) or in a family (R8.14)."""
-    account_id, listing, change = ask.account_id, ask.listing, ask.change
+def _refuse_by_account_status(state: State, limits: AccountLimits, request: Ask) -> int:
+    """Run the checks that only some accounts have.
+
+    Those accounts are frozen (R16.10), reduce-only (R9.6), in a family (R8.14) or in hedge mode
+    (R18.13).
+    """
+    account_id = request.account_id
+    listing = request.listing
+    change = request.change
     if is_frozen(state, account_id):
         return frozen_reason(limits, change.side)
-    more = max(change.qty, 0) * (1 if change.side == _BUY else -1)
-    if ask.flags & OrderFlag.REDUCE_ONLY:
+    sign = 1 if change.side == _BUY else -1
+    signed_qty = sign * max(change.qty, 0)
+    if request.flags & OrderFlag.REDUCE_ONLY:
         if account_id in state.risk.reducing:  # its other orders make room after this command
             state.moved.add((account_id, change.instrument_id))
-    elif detail := would_open(state, account_id, listing, more):
+    elif detail := would_open(state, account_id, listing, signed_qty):
         state.perpetuals.refusal = detail
         return R.ACCOUNT_REDUCE_ONLY
-    if more and is_above_main_qty(state, account_id, listing, ask.order_qty):
+    if signed_qty and is_above_main_qty(state, account_id, listing, request.order_qty):
         return R.ABOVE_MAX_ORDER_QTY
-    asked = state, account_id, listing, more
-    if detail := above_family_position(*asked) or above_side_limit(*asked):
+    detail = above_family_position(state, account_id, listing, signed_qty)
+    if not detail:
+        detail = above_side_limit(state, account_id, listing, signed_qty)
+    if detail:
         state.perpetuals.refusal = detail
         return R.POSITION_LIMIT_EXCEEDED
-    is_over = is_over_family_credit(state, account_id, listing, change)
-    return R.CREDIT_LIMIT_EXCEEDED if is_over else 0
-
-
-def _refuse_exposure(state: State, limits: AccountLimits, ask: Ask) -> int:
-    for fails, refusal in _POSITION_LADDER:
-        if fails(state, limits, ask):
-            return refusal
-    if ask.listing.perpetual:
-        return 0
-    if reason := refuse_doubtful(state, limits, ask.change, ask.order_qty):
-        return reason
-    if ask.listing.instrument.base_asset:
-        return refuse_pair_funds(state, limits, ask.change)
-    currency = ask.listing.instrument.currency
-    now = appraise(state, ask.account_id, currency)
-    then = appraise(state, ask.account_id, currency, ask.change)
-    raises = then.worst > now.worst or _opens(state, ask)
-    initial = 0
-    if limits.account_type == _MARGIN:
-        is_dearer = _initial_of(then, limits) > _initial_of(now, limits)
-        raises = raises or (is_dearer and not ask.is_stop_loss)
-        whole = collateral(state, ask.account_id, currency, ask.change)
-        initial = whole.initial(limits)
-        then = then._replace(
-            equity=whole.equity, worst=whole.worst, worst_of_one=whole.worst_of_one, fees=whole.fees
-        )
-    case = Case(state, limits, ask, then, raises, initial)
-    for is_refused, refusal in _MONEY_LADDER:
-        if is_refused(case):
-            return refusal
+    if is_over_family_credit(state, account_id, listing, change):
+        return R.CREDIT_LIMIT_EXCEEDED
     return 0
 
 
-def _initial_of(worth: Worth, limits: AccountLimits) -> int:
-    return share(worth.worst - worth.own.worst, limits.margins_bp()[0]) + worth.own.initial
+def _refuse_position_or_funds(state: State, limits: AccountLimits, request: Ask) -> int:
+    """Run the position checks, and then value the account for the checks of its funds."""
+    for fails_position_check, reject_reason in _POSITION_CHECKS:
+        if fails_position_check(state, limits, request):
+            return reject_reason
+    if request.listing.perpetual:  # R18.6 replaces the checks of funds
+        return 0
+    if reason := refuse_doubtful(state, limits, request.change, request.order_qty):
+        return reason
+    if request.listing.instrument.base_asset:
+        return refuse_pair_funds(state, limits, request.change)
+    currency = request.listing.instrument.currency
+    before = appraise(state, request.account_id, currency)
+    after = appraise(state, request.account_id, currency, request.change)
+    adds_risk = after.worst > before.worst or _opens(state, request)
+    initial_margin = 0
+    if limits.account_type == _MARGIN:
+        raises_margin = _initial_margin(after, limits) > _initial_margin(before, limits)
+        adds_risk = adds_risk or (raises_margin and not request.is_stop_loss)
+        # A margin account is checked on its whole pool of assets (R13.3).
+        pool = collateral(state, request.account_id, currency, request.change)
+        initial_margin = pool.initial(limits)
+        after = after._replace(
+            equity=pool.equity, worst=pool.worst, worst_of_one=pool.worst_of_one, fees=pool.fees
+        )
+    case = Case(state, limits, request, after, adds_risk, initial_margin)
+    for fails_funds_check, reject_reason in _FUNDS_CHECKS:
+        if fails_funds_check(case):
+            return reject_reason
+    return 0
+
+
+def _initial_margin(valuation: Worth, limits: AccountLimits) -> int:
+    initial_bp, _ = limits.margins_bp()
+    return share(valuation.worst - valuation.own.worst, initial_bp) + valuation.own.initial
 
 
 def _is_stop_loss(listing: Listing, side: int, price: int, stop_price: int) -> bool:
-    """A stop to buy an option trades near its stop price, so today's mark says nothing of it."""
+    """Whether an order is a stop to buy an option, with any limit near its stop price.
+
+    It will trade near that price, so its distance from today's mark is no loss.
+    """
     is_near = price <= stop_price + closing_range(listing, stop_price)
     return bool(listing.underlying and stop_price) and side == _BUY and is_near
 
@@ -277,41 +305,51 @@ def _counts_slippage(state: State, account_id: int, listing: Listing) -> bool:
 
 
 def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerms) -> int:
-    """R8.9 to R8.13 for a new order, a trailing stop with its first stop price: reason or 0."""
+    """Run checks R8.9 to R8.13 on a new order. Return the reject reason or 0.
+
+    The terms of a trailing stop have its first stop price. A bracket exit passes, because it is
+    checked when its entry fills (R3.7).
+    """
     if order.account_id not in state.risk.account_limits or terms.parent_cl_ord_id:
         return 0
-    worst, qty = reach_of(state, listing, order, terms).worst, order.order_qty
+    worst_price = reach_of(state, listing, order, terms).worst
+    qty = order.order_qty
     if order.price and _counts_slippage(state, order.account_id, listing):
-        worst = order.price
-    twin = None
-    if worst and (other := linked_order(state, order, terms.oco_cl_ord_id)):
-        twin = other if other.side == order.side else None
-    added = added_exposure((qty, worst * qty), (0, 0), twin)
-    value = added[1] * listing.scale if worst else UNKNOWN_VALUE
-    change = within_position(
-        state, order, twin, Change(order.instrument_id, order.side, added[0], value, 1)
-    )
+        worst_price = order.price
+    linked = linked_order(state, order, terms.oco_cl_ord_id) if worst_price else None
+    twin = linked if linked and linked.side == order.side else None
+    added_qty, added_notional = added_exposure((qty, worst_price * qty), (0, 0), twin)
+    added_value = added_notional * listing.scale if worst_price else UNKNOWN_VALUE
+    change = Change(order.instrument_id, order.side, added_qty, added_value, 1)
+    change = within_position(state, order, twin, change)
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, terms.stop_price)
-    ask = Ask(
-        order.member_id, order.account_id, listing, qty, change, worst, is_stop_loss, order.flags
+    request = Ask(
+        order.member_id,
+        order.account_id,
+        listing,
+        qty,
+        change,
+        worst_price,
+        is_stop_loss,
+        order.flags,
     )
-    return refuse_exposure(state, ask)
+    return refuse_exposure(state, request)
 
 
 def refuse_replace(
     state: State, order: Order, asked: Asked, session_id: int, converted: NewOrder | None = None
 ) -> int:
-    """R8.3, 5, 6, 7 and 9 to 13 for what a replace makes of a live order: the reason or 0.
+    """Run checks R8.3, R8.5 to R8.7 and R8.9 to R8.13 on a replace. Return the reason or 0.
 
-    What only reduces (less quantity at the same price and terms) passes. `converted` is the order
-    with its new type or time in force, if it gets one.
+    A replace that only lowers the quantity passes. `converted` is the order with its new type or
+    time in force, if it gets one.
     """
     order_qty, price, terms = asked
     listing = state.listings[order.instrument_id]
     if is_held(state, order):
         return R.RESTRICTED
-    keeps = price == order.price and terms == order.terms and not converted
-    if keeps and order_qty <= order.order_qty:
+    changes_only_qty = price == order.price and terms == order.terms and not converted
+    if changes_only_qty and order_qty <= order.order_qty:
         return 0
     if is_restricted(state, order.member_id, order.account_id, order.instrument_id):
         return R.RESTRICTED
@@ -324,77 +362,82 @@ def refuse_replace(
         order_qty, listing.instrument.qty_decimals
     ):
         return R.ABOVE_MAX_ORDER_QTY
-    is_priced = price and order.ord_type != _PEGGED
-    if is_priced:
-        worst = judged_at(listing, order.side, price)
+    has_limit = price and order.ord_type != _PEGGED
+    if has_limit:
+        worst_price = judged_at(listing, order.side, price)
     else:
-        worst = reach_of(state, listing, converted or order, terms).worst
-    if 0 < limits.max_order_notional < worst * order_qty * listing.scale and (
-        worst * order_qty > order.reserved_price() * order.order_qty
-    ):
+        worst_price = reach_of(state, listing, converted or order, terms).worst
+    notional = worst_price * order_qty
+    is_too_large = 0 < limits.max_order_notional < notional * listing.scale
+    if is_too_large and notional > order.reserved_price() * order.order_qty:
         return R.ABOVE_MAX_ORDER_NOTIONAL
     stop_price = terms.stop_price if order.is_waiting or order.is_suspended else 0
-    moves = price != order.price or terms.stop_price != order.terms.stop_price
-    if moves and breaks_collar(state, limits, order, price, stop_price):
+    changes_price = price != order.price or terms.stop_price != order.terms.stop_price
+    if changes_price and breaks_collar(state, limits, order, price, stop_price):
         return R.PRICE_OUTSIDE_COLLAR
-    if order.is_suspended:
+    if order.is_suspended:  # a bracket exit reserves nothing until its entry fills
         return 0
-    if is_priced and _counts_slippage(state, order.account_id, listing):
-        worst = price
-    qty = max(order_qty - order.cum_qty, 0)
-    former = (order.leaves_qty, order.open_value())
+    if has_limit and _counts_slippage(state, order.account_id, listing):
+        worst_price = price
+    open_qty = max(order_qty - order.cum_qty, 0)
+    before = (order.leaves_qty, order.open_value())
     twin = state.twin_of(order)
-    added = added_exposure((qty, worst * qty), former, twin)
-    value = UNKNOWN_VALUE if added[0] > 0 and not worst else added[1] * listing.scale
-    change = within_position(
-        state, order, twin, Change(order.instrument_id, order.side, added[0], value)
-    )
+    added_qty, added_notional = added_exposure((open_qty, worst_price * open_qty), before, twin)
+    is_unpriced = added_qty > 0 and not worst_price
+    added_value = UNKNOWN_VALUE if is_unpriced else added_notional * listing.scale
+    change = Change(order.instrument_id, order.side, added_qty, added_value)
+    change = within_position(state, order, twin, change)
     is_stop_loss = _is_stop_loss(listing, order.side, price, terms.stop_price)
-    ask = Ask(
+    request = Ask(
         order.member_id,
         order.account_id,
         listing,
         order_qty,
         change,
-        worst,
+        worst_price,
         is_stop_loss,
         order.flags,
     )
-    return refuse_exposure(state, ask)
+    return refuse_exposure(state, request)
 
 
 def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], price: int) -> int:
-    """R8.9 to R8.13 for more quantity and value (in price units), up to a price."""
-    listing, (qty, value) = state.listings[order.instrument_id], more
+    """Run checks R8.9 to R8.13 when the engine extends an order up to a price.
+
+    `more` is the added quantity and notional, in price units. Return the reject reason or 0.
+    """
+    listing = state.listings[order.instrument_id]
+    qty, notional = more
     is_new = isinstance(order, NewOrder) or order.is_suspended
-    change = Change(order.instrument_id, order.side, qty, value * listing.scale, int(is_new))
+    change = Change(order.instrument_id, order.side, qty, notional * listing.scale, int(is_new))
     stop_price = order.terms.stop_price if isinstance(order, Order) else 0
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, stop_price)
-    ask = Ask(order.member_id, order.account_id, listing, qty, change, price, is_stop_loss)
-    detail = state.perpetuals.refusal
-    reason = refuse_exposure(state, ask, is_request=False)
-    state.perpetuals.refusal = detail  # no rejection reports this one
+    request = Ask(order.member_id, order.account_id, listing, qty, change, price, is_stop_loss)
+    # No rejection reports this check, so it must not leave a detail behind.
+    previous_detail = state.perpetuals.refusal
+    reason = refuse_exposure(state, request, is_request=False)
+    state.perpetuals.refusal = previous_detail
     return reason
 
 
 def within_position(
     state: State, order: NewOrder | Order, twin: Order | None, change: Change
 ) -> Change:
-    """A reduce-only order adds only what other such orders leave of the position.
+    """Cap what a reduce-only order adds at the position that other such orders leave.
 
-    In hedge mode it adds nothing, as `open_quantities` does not count it.
+    In hedge mode it adds nothing, because `open_quantities` does not count it.
     """
     flags = order.flags & twin.flags if twin else order.flags
     if state.rules_version < RULES_9 or not flags & OrderFlag.REDUCE_ONLY:
         return change
     if state.is_hedged(order.account_id, order.instrument_id):
         return change._replace(qty=0)
-    left = unexited_qty(state, order.account_id, order.instrument_id)
-    return change._replace(qty=min(change.qty, left) - min(left, 0))
+    remaining_qty = unexited_qty(state, order.account_id, order.instrument_id)
+    return change._replace(qty=min(change.qty, remaining_qty) - min(remaining_qty, 0))
 
 
 def admit(state: State, listing: Listing, order: Order, command: NewOrder) -> None:
-    """Reserve for an accepted order (R8.11)."""
+    """Fix an accepted order's protection price if it has no limit, and reserve for it (R8.11)."""
     if not order.price:
         order.worst_price, order.cap_price = reach_of(state, listing, command)
     state.reserve(order)
@@ -403,19 +446,30 @@ def admit(state: State, listing: Listing, order: Order, command: NewOrder) -> No
 def added_exposure(
     now: tuple[int, int], former: tuple[int, int], twin: Order | None
 ) -> tuple[int, int]:
-    """What an order adds, (quantity, notional in price units), that goes from one to the other."""
-    qty, value = (twin.leaves_qty, twin.open_value()) if twin is not None else (0, 0)
-    return (
-        max(now[0], qty) - max(former[0], qty),
-        max(now[1], value) - max(former[1], value),
-    )
+    """What an order adds to the reservations when it goes from `former` to `now`.
+
+    All three are a quantity and a notional in price units. What the order shares with its OCO
+    `twin` is reserved only once.
+    """
+    new_qty, new_notional = now
+    old_qty, old_notional = former
+    twin_qty = twin_notional = 0
+    if twin is not None:
+        twin_qty = twin.leaves_qty
+        twin_notional = twin.open_value()
+    added_qty = max(new_qty, twin_qty) - max(old_qty, twin_qty)
+    added_notional = max(new_notional, twin_notional) - max(old_notional, twin_notional)
+    return added_qty, added_notional
 
 
 class Case(NamedTuple):
-    """What the money rungs look at: the account as it would be with the ask.
+    """The input of the pre-trade checks on credit, cash and margin (R8.11 to R8.13).
 
-    `raises`: whether the ask raises the worst case or the margin, or opens a position.
-    `initial`: the initial margin of a margin account.
+    Attributes:
+        ask: the order or replace that is checked.
+        then: the account's valuation with it.
+        raises: whether it raises the exposure or the margin, or opens a position.
+        initial: a margin account's initial margin with it.
     """
 
     state: State
@@ -426,111 +480,126 @@ class Case(NamedTuple):
     initial: int
 
 
-def _is_position_too_large(state: State, limits: AccountLimits, ask: Ask) -> bool:
-    if not limits.max_position or ask.change.qty <= 0:
+def _is_position_too_large(state: State, limits: AccountLimits, request: Ask) -> bool:
+    if not limits.max_position or request.change.qty <= 0:
         return False
-    account_id, instrument_id = ask.account_id, ask.change.instrument_id
-    position = held_qty(state, account_id, ask.listing)
-    buy_qty, sell_qty = open_quantities(state, account_id, instrument_id)
-    if ask.change.side == _BUY:
-        worst = position + buy_qty + ask.change.qty
+    account_id = request.account_id
+    position = held_qty(state, account_id, request.listing)
+    buy_qty, sell_qty = open_quantities(state, account_id, request.change.instrument_id)
+    if request.change.side == _BUY:
+        worst_position = position + buy_qty + request.change.qty
     else:
-        worst = sell_qty + ask.change.qty - position
-    return worst > position_limit(state, limits, ask.listing)
+        worst_position = sell_qty + request.change.qty - position
+    return worst_position > position_limit(state, limits, request.listing)
 
 
-def _is_impact_too_large(state: State, limits: AccountLimits, ask: Ask) -> bool:
-    adv_qty = state.risk.adv_qty.get(ask.change.instrument_id, 0)
-    if not adv_qty or not limits.adv_bp or ask.change.qty <= 0:
+def _is_impact_too_large(state: State, limits: AccountLimits, request: Ask) -> bool:
+    """Whether an order exceeds the account's share of the average daily volume (R8.10)."""
+    adv_qty = state.risk.adv_qty.get(request.change.instrument_id, 0)
+    if not adv_qty or not limits.adv_bp or request.change.qty <= 0:
         return False
-    return ask.order_qty * BASIS_POINTS > adv_qty * limits.adv_bp
+    return request.order_qty * BASIS_POINTS > adv_qty * limits.adv_bp
 
 
-def _is_type_not_allowed(state: State, limits: AccountLimits, ask: Ask) -> bool:
-    is_dated = _is_future(ask) and not ask.listing.perpetual
-    return limits.account_type == _CASH and is_dated and _opens(state, ask)
+def _opens_future_for_cash(state: State, limits: AccountLimits, request: Ask) -> bool:
+    """Whether a cash account would open a position in a dated future."""
+    is_dated_future = _is_future(request) and not request.listing.perpetual
+    return limits.account_type == _CASH and is_dated_future and _opens(state, request)
 
 
-def _is_future(ask: Ask) -> bool:
-    return ask.listing.instrument.asset_class == _FUTURE
+def _is_future(request: Ask) -> bool:
+    return request.listing.instrument.asset_class == _FUTURE
 
 
-def _opens(state: State, ask: Ask) -> bool:
-    """Whether it adds quantity that, with the open orders of its side, closes no position."""
-    return ask.change.qty > 0 and _exceeds_position(state, ask)
+def _opens(state: State, request: Ask) -> bool:
+    """Whether a request adds quantity that could open or increase a position."""
+    return request.change.qty > 0 and _exceeds_position(state, request)
 
 
-def _exceeds_position(state: State, ask: Ask) -> bool:
-    account_id, (instrument_id, side, qty, *_) = ask.account_id, ask.change
-    position = held_qty(state, account_id, ask.listing)
+def _exceeds_position(state: State, request: Ask) -> bool:
+    """Whether a request and the open orders of its side exceed the position that they close."""
+    account_id = request.account_id
+    instrument_id, side, added_qty, _, _ = request.change
+    position = held_qty(state, account_id, request.listing)
     buy_qty, sell_qty = open_quantities(state, account_id, instrument_id)
     if side == _BUY:
-        return buy_qty + qty > -position
-    return sell_qty + qty > position
+        return buy_qty + added_qty > -position
+    return sell_qty + added_qty > position
 
 
-_POSITION_LADDER: tuple[tuple[Callable[[State, AccountLimits, Ask], bool], R], ...] = (
+_POSITION_CHECKS: tuple[tuple[Callable[[State, AccountLimits, Ask], bool], R], ...] = (
     (_is_position_too_large, R.POSITION_LIMIT_EXCEEDED),
     (_is_impact_too_large, R.MARKET_IMPACT_TOO_LARGE),
-    (_is_type_not_allowed, R.ACCOUNT_TYPE_NOT_ALLOWED),
+    (_opens_future_for_cash, R.ACCOUNT_TYPE_NOT_ALLOWED),
 )
 
 
 def _is_in_margin_call(case: Case) -> bool:
     if not case.raises:
         return False
-    key = (case.ask.account_id, root_of(case.state, case.ask.listing.instrument.currency))
-    is_margin = case.limits.account_type == _MARGIN
-    return key in case.state.risk.calls or (is_margin and owes_elsewhere(case.state, *key))
+    account_id = case.ask.account_id
+    root = root_of(case.state, case.ask.listing.instrument.currency)
+    if (account_id, root) in case.state.risk.calls:
+        return True
+    return case.limits.account_type == _MARGIN and owes_elsewhere(case.state, account_id, root)
 
 
 def _is_over_credit(case: Case) -> bool:
-    # Losses are on credit too: else a friend could win the limit again and again.
-    used = case.then.worst + max(-case.then.equity, 0)
-    return case.raises and 0 < case.limits.credit_limit < used
+    # Losses use credit too. Otherwise a colluding account could win the limit again and again.
+    used_credit = case.then.worst + max(-case.then.equity, 0)
+    return case.raises and 0 < case.limits.credit_limit < used_credit
 
 
-def _is_cash_short(case: Case) -> bool:
-    ask, then = case.ask, case.then
-    if case.limits.account_type != _CASH or _is_future(ask):
+def _lacks_cash(case: Case) -> bool:
+    """Whether a cash account cannot pay for a buy, or cannot secure a put that it writes."""
+    request = case.ask
+    after = case.then
+    if case.limits.account_type != _CASH or _is_future(request):
         return False
-    is_put = bool(ask.listing.underlying) and not ask.listing.is_call
-    if ask.change.side != _BUY:
-        if not (is_put and _opens(case.state, ask)):
+    is_put = bool(request.listing.underlying) and not request.listing.is_call
+    if request.change.side != _BUY:
+        if not (is_put and _opens(case.state, request)):
             return False
-    elif ask.change.value <= 0:
+    elif request.change.value <= 0:
         return False
-    elif _buys_back(case.state, ask):
+    elif _buys_back(case.state, request):
         if not is_put:
-            return then.reserved > then.cash
+            return after.reserved > after.cash
         # The cash that secures a put can buy it back, for at most its strike.
-        strike = ask.listing.instrument.option.strike_price
-        return ask.price > strike or then.reserved - then.secured > then.cash
-    # Money for securities that a bust left it owing buys those, and nothing else.
-    currency = ask.listing.instrument.currency
-    is_owed = owes_elsewhere(case.state, ask.account_id, currency)
-    return is_owed or then.reserved + then.owed > then.cash
+        strike = request.listing.instrument.option.strike_price
+        return request.price > strike or after.reserved - after.secured > after.cash
+    # If a bust has left the account owing securities, the cash to buy them back buys nothing else.
+    currency = request.listing.instrument.currency
+    has_other_debt = owes_elsewhere(case.state, request.account_id, currency)
+    return has_other_debt or after.reserved + after.owed > after.cash
 
 
-def _buys_back(state: State, ask: Ask) -> bool:
-    account_id, instrument_id = ask.account_id, ask.change.instrument_id
-    open_qty = state.risk.exposures.of(account_id, instrument_id).buy_qty + ask.change.qty
-    return open_qty <= -state.position(account_id, instrument_id)
+def _buys_back(state: State, request: Ask) -> bool:
+    """Whether a buy and the account's other open buys only cover a short position."""
+    account_id = request.account_id
+    instrument_id = request.change.instrument_id
+    buy_qty = state.risk.exposures.of(account_id, instrument_id).buy_qty + request.change.qty
+    return buy_qty <= -state.position(account_id, instrument_id)
 
 
-def _is_position_short(case: Case) -> bool:
+def _lacks_securities(case: Case) -> bool:
+    """Whether a cash account's sale would be short, or would leave a written call uncovered."""
     if case.limits.account_type != _CASH or case.ask.change.side == _BUY:
         return False
-    state, ask, listing = case.state, case.ask, case.ask.listing
-    opens = _opens(state, ask)
-    if opens and not listing.underlying:
+    state = case.state
+    request = case.ask
+    listing = request.listing
+    opens = _opens(state, request)
+    if listing.underlying:
+        affects_cover = opens and listing.is_call
+    elif opens:
         return True
-    needs_cover = opens and listing.is_call if listing.underlying else ask.change.qty > 0
-    has_options = bool(listing.underlying or listing.options)
-    return needs_cover and has_options and uncovered(state, ask.account_id, listing, ask.change) > 0
+    else:
+        affects_cover = request.change.qty > 0 and bool(listing.options)
+    return affects_cover and uncovered(state, request.account_id, listing, request.change) > 0
 
 
-def _is_margin_short(case: Case) -> bool:
+def _lacks_margin(case: Case) -> bool:
     if case.limits.account_type != _MARGIN or not case.raises:
         return False
     return case.then.equity - case.then.fees < case.initial
@@ -540,10 +609,10 @@ def _is_concentrated(case: Case) -> bool:
     if not case.limits.concentration_bp or not case.raises:
         return False
     allowed = case.then.equity * case.limits.concentration_bp
-    return case.then.worst_of_one * BASIS_POINTS > allowed
+    return case.then.instrument_exposure * BASIS_POINTS > allowed
 
 
-def _is_day_trader_short(case: Case) -> bool:
+def _is_over_day_trades(case: Case) -> bool:
     if not case.limits.flags & AccountFlag.PATTERN_DAY_TRADER or not case.raises:
         return False
     if case.state.rules_version >= RULES_9 and case.ask.listing.instrument.currency != "USD":
@@ -552,12 +621,12 @@ def _is_day_trader_short(case: Case) -> bool:
     return count >= DAY_TRADES_ALLOWED and case.then.equity < DAY_TRADER_EQUITY_MIN
 
 
-_MONEY_LADDER: tuple[tuple[Callable[[Case], bool], R], ...] = (
+_FUNDS_CHECKS: tuple[tuple[Callable[[Case], bool], R], ...] = (
     (_is_in_margin_call, R.ACCOUNT_IN_MARGIN_CALL),
     (_is_over_credit, R.CREDIT_LIMIT_EXCEEDED),
-    (_is_cash_short, R.INSUFFICIENT_CASH),
-    (_is_position_short, R.INSUFFICIENT_POSITION),
-    (_is_margin_short, R.INSUFFICIENT_MARGIN),
+    (_lacks_cash, R.INSUFFICIENT_CASH),
+    (_lacks_securities, R.INSUFFICIENT_POSITION),
+    (_lacks_margin, R.INSUFFICIENT_MARGIN),
     (_is_concentrated, R.CONCENTRATION_EXCEEDED),
-    (_is_day_trader_short, R.DAY_TRADE_LIMIT_REACHED),
+    (_is_over_day_trades, R.DAY_TRADE_LIMIT_REACHED),
 )

@@ -1,1 +1,1 @@
-"""The prices that risk uses: marks, guard, lending and settlement prices, and asset rates."""
+"""Prices for risk: the valuation, guard, lending and settlement prices, and exchange rates."""

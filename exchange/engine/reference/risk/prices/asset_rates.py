@@ -1,7 +1,8 @@
-"""R13.3: assets that spot pairs connect form a pool, valued in one root currency.
+"""Exchange rates between the assets that spot pairs connect (R13.3).
 
-The root is the first quote currency that is no pair's base. Every other asset is valued along the
-shortest chain of pairs to it, older pairs first.
+Connected assets form one margin pool, which is valued in its root currency: the first quote
+currency that is no pair's base. Every other asset is valued along the shortest chain of pairs to
+the root, older pairs first.
 """
 
 from __future__ import annotations
@@ -15,29 +16,36 @@ from exchange.model.units import CASH_DECIMALS, CASH_SCALE
 
 RATE_MAX = 1 << 110
 AMOUNT_MAX = 1 << 125
-"""Together they keep converted amounts, their sums and their margins within 256 bits."""
+"""These two bounds keep converted amounts, their sums and their margins within 256 bits."""
 
 
 def asset_links(state: State) -> dict[str, AssetLink]:
-    """All pooled assets, each after the one that it is valued in."""
+    """The pair that values each pooled asset. An asset comes after the one it is valued in.
+
+    The result is cached in `state.asset_links`.
+    """
     if state.asset_links is not None:
         return state.asset_links
     pairs = [
-        x
-        for x in state.listings.values()
-        if x.instrument.base_asset and x.instrument.status == InstrumentStatus.ACTIVE
+        listing
+        for listing in state.listings.values()
+        if listing.instrument.base_asset and listing.instrument.status == InstrumentStatus.ACTIVE
     ]
     neighbours: dict[str, list[tuple[str, Listing]]] = {}
     for pair in pairs:
-        base, quote = pair.instrument.base_asset, pair.instrument.currency
+        base = pair.instrument.base_asset
+        quote = pair.instrument.currency
         neighbours.setdefault(base, []).append((quote, pair))
         neighbours.setdefault(quote, []).append((base, pair))
     bases = {pair.instrument.base_asset for pair in pairs}
+    quotes = [pair.instrument.currency for pair in pairs]
     links: dict[str, AssetLink] = {}
-    for root in sorted((pair.instrument.currency for pair in pairs), key=bases.__contains__):
+    # The sort is stable: currencies that are no pair's base come first, older pairs first.
+    for root in sorted(quotes, key=lambda currency: currency in bases):
         if root in links:
             continue
-        links[root], queue = AssetLink(root), deque([root])
+        links[root] = AssetLink(root)
+        queue = deque([root])  # a breadth-first search finds the shortest chains
         while queue:
             parent = queue.popleft()
             for asset, pair in neighbours[parent]:
@@ -49,26 +57,26 @@ def asset_links(state: State) -> dict[str, AssetLink]:
 
 
 def root_of(state: State, asset: str) -> str:
-    """The currency in which margin on an asset is computed; itself outside any pool."""
+    """The currency in which an asset's margin is computed: its pool's root, or else itself."""
     link = asset_links(state).get(asset)
     return link.root if link else asset
 
 
 def whole_price(listing: Listing) -> int:
-    """The mark in cash units per displayed unit; 0 if there is none or it is not positive."""
+    """The valuation price in cash units per displayed unit; 0 if it is missing or not positive."""
     instrument = listing.instrument
     mark = max(quoted_mark(listing) - instrument.price_offset, 0)
     return int(mark * 10 ** (CASH_DECIMALS - instrument.price_decimals))
 
 
 def rate_of(state: State, asset: str) -> int:
-    """Cash units of the root per whole unit of a pooled asset; 0 = it cannot be valued."""
-    links, rate = asset_links(state), CASH_SCALE
+    """A pooled asset's exchange rate, in the root's cash units per whole unit; 0 = it has none."""
+    links = asset_links(state)
+    rate = CASH_SCALE
     while pair := links[asset].pair:
         price = whole_price(pair)
-        rate = (
-            to_root(price, rate) if asset == pair.instrument.base_asset else from_root(rate, price)
-        )
+        is_base = asset == pair.instrument.base_asset
+        rate = to_root(price, rate) if is_base else from_root(rate, price)
         if rate > RATE_MAX:
             return 0
         asset = links[asset].parent
@@ -76,12 +84,12 @@ def rate_of(state: State, asset: str) -> int:
 
 
 def to_root(amount: int, rate: int) -> int:
-    """An amount of an asset in its root, rounded down."""
+    """Convert an amount of an asset to the root currency at `rate`, rounded down."""
     return _bounded(amount) * rate // CASH_SCALE
 
 
 def from_root(amount: int, rate: int) -> int:
-    """An amount of the root in an asset, rounded down; 0 without a rate."""
+    """Convert an amount of the root currency to an asset, rounded down; 0 without a rate."""
     return _bounded(amount) * CASH_SCALE // rate if rate else 0
 
 
@@ -90,13 +98,13 @@ def _bounded(amount: int) -> int:
 
 
 def in_root(state: State, amount: int, currency: str) -> int:
-    """An amount in the currency in which margin on it is computed."""
+    """Convert an amount to the currency in which its margin is computed, at the current rate."""
     is_pooled = currency in asset_links(state)
     return to_root(amount, rate_of(state, currency) if is_pooled else CASH_SCALE)
 
 
 def is_valued_by(state: State, asset: str, pair: Listing) -> bool:
-    """Whether an asset's rate depends on a pair's price."""
+    """Whether an asset's exchange rate depends on a pair's price."""
     link = asset_links(state).get(asset)
     while link and link.pair and link.pair is not pair:
         link = asset_links(state).get(link.parent)

@@ -1,4 +1,9 @@
-"""R19.2, R19.4: move the guard price, which follows a real move but no single trade."""
+"""The guard price (R19.2, R19.4), which follows a real market move but no single trade.
+
+Without a supplied mark, the valuation price stays within the *guard range*, one step either side of
+the guard price. A `ValuationChanged` record holds both. This module moves them after trades,
+quotes, auctions and supplied prices, and has the command that sets price protection.
+"""
 
 from __future__ import annotations
 
@@ -43,10 +48,11 @@ from exchange.model.venue.editions import PROTECTING_EDITIONS
 from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 THIN_STEP_NS = 60 * NS_PER_S
+"""How long thin quotes must stand before they move the guard price by one step."""
 
 
 def publish(state: State, out: Emitter, listing: Listing, valuation: ValuationChanged) -> None:
-    """Keep and report a valuation, if it is new."""
+    """Store and publish an instrument's guard price and range, if they have changed."""
     if valuation != listing.guard.valuation:
         listing.guard.valuation = valuation
         out.emit(valuation)
@@ -57,7 +63,7 @@ def publish(state: State, out: Emitter, listing: Listing, valuation: ValuationCh
 
 
 def revisit_orders(state: State, listing: Listing) -> None:
-    """Have pegs, dark orders and those that follow the band looked at again."""
+    """Have pegs, dark orders and orders that follow the band priced again after this command."""
     if listing.pegs:
         listing.peg_reference = (-1, -1)  # they are priced again after this command
     if listing.pegs or listing.dark.places:
@@ -66,20 +72,21 @@ def revisit_orders(state: State, listing: Listing) -> None:
 
 
 def centered(listing: Listing, price: int) -> ValuationChanged:
-    """The valuation with a range of one step around a trustworthy guard price; 0 = none."""
+    """A guard range of one step either side of a trusted price. A price of 0 means no guard."""
     step = max(width_at(listing, price) // GUARD_STEPS, listing.instrument.tick_at(price))
-    low, high = (max(price - step, 1), min(price + step, PRICE_MAX)) if price else (0, 0)
+    low = max(price - step, 1) if price else 0
+    high = min(price + step, PRICE_MAX) if price else 0
     return replace(listing.guard.valuation, price=price, low=low, high=high, is_stale=0)
 
 
 def pinned(listing: Listing, price: int, *, is_stale: bool) -> ValuationChanged:
-    """The valuation at one price, until the market confirms another."""
+    """A guard range of a single price, which holds until the market confirms another."""
     valuation = listing.guard.valuation
     return replace(valuation, price=price, low=price, high=price, is_stale=int(is_stale))
 
 
 def covering(listing: Listing, price: int) -> ValuationChanged:
-    """The valuation with a trustworthy price in range. Without price protection, the guard ends."""
+    """A guard range with a trusted price inside it. Without price protection there is no guard."""
     valuation = listing.guard.valuation
     if not valuation.protection_bp:
         return centered(listing, 0)
@@ -87,13 +94,13 @@ def covering(listing: Listing, price: int) -> ValuationChanged:
 
 
 def follow_price(state: State, out: Emitter, listing: Listing, price: int) -> None:
-    """Bring the range and the lending price to a price from outside."""
+    """Move the guard range and the lending price to a price from outside the venue's book."""
     listing.discovery.lending_price = 0
     publish(state, out, listing, covering(listing, price))
 
 
 def follow_book(state: State, out: Emitter, listing: Listing, valuation: ValuationChanged) -> None:
-    """Publish a valuation that rests on the venue's own book. The lending price stays behind."""
+    """Publish a guard price that comes from the venue's own book. The lending price lags it."""
     if state.rules_version >= RULES_12:
         store_lending_price(state, listing)
     publish(state, out, listing, valuation)
@@ -101,9 +108,10 @@ def follow_book(state: State, out: Emitter, listing: Listing, valuation: Valuati
 
 
 def restart_guard(state: State, out: Emitter, listing: Listing, price: int) -> None:
-    """Start again from an operator's price, or from one in new units."""
+    """Restart the guard and lending prices from an operator's price, or from one in new units."""
     guard = listing.guard
-    guard.strays, guard.scenarios = 0, ()
+    guard.strays = 0
+    guard.scenarios = ()
     forget_evidence(listing)
     listing.discovery.former_price = listing.discovery.lending_price = 0
     valuation = centered(listing, price if guard.valuation.protection_bp else 0)
@@ -119,55 +127,67 @@ def convert_guard(
     price: int,
     convert: Callable[[int], int] | None = None,
 ) -> None:
-    """Go on after a split or dividend. A stale price stays stale.
+    """Restate the guard price as `price` after a split or dividend. A stale price stays stale.
 
-    `convert` restates the other remembered prices; by default they keep their ratio to `price`.
+    `convert` restates the other remembered prices. By default they keep their ratio to the guard.
     """
-    former, before = listing.guard.valuation.price, copy(listing.discovery)
-    convert = convert or (lambda far: min(far * price // former, PRICE_MAX))
+    old_guard_price = listing.guard.valuation.price
+    before = copy(listing.discovery)
     if listing.guard.valuation.is_stale:
         publish(state, out, listing, pinned(listing, price, is_stale=True))
     else:
         restart_guard(state, out, listing, price)
-    if former:
-        seen = listing.discovery
-        seen.low, seen.high, seen.former_price, seen.lending_price = (
-            max(convert(far), 1) if far else 0
-            for far in (before.low, before.high, before.former_price, before.lending_price)
-        )
-        seen.doubt_qty, seen.traded_ns = before.doubt_qty, before.traded_ns
-        forget_reached_trades(listing)
+    if not old_guard_price:
+        return
+
+    def restate(old_price: int) -> int:
+        if not old_price:
+            return 0
+        if convert:
+            return max(convert(old_price), 1)
+        return max(min(old_price * price // old_guard_price, PRICE_MAX), 1)
+
+    discovery = listing.discovery
+    discovery.low = restate(before.low)
+    discovery.high = restate(before.high)
+    discovery.former_price = restate(before.former_price)
+    discovery.lending_price = restate(before.lending_price)
+    discovery.doubt_qty = before.doubt_qty
+    discovery.traded_ns = before.traded_ns
+    forget_reached_trades(listing)
 
 
 def take_auction(state: State, out: Emitter, listing: Listing, price: int, volume: int) -> None:
-    """An auction has traded. With enough volume, it restarts the guard price."""
-    seen, confirmed = listing.discovery, listing.guard.valuation.price
-    seen.pause_price = seen.collar_price = seen.called_id = 0
+    """Move the guard price to the price of an uncross, if that had enough volume."""
+    discovery = listing.discovery
+    guard_price = listing.guard.valuation.price
+    discovery.pause_price = discovery.collar_price = discovery.called_id = 0
     if state.rules_version < RULES_12 or not listing.is_guarded:
         return
-    is_supplied = listing.supplied.mark.mark_price or near_index(listing, price) != price
-    if abs(price - seen.run_price) <= width_at(listing, price) // GUARD_STEPS:
-        volume = max(volume, seen.run_qty)
-    can_confirm = not (is_supplied or listing.hours.extended_from)
+    is_overruled = listing.supplied.mark.mark_price or near_index(listing, price) != price
+    if abs(price - discovery.run_price) <= width_at(listing, price) // GUARD_STEPS:
+        volume = max(volume, discovery.run_qty)
+    can_confirm = not (is_overruled or listing.hours.extended_from)
     if not can_confirm or not is_broad(state, listing, price, volume):
-        seen.collar_price = price
+        discovery.collar_price = price
         return
-    if abs(price - confirmed) > width_at(listing, confirmed):
-        seen.former_price = former_price(state, listing) or confirmed
-        seen.former_until_ns = 0
+    if abs(price - guard_price) > width_at(listing, guard_price):
+        discovery.former_price = former_price(state, listing) or guard_price
+        discovery.former_until_ns = 0
     listing.guard.strays = 0
     forget_evidence(listing)
     follow_book(state, out, listing, covering(listing, price))
 
 
 def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
-    """Prices were supplied or removed."""
+    """Update the guard and lending prices after a mark or index price was supplied or removed."""
     if state.rules_version >= RULES_12:
         revisit_orders(state, listing)
     if listing.perpetual or state.rules_version < RULES_11:
         return
     guard = listing.guard
-    guard.supplied_ns, guard.scenarios = state.now_ns, ()
+    guard.supplied_ns = state.now_ns
+    guard.scenarios = ()
     price = listing.supplied.mark.mark_price or near_index(listing, guard.valuation.price)
     publish(state, out, listing, covering(listing, price))
     forget_reached_trades(listing)
@@ -181,111 +201,132 @@ def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
 
 
 def lapse_supplied(state: State, out: Emitter, instrument_id: int) -> None:
-    """Timer MARK_EXPIRY: the last supplied mark stays until the market has a price of its own."""
+    """Handle the timer MARK_EXPIRY: the last supplied mark becomes the guard price (R19.4)."""
     listing = state.listings[instrument_id]
     is_settling = listing.is_future and listing.is_expired(state.now_ns)
     if is_settling and instrument_id in state.fences.accounts:
-        return  # it is settled at the mark of its due time
-    last = listing.supplied.mark
+        return  # a fenced future is settled at the mark of its due time (R20.4)
+    last_supplied = listing.supplied.mark
     expire_supplied(state, out, instrument_id)
     if listing.perpetual or state.rules_version < RULES_11:
         return
-    listing.guard.strays, listing.guard.scenarios = 0, last.scenarios
+    listing.guard.strays = 0
+    listing.guard.scenarios = last_supplied.scenarios
     state.note_quotes(listing)
-    if last.mark_price:
-        publish(state, out, listing, lapsed(listing, last.mark_price))
+    if last_supplied.mark_price:
+        publish(state, out, listing, lapsed(listing, last_supplied.mark_price))
 
 
 def lapsed(listing: Listing, mark: int) -> ValuationChanged:
-    """The valuation once a supplied mark has ended."""
-    is_stale = listing.phase == Phase.CONTINUOUS and not _is_quoted(listing)
+    """The guard pinned at a lapsed mark. It is stale in continuous trading without tight quotes."""
+    is_stale = listing.phase == Phase.CONTINUOUS and not _has_tight_quotes(listing)
     return pinned(listing, mark, is_stale=is_stale)
 
 
 def review_guard(state: State, out: Emitter, instrument_id: int) -> None:
-    """Timer GUARD_REVIEW: take one step towards repeated trades or tight quotes."""
+    """Handle the timer GUARD_REVIEW: move one step towards repeated trades or tight quotes."""
     listing = state.listings[instrument_id]
-    guard, seen = listing.guard, listing.discovery
+    guard = listing.guard
+    discovery = listing.discovery
     step = next_step(state, listing)
-    guard.review_ns, guard.strays = 0, min(guard.strays, 1)
+    guard.review_ns = 0
+    guard.strays = min(guard.strays, 1)  # another step towards the trades needs another trade
     if step is None:
         _follow_thin_quotes(state, out, listing)
         return
-    seen.thin_step_ns = 0
-    price, needed = step
-    seen.run_qty = max(seen.run_qty - needed // GUARD_STEPS, 0)
-    seen.doubt_qty = min(seen.doubt_qty, max(needed, listing.instrument.lot_size + 1))
+    discovery.thin_step_ns = 0
+    price, needed_qty = step
+    discovery.run_qty = max(discovery.run_qty - needed_qty // GUARD_STEPS, 0)
+    discovery.doubt_qty = min(discovery.doubt_qty, max(needed_qty, listing.instrument.lot_size + 1))
     follow_book(state, out, listing, centered(listing, price))
 
 
 def _follow_thin_quotes(state: State, out: Emitter, listing: Listing) -> None:
-    """Quotes with a tenth of the confirming volume must stand for a minute before each step."""
-    seen, target = listing.discovery, _thin_target(state, listing)
+    """Move one step for each minute that quotes with a tenth of the confirming volume stand."""
+    discovery = listing.discovery
+    target = _thin_target(state, listing)
     if target is None:
-        seen.thin_step_ns = 0
+        discovery.thin_step_ns = 0
         return
-    if not seen.thin_step_ns:
-        seen.thin_step_ns = later(state.now_ns, THIN_STEP_NS)
-    elif seen.thin_step_ns <= state.now_ns:
-        seen.thin_step_ns = 0
-        follow_book(state, out, listing, centered(listing, listing.guard.valuation.held(target)))
+    if not discovery.thin_step_ns:
+        discovery.thin_step_ns = later(state.now_ns, THIN_STEP_NS)
+    elif discovery.thin_step_ns <= state.now_ns:
+        discovery.thin_step_ns = 0
+        price = listing.guard.valuation.held(target)
+        follow_book(state, out, listing, centered(listing, price))
     state.review_guard_soon(listing)
 
 
 def _thin_target(state: State, listing: Listing) -> int | None:
+    """The price to which tight quotes with a tenth of the confirming volume lead, if any."""
     if state.rules_version < RULES_12 or listing.hours.extended_from:
         return None
     if not listing.is_guarded or listing.supplied.mark.mark_price:
         return None
-    target = _target(listing, has_traded=False, is_quoted=_is_quoted(listing))
+    target = _guard_target(listing, has_traded=False, has_quotes=_has_tight_quotes(listing))
     if target is None:
         return None
-    least = max(confirming_qty(state, listing) // GUARD_STEPS, listing.instrument.lot_size + 1)
-    return target if has_depth(listing, least) else None
+    min_qty = max(confirming_qty(state, listing) // GUARD_STEPS, listing.instrument.lot_size + 1)
+    return target if has_depth(listing, min_qty) else None
 
 
 def next_step(state: State, listing: Listing) -> tuple[int, int] | None:
     """The guard price that a review would set, and the volume needed for it; None = it stays."""
-    guard, valuation = listing.guard, listing.guard.valuation
+    guard = listing.guard
+    valuation = guard.valuation
     if not listing.is_guarded or listing.supplied.mark.mark_price:
         return None
-    has_traded = guard.strays > bool(valuation.price) and not valuation.is_stale
-    is_quoted = _is_quoted(listing)
-    target, needed = _target(listing, has_traded=has_traded, is_quoted=is_quoted), 0
+    # One trade can set the first guard price, but it takes two in a row to move one.
+    strays_needed = 2 if valuation.price else 1
+    has_traded = guard.strays >= strays_needed and not valuation.is_stale
+    has_quotes = _has_tight_quotes(listing)
+    target = _guard_target(listing, has_traded=has_traded, has_quotes=has_quotes)
+    needed_qty = 0
     if target is not None and state.rules_version >= RULES_12 and valuation.low < valuation.high:
         if listing.hours.extended_from:
             return None
-        needed = confirming_qty(state, listing)
-        has_traded = has_traded and listing.discovery.run_qty >= needed
-        is_quoted = is_quoted and has_depth(listing, needed)
-        target = _target(listing, has_traded=has_traded, is_quoted=is_quoted)
+        needed_qty = confirming_qty(state, listing)
+        has_traded = has_traded and listing.discovery.run_qty >= needed_qty
+        has_quotes = has_quotes and has_depth(listing, needed_qty)
+        target = _guard_target(listing, has_traded=has_traded, has_quotes=has_quotes)
     if target is None:
         return None
-    return centered(listing, valuation.price).held(target), needed
+    return centered(listing, valuation.price).held(target), needed_qty
 
 
-def _target(listing: Listing, *, has_traded: bool, is_quoted: bool) -> int | None:
-    """Where the trades and quotes that count lead; None if that is within the range."""
+def _guard_target(listing: Listing, *, has_traded: bool, has_quotes: bool) -> int | None:
+    """The price to which the trades and quotes lead; None if it is inside the guard range."""
     valuation = listing.guard.valuation
-    target = (has_traded and mark_of(listing)) or valuation.price
-    bid, _, ask, _ = listing.book.bbo() if listing.phase == Phase.CONTINUOUS else (0, 0, 0, 0)
-    if is_quoted:
+    target = valuation.price
+    if has_traded:
+        target = mark_of(listing) or valuation.price
+    bid = ask = 0
+    if listing.phase == Phase.CONTINUOUS:
+        bid, _, ask, _ = listing.book.bbo()
+    if has_quotes:
         target = max(bid, min(target, ask))
-    elif has_traded:  # a lone quote can only contradict the trades
-        target = max(min(bid, valuation.price), min(target, max(ask or target, valuation.price)))
+    elif has_traded:
+        # A lone quote can hold the trades back, but cannot move the guard price by itself.
+        floor = min(bid, valuation.price)
+        ceiling = max(ask or target, valuation.price)
+        target = max(floor, min(target, ceiling))
     else:
         return None
     target = near_index(listing, target)
     return None if valuation.low < target < valuation.high else target
 
 
-def _is_quoted(listing: Listing) -> bool:
+def _has_tight_quotes(listing: Listing) -> bool:
+    """Whether continuous trading has a bid and an offer at most a protection width apart."""
     bid, _, ask, _ = listing.book.bbo()
     return listing.phase == Phase.CONTINUOUS and 0 < bid < ask <= bid + width_at(listing, bid)
 
 
 def near_index(listing: Listing, price: int) -> int:
-    """A current index price decides, but a future has a basis."""
+    """Replace a price by the current index price, if there is one. An option ignores the index.
+
+    A future has a basis, so its price is only clamped to within a protection width of the index.
+    """
     index = listing.supplied.mark.index_price
     if not index or listing.underlying:
         return price
@@ -294,13 +335,13 @@ def near_index(listing: Listing, price: int) -> int:
 
 
 def take_edition(state: State, out: Emitter, listing: Listing) -> None:
-    """Give an instrument the edition's price protection, unless it has its own."""
+    """Give an instrument the edition's price protection, unless an operator has set its own."""
     if listing.is_active and not (listing.perpetual or listing.guard.valuation.is_explicit):
-        _protect(state, out, listing, (_default_bp(state), 0))
+        _set_protection(state, out, listing, (_default_bp(state), 0))
 
 
 def follow_edition(state: State, out: Emitter) -> None:
-    """The edition or the rules version has changed."""
+    """Update all instruments' price protection after the edition or rules version has changed."""
     for listing in state.listings.values():
         take_edition(state, out, listing)
 
@@ -309,36 +350,44 @@ def _default_bp(state: State) -> int:
     return PROTECTION_BP if has_edition(state, PROTECTING_EDITIONS) else 0
 
 
-def _protect(state: State, out: Emitter, listing: Listing, setting: tuple[int, int]) -> None:
-    former, (bp, is_explicit) = listing.guard.valuation, setting
-    if setting == (former.protection_bp, former.is_explicit):
+def _set_protection(state: State, out: Emitter, listing: Listing, setting: tuple[int, int]) -> None:
+    """Publish a new `protection_bp` and `is_explicit`, with the guard range that follows."""
+    previous = listing.guard.valuation
+    if setting == (previous.protection_bp, previous.is_explicit):
         return
-    valuation = replace(former, protection_bp=bp, is_explicit=is_explicit)
-    if not former.is_stale:
-        listing.guard.valuation = valuation  # the range follows from the new width
-        valuation = centered(listing, bp and (former.price or quoted_mark(listing)))
-        listing.guard.valuation = former
+    protection_bp, is_explicit = setting
+    valuation = replace(previous, protection_bp=protection_bp, is_explicit=is_explicit)
+    if not previous.is_stale:
+        # The range is computed from the listing's width, so the listing gets the new one briefly.
+        listing.guard.valuation = valuation
+        price = (previous.price or quoted_mark(listing)) if protection_bp else 0
+        valuation = centered(listing, price)
+        listing.guard.valuation = previous
     publish(state, out, listing, valuation)
 
 
-def _setting(state: State, command: SetPriceProtection) -> tuple[int, int]:
+def _requested_setting(state: State, command: SetPriceProtection) -> tuple[int, int]:
     return (command.protection_bp, 1) if command.is_explicit else (_default_bp(state), 0)
 
 
-def _judge(state: State, command: SetPriceProtection) -> Verdict:
-    if (verdict := refuse_listing(state, command.instrument_id)).reason:
+def _validate_protection(state: State, command: SetPriceProtection) -> Verdict:
+    verdict = refuse_listing(state, command.instrument_id)
+    if verdict.reason:
         return verdict
     listing = state.listings[command.instrument_id]
     if listing.perpetual:
         return refuse(R.INVALID_FIELD, "a perpetual is protected by the price_band of its terms")
     if command.protection_bp > PROTECTION_MAX_BP:
         return refuse(R.INVALID_FIELD, "protection_bp")
-    present = (listing.guard.valuation.protection_bp, listing.guard.valuation.is_explicit)
-    return refuse(R.NO_CHANGE) if _setting(state, command) == present else verdict
+    current = (listing.guard.valuation.protection_bp, listing.guard.valuation.is_explicit)
+    return refuse(R.NO_CHANGE) if _requested_setting(state, command) == current else verdict
 
 
-def _set(state: State, out: Emitter, command: SetPriceProtection) -> None:
-    _protect(state, out, state.listings[command.instrument_id], _setting(state, command))
+def _apply_protection(state: State, out: Emitter, command: SetPriceProtection) -> None:
+    listing = state.listings[command.instrument_id]
+    _set_protection(state, out, listing, _requested_setting(state, command))
 
 
-GUARD_RULES: dict[type, AdminRule] = {SetPriceProtection: AdminRule(_judge, _set)}
+GUARD_RULES: dict[type, AdminRule] = {
+    SetPriceProtection: AdminRule(_validate_protection, _apply_protection)
+}

@@ -1,4 +1,4 @@
-"""R19.5: the price at which a dated future is settled, and whether it can be trusted."""
+"""The settlement price of a dated future (R19.5), and the guard price at the end of a day."""
 
 from __future__ import annotations
 
@@ -23,83 +23,113 @@ from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 
 class Settlement(NamedTuple):
-    """A price; unless `doubted_by` is 0, it is stale or too far from that one to be paid."""
+    """A dated future's daily settlement price, and whether it must be withheld.
+
+    Attributes:
+        doubted_by: 0 if `price` can be paid. Otherwise `price` is stale or too far from this one.
+    """
 
     price: int
     doubted_by: int = 0
 
 
 def settlement_of(state: State, listing: Listing) -> Settlement:
-    """The settlement of a dated future as of now."""
-    instrument, valuation, price = listing.instrument, listing.guard.valuation, final_price(listing)
+    """The price at which a dated future would be settled now."""
+    valuation = listing.guard.valuation
+    price = final_price(listing)
     if state.rules_version < RULES_11 or listing.guard.is_stated:
         return Settlement(price)
     if listing.supplied.mark.mark_price:
         return Settlement(listing.supplied.mark.mark_price)
-    interest = open_interest_of(state, listing)
-    is_thin = sum(row.qty for row in listing.session.late) * THIN_VOLUME < interest
+    open_interest = open_interest_of(state, listing)
+    late_volume = sum(minute.qty for minute in listing.session.late)
+    is_thin = late_volume * THIN_VOLUME < open_interest
     if is_thin or not listing.session.auction_close:
         price = valuation.held(price)
-    index = listing.supplied.mark.index_price
-    lapsed = valuation.price if valuation.low == valuation.high else 0
-    anchor = index or lapsed or instrument.reference_price or _far_entry(state, listing, price)
-    is_far = abs(price - anchor) > width_at(listing, anchor)
-    is_doubted = valuation.is_stale or (is_far and (index or valuation.price or is_thin))
-    if interest and not (is_doubted or valuation.price or listing.session.auction_close):
-        return Settlement(price, _outdated_by(listing, price, interest))
-    return Settlement(price, anchor if price and interest and is_doubted else 0)
+    index_price = listing.supplied.mark.index_price
+    lapsed_mark = valuation.price if valuation.low == valuation.high else 0
+    benchmark = (
+        index_price
+        or lapsed_mark
+        or listing.instrument.reference_price
+        or _far_entry_price(state, listing, price)
+    )
+    is_far = abs(price - benchmark) > width_at(listing, benchmark)
+    is_doubted = valuation.is_stale or (is_far and (index_price or valuation.price or is_thin))
+    if open_interest and not (is_doubted or valuation.price or listing.session.auction_close):
+        return Settlement(price, _outdated_by(listing, price, open_interest))
+    return Settlement(price, benchmark if price and open_interest and is_doubted else 0)
 
 
-def _far_entry(state: State, listing: Listing, price: int) -> int:
-    """`price`, unless a quarter of all contracts cost far from it: then the largest such entry."""
-    number, total, far = listing.instrument.instrument_id, 0, []
-    for owner, held in state.positions.items():
-        if qty := abs(held.get(number, 0)):
-            entry = abs(state.risk.cost(owner, number)) // (qty * listing.scale)
-            entry, total = max(min(entry, PRICE_MAX), 1), total + qty
-            if abs(price - entry) > width_at(listing, entry):
-                far.append((qty, entry))
-    return max(far)[1] if far and 4 * sum(qty for qty, _ in far) >= total else price
+def _far_entry_price(state: State, listing: Listing, price: int) -> int:
+    """The entry price of the largest position that was entered far from `price`.
+
+    It is `price` itself unless such positions make up a quarter of all contracts.
+    """
+    instrument_id = listing.instrument.instrument_id
+    total_qty = far_qty = 0
+    far_positions = []
+    for account_id, positions in state.positions.items():
+        qty = abs(positions.get(instrument_id, 0))
+        if not qty:
+            continue
+        total_qty += qty
+        entry_price = abs(state.risk.cost(account_id, instrument_id)) // (qty * listing.scale)
+        entry_price = max(min(entry_price, PRICE_MAX), 1)
+        if abs(price - entry_price) > width_at(listing, entry_price):
+            far_qty += qty
+            far_positions.append((qty, entry_price))
+    if not far_positions or 4 * far_qty < total_qty:
+        return price
+    _, entry_price = max(far_positions)
+    return entry_price
 
 
-def _outdated_by(listing: Listing, price: int, interest: int) -> int:
-    """The average of the fewest last minutes that are not thin, if `price` lags it; else 0."""
+def _outdated_by(listing: Listing, price: int, open_interest: int) -> int:
+    """The average price of the fewest last minutes that are not thin, if `price` lags it; or 0."""
     qty = value = 0
-    for row in reversed(listing.session.late):
-        qty, value = qty + row.qty, value + row.value
-        if qty * THIN_VOLUME >= interest:
-            latest = value // qty
-            return latest if abs(price - latest) > width_at(listing, latest) // 2 else 0
+    for minute in reversed(listing.session.late):
+        qty += minute.qty
+        value += minute.value
+        if qty * THIN_VOLUME >= open_interest:
+            average = value // qty
+            return average if abs(price - average) > width_at(listing, average) // 2 else 0
     return 0
 
 
 def close_valuation(state: State, out: Emitter, listing: Listing) -> int:
-    """End an instrument's day; returns its next reference price, or 0 to keep the present one."""
-    price, valuation = closing_price(listing)[0], listing.guard.valuation
+    """Move the guard price at the day's end. Return the next reference price; 0 = it stays."""
+    price, _ = closing_price(listing)
+    valuation = listing.guard.valuation
     if state.rules_version < RULES_11 or listing.perpetual or not listing.is_active:
         return price
     if listing.is_future:
         return _close_future(state, out, listing)
     if valuation.price and not (valuation.is_stale or listing.supplied.until_ts_ns):
         # An instrument that seldom trades would otherwise never catch up with its market.
-        most = width_at(listing, valuation.price) // 2 * listing.session.has_traded
-        target = max(valuation.price - most, min(price, valuation.price + most))
+        max_move = width_at(listing, valuation.price) // 2 if listing.session.has_traded else 0
+        target = max(valuation.price - max_move, min(price, valuation.price + max_move))
         if state.rules_version >= RULES_12:
-            target = _supported(state, listing, target)
+            target = _supported_close(state, listing, target)
         follow_book(state, out, listing, covering(listing, target))
     return price
 
 
-def _supported(state: State, listing: Listing, target: int) -> int:
-    """A closing price, as far as the last trades lead there and are not thin."""
-    confirmed, volume = listing.guard.valuation.price, listing.discovery.run_qty
-    if target == confirmed or not volume or volume < confirming_qty(state, listing):
-        return confirmed
-    return sorted((confirmed, target, mark_of(listing) or confirmed))[1]
+def _supported_close(state: State, listing: Listing, target: int) -> int:
+    """Go from the guard price towards `target`, as far as a confirming run of trades has gone."""
+    guard_price = listing.guard.valuation.price
+    run_qty = listing.discovery.run_qty
+    if target == guard_price or not run_qty or run_qty < confirming_qty(state, listing):
+        return guard_price
+    last_price = mark_of(listing) or guard_price
+    low, high = sorted((guard_price, last_price))
+    return max(low, min(target, high))
 
 
 def _close_future(state: State, out: Emitter, listing: Listing) -> int:
-    (price, doubted_by), valuation = settlement_of(state, listing), listing.guard.valuation
+    """Move a future's guard price to its settlement price and return that; 0 if it is withheld."""
+    price, doubted_by = settlement_of(state, listing)
+    valuation = listing.guard.valuation
     listing.guard.is_stated = 0
     if doubted_by and not valuation.price:
         valuation = pinned(listing, doubted_by, is_stale=True)
