@@ -5,8 +5,8 @@ uses the bucket of its main account.
 
 A bucket holds at most `burst` tokens, or `rate` if no burst is set. It gains `rate` tokens a second
 and loses one for each accepted order or replace. A rejected one takes no token, and so leaves no
-trace. An order list can have more orders than a bucket holds, but it only empties the bucket and
-never overdraws it. Levels are tokens times 1e9, so that a nanosecond adds exactly `rate`.
+trace. A replace that changes nothing skips the check, and an order list can be larger than the
+bucket, but neither overdraws it. Levels are tokens times 1e9, so a nanosecond adds exactly `rate`.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Pre-trade risk checks (R8) of new orders and replaces. `validation.py` sets their order.
 
-An account without limits passes all of them. An `Ask` says what an order would add to its account's
-open orders. One that adds nothing, such as a replace that only reduces, passes checks 9 to 13. The
-checks, by their numbers in R8:
+An account without limits passes all of them. The input of checks 9 to 13, `Ask`,
+says what an order would add to its account's open orders. If it adds nothing, as a replace that
+only reduces does, it passes them. The checks, by their numbers in R8:
 
 - 3, 5: the restricted list (`restricted_list.py`) and the order rate (`order_rate.py`).
 - 6: the account's own maximum order quantity and notional.
@@ -12,8 +12,8 @@ checks, by their numbers in R8:
 - 11: account type, margin call, credit, cash or securities, and initial margin.
 - 12, 13: concentration in one instrument, and a pattern day trader's minimum equity.
 
-Two orders of an OCO on one side are checked as they are reserved (`reservations.py`): the second adds
-only its excess over the first.
+Two orders of an OCO on one side are checked as they are reserved (`reservations.py`): the second
+adds only its excess over the first.
 
 An order that neither raises the exposure nor opens a position passes checks 11 to 13, so an account
 can always reduce. Under a margin call it can do nothing else. The same holds while it has a deficit
