@@ -59,7 +59,8 @@ struct OwnSums {
   }
 };
 
-// What an order, or a replace, would add to the open orders of its side; `orders` counts.
+// What a new order or a replace would add to an account's open orders on one side. `orders` is the number of added
+// orders, for fees that are charged per order.
 struct Change {
   uint32_t instrument_id = 0;
   int side = 0;
@@ -120,6 +121,7 @@ struct OpenOrders {
   Order* head;
 };
 
+// The token bucket of an order rate limit: `level` is its tokens times 1e9 at `ts_ns`.
 struct Bucket {
   bool exists = false;
   uint64_t level = 0, ts_ns = 0;

@@ -61,8 +61,8 @@ inline bool is_contingent(int ord_type, int flags, const OrderTerms& t) {
 
 struct Level;
 
-// How far an order without a price may execute, and what it is reserved at (R8.7, R8.11); `worst`
-// 0 = nothing says one, `cap` 0 = it is not bounded.
+// The price at which an order is reserved, and the protection price that limits its fills (R8.7, R8.11). `worst` is 0
+// if no price is available, and `cap` is 0 if the order may execute at any price.
 struct Reach {
   int64_t worst, cap;
 };

@@ -1,11 +1,11 @@
-// The venue's edition, as the active rules version reads it.
+// Checks of the venue's edition, the setting that selects its defaults, by rules version.
 #pragma once
 
 #include "state.hpp"
 
 namespace lockstep {
 
-// Whether the edition's record has one of these values. Rules version 11 knows only edition 0.4.
+// Whether the venue's edition is one of `values`. Rules version 11 knows only edition 0.4.
 [[gnu::cold]] inline bool has_edition(const State& s, const auto& values) {
   auto record = s.records.find(kPolicies, kEditionKey);
   if (!record || s.rules_version < kRules11) return false;
@@ -13,7 +13,8 @@ namespace lockstep {
   return std::ranges::count(values, record->value) > 0;
 }
 
-// The same for a trading rule of version 12, which a simulation's edition selects too.
+// Whether the venue's edition, or else a simulation's, is one of `values`. It selects trading rules of rules version
+// 12, and is false before that version.
 [[gnu::cold]] inline bool trades_by_edition(const State& s, const auto& values) {
   auto record = s.records.find(kPolicies, kEditionKey);
   if (!record) record = s.records.find(kSettings, kSimEditionKey);

@@ -1,4 +1,5 @@
-// R8.13: day trades: who closes on a day what was opened on it has made one, one an order.
+// Counting day trades for the pattern day trader rule (R8.13). An order that closes what was opened on the same day
+// makes one day trade, however many executions it has.
 #pragma once
 
 #include "risk/account_value/valuation.hpp"
@@ -9,14 +10,16 @@ inline constexpr uint8_t kBuyer = 1, kSeller = 2;  // bits of TradeRecord::day_t
 
 inline u128 magnitude(i128 v) { return static_cast<u128>(v < 0 ? -v : v); }
 
+// Whether an execution of a signed quantity opens or increases a position.
 inline bool opens(i128 position, int64_t qty) { return !position || (position > 0) == (qty > 0); }
-// How much of an execution against a position closes it: all of it, or all of the position.
+
+// How much of an execution against a position closes it: the smaller of their two sizes.
 inline uint64_t closing_qty(i128 position, int64_t qty) {
   u128 held = magnitude(position), traded = magnitude(qty);
   return static_cast<uint64_t>(held < traded ? held : traded);
 }
 
-// Moves what was opened today; whether the execution closes some of it.
+// Applies an execution to what was opened today. Returns whether it closes some of that.
 [[gnu::always_inline]] inline bool move_opened(Line& held, int64_t qty) {
   if (opens(held.qty, qty)) {
     held.opened_qty += qty;
@@ -34,7 +37,7 @@ inline uint64_t closing_qty(i128 position, int64_t qty) {
   return closes;
 }
 
-// What was busted of the executions of an order.
+// The busted quantity of an order's executions.
 inline int64_t busted_qty_of(const State& s, const Order* o) {
   if (s.busted_qty.empty()) return 0;
   auto found = s.busted_qty.find(o->order_id);
@@ -48,8 +51,8 @@ inline void add_day_trade(State& s, uint32_t account_id) {
   else
     ++days[s.head.trading_day];
 }
-// Takes note of one side of a new trade, before it is booked; `qty` is signed. Whether the order
-// has made a day trade by it.
+
+// Counts one side of a new trade, before it is booked. `qty` is signed. Returns whether it made a day trade.
 [[gnu::always_inline]] inline bool count_day_trade(State& s, Line& held, int64_t qty, Order* o) {
   if (!move_opened(held, qty)) return false;
   auto traded = static_cast<int64_t>(magnitude(qty));
@@ -59,21 +62,24 @@ inline void add_day_trade(State& s, uint32_t account_id) {
   return true;
 }
 
+// Calls `f` with each side's bit, order and signed quantity.
 template <class F>
 void each_side(State& s, const TradeRecord& r, F&& f) {
   f(kBuyer, s.orders.find(r.buy_order_id), r.qty);
   f(kSeller, s.orders.find(r.sell_order_id), -r.qty);
 }
-// Takes note of the new terms of a corrected trade, before they are booked.
+
+// Applies a corrected trade to what was opened today. Call it before booking the new terms.
 inline void take_again(State& s, const TradeRecord& r) {
   if (r.trade_id < s.window.day_first_trade_id) return;
   each_side(s, r, [&](uint8_t, Order* o, int64_t qty) { move_opened(s.holding(o->account_id, r.instrument_id), qty); });
 }
-// Forgets what a trade opened or closed, after it was taken out of the books.
+
+// Undoes a trade's effect on what was opened today. Call it after its booking is reversed.
 inline void give_back_opened(State& s, const TradeRecord& r) {
   each_side(s, r, [&](uint8_t, Order* o, int64_t qty) {
     Line& held = s.holding(o->account_id, r.instrument_id);
-    // What comes back to a position is of today if the order had closed what is of today.
+    // A quantity that returns to the position counts as opened today if the order had closed such a quantity.
     bool opened = held.opened_qty && (held.opened_qty > 0) == (qty > 0);
     bool is_of_today = r.trade_id >= s.window.day_first_trade_id;
     if (is_of_today && (o->is_day_trade || opened)) held.opened_qty -= qty;
@@ -81,7 +87,8 @@ inline void give_back_opened(State& s, const TradeRecord& r) {
     held.opened_qty = std::min(std::max(held.opened_qty, least), most);
   });
 }
-// Takes back the day trades of orders whose last execution was busted.
+
+// Takes back the day trade of each order whose last standing execution was busted.
 inline void uncount_day_trades(State& s, const TradeRecord& r) {
   int64_t gross_qty = s.rules_version < kRules10 ? r.executed_qty : 0;  // still in cum_qty
   each_side(s, r, [&](uint8_t side, Order* o, int64_t) {
@@ -97,7 +104,8 @@ inline void uncount_day_trades(State& s, const TradeRecord& r) {
     if (auto found = days.find(day); found != days.end() && !--found->second) days.erase(found);
   });
 }
-// Takes from a trade of a snapshot what its orders and busts say here.
+
+// Rebuilds the day trade flags and busted quantities of a trade's orders from a snapshot.
 inline void load_day_trades(State& s, const TradeRecord& r) {
   if (!r.day_trades && r.status != kBusted) return;
   each_side(s, r, [&](uint8_t side, Order* o, int64_t) {

@@ -1,6 +1,7 @@
-// R8.14: a main account's position and credit limits count its sub-accounts too.
+// Position and credit limits that a main account shares with its sub-accounts (R8.14).
 //
-// Nothing is netted between the accounts, since each can close its side without the others.
+// Together they form a family. Nothing is netted between its accounts, since each can close its side without the
+// others. The position limit on each side in hedge mode (R18.13) is checked here too.
 #pragma once
 
 #include "number_text.hpp"
@@ -17,14 +18,15 @@ inline i128 worst_qty(State& s, uint32_t account_id, const Listing& l, int side)
   return (line ? open_qty(s, account_id, *line, side) : 0) + (side == Side::BUY_ ? held : -held);
 }
 
-// Whether an order exceeds a main account's limit that has another unit than its own.
+// Whether an order exceeds the main account's maximum quantity, if that has another unit. A maximum in the same unit is
+// already part of the sub-account's limits in force.
 inline bool is_above_main_qty(const State& s, uint32_t account_id, const Listing& l, int64_t qty) {
   const AccountLimits& main = s.main_account(account_id).stated;
   return (main.flags ^ s.account(account_id)->limits.flags) & AccountFlag::DISPLAY_ORDER_QTY_ &&
          is_order_too_large(main, l, qty);
 }
 
-// Why buying a signed quantity could take the family beyond its position limit, or "".
+// The rejection detail if buying the signed quantity `more` could break the family's position limit, or "".
 inline std::string above_family_position(State& s, uint32_t account_id, const Listing& l, i128 more) {
   const AccountEntry& main = s.main_account(account_id);
   if (!more || main.sub_accounts.empty() || !main.stated.max_position) return "";
@@ -38,7 +40,7 @@ inline std::string above_family_position(State& s, uint32_t account_id, const Li
       .substr(0, kTextMax);
 }
 
-// R18.13: why buying a signed quantity could take a side of a hedge beyond the limit, or "".
+// The rejection detail if buying the signed quantity `more` could take a side in hedge mode past the limit, or "".
 inline std::string above_side_limit(State& s, const AccountEntry& a, const Listing& l, i128 more) {
   if (!more || !a.limits.max_position || !s.is_hedged(a.row.account_id, l.id())) return "";
   i128 total = worst_qty(s, a.row.account_id, l, more > 0 ? Side::BUY_ : Side::SELL_) + std::max(more, -more);
@@ -50,7 +52,7 @@ inline std::string above_side_limit(State& s, const AccountEntry& a, const Listi
       .substr(0, kTextMax);
 }
 
-// An account's worst case and its loss, as R8.11 counts them for an order in an instrument.
+// The exposure and the loss that make up the credit an account uses, for an order in an instrument (R8.11).
 inline std::pair<Int256, Int256> credit_of(State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
   const AccountEntry& a = *s.account(account_id);
   Int256 lag = a.has_limits ? lag_of(s, a.limits, l.currency_id, c).credit : Int256();
@@ -62,7 +64,7 @@ inline std::pair<Int256, Int256> credit_of(State& s, uint32_t account_id, const 
   return {w.worst, max(-w.equity, 0) + lag};
 }
 
-// The credit that an account's relatives use, and the family's limit; zeros without one.
+// The credit that a family's other accounts use, and its limit on this shard; zeros without a limit.
 inline std::pair<Int256, Int256> family_credit(State& s, uint32_t account_id, const Listing& l) {
   Int256 used, limit = s.main_account(account_id).limits.credit_limit;
   if (limit)
@@ -73,7 +75,7 @@ inline std::pair<Int256, Int256> family_credit(State& s, uint32_t account_id, co
   return {used, limit};
 }
 
-// Whether a change adds risk for which the account's relatives leave no credit.
+// Whether a change adds risk for which the family's other accounts leave no credit.
 inline bool is_over_family_credit(State& s, uint32_t account_id, const Listing& l, const Change& c) {
   if (l.perpetual) return false;
   auto [used, limit] = family_credit(s, account_id, l);

@@ -1,4 +1,5 @@
-// Setting limits, rates, fees and reference figures: the operators' commands behind R8.
+// The admin commands that set account and member limits, fee schedules and daily volumes (R8). New limits apply only to
+// new orders.
 #pragma once
 
 #include "control/refdata.hpp"
@@ -10,6 +11,7 @@ inline constexpr int kDisplayFlags = AccountFlag::DISPLAY_POSITION_ | AccountFla
 
 inline constexpr int kMarginFlags = AccountFlag::HOUSE_ADD_ON_ | AccountFlag::PORTFOLIO_MARGIN_;
 
+// The first invalid field of account limits, or "".
 inline const char* fault_of(const AccountLimits& l) {
   constexpr int flags = AccountFlag::RETAIL_ | AccountFlag::PATTERN_DAY_TRADER_;
   constexpr uint32_t share_max = 1'000'000;
@@ -47,6 +49,8 @@ inline void effect(State& s, Emitter& out, const SetAccountLimits& c) {
   out.emit(AccountLimitsChanged{c.limits});
   schedule_sweep(s);
 }
+
+// The first invalid field of member limits, or "".
 inline const char* fault_of(const MemberLimits& l) {
   constexpr uint32_t rate_max = 1'000'000;
   if (l.fee_tier > 255) return "fee_tier";
@@ -81,6 +85,8 @@ inline void effect(State& s, Emitter& out, const SetMemberLimits& c) {
     if (session.member_id == c.limits.member_id) session.bucket = {};
   out.emit(MemberLimitsChanged{c.limits});
 }
+
+// The first invalid field of a fee schedule, or "".
 inline const char* fault_of(const FeeSchedule& f) {
   constexpr int64_t most = 100'000;
   if (f.tier > 255) return "tier";

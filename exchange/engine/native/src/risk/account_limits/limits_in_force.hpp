@@ -1,4 +1,4 @@
-// R8.14, R8.15: derives an account's limits from its own, its main account's and the shard count.
+// An account's effective limits: its own, inherited from its main account (R8.14), and divided among shards (R8.15).
 #pragma once
 
 #include "risk/edition.hpp"
@@ -6,7 +6,7 @@
 
 namespace lockstep {
 
-// A quantity limit in base units of `l`. A displayed one counts millionths of a displayed unit.
+// Converts a quantity limit to base units of an instrument. A displayed limit counts millionths of a displayed unit.
 inline i128 base_limit(int64_t limit, bool is_displayed, const Listing& l) {
   if (!is_displayed) return limit;
   i128 scaled = limit;
@@ -31,7 +31,8 @@ T shard_share(const State& s, T limit) {
   return limit && s.shares > 1 ? std::max<T>(limit / s.shares, 1) : limit;
 }
 
-// Positions, and order quantities in different units, are left to family_limits.hpp.
+// A sub-account's limits, tightened by its main account's. Position limits, and order quantities in different units,
+// are checked separately (family_limits.hpp).
 inline AccountLimits within_main(AccountLimits own, const AccountLimits& main) {
   auto tighter = [](auto one, auto other) { return one && other ? std::min(one, other) : std::max(one, other); };
   int other_unit = (own.flags ^ main.flags) & AccountFlag::DISPLAY_ORDER_QTY_;
@@ -47,6 +48,7 @@ inline AccountLimits within_main(AccountLimits own, const AccountLimits& main) {
   return own;
 }
 
+// Computes one account's limits in force, and the flags that the pre-trade checks cache.
 [[gnu::noinline]] inline void derive_account(State& s, AccountEntry& a) {
   AccountEntry& main = s.main_account(a.row.account_id);
   a.limits = a.row.parent_id ? within_main(a.stated, main.stated) : a.stated;
@@ -62,18 +64,19 @@ inline AccountLimits within_main(AccountLimits own, const AccountLimits& main) {
   s.stakes.forget(a);
 }
 
-// Updates what is in force for an account and its sub-accounts.
+// Updates the limits in force of an account and its sub-accounts.
 inline void derive_limits(State& s, uint32_t account_id) {
   for (uint32_t id : s.covered_by(account_id)) derive_account(s, *s.account(id));
 }
 
+// Computes this shard's part of a member's order rate and burst.
 inline void derive_rates(const State& s, MemberEntry& m) {
   m.limits = m.stated;
   m.limits.order_rate = shard_share(s, m.stated.order_rate);
   m.limits.order_burst = shard_share(s, m.stated.order_burst);
 }
 
-// The shards, the edition or the rules version may have changed.
+// Updates all limits in force after the shards, the edition or the rules version have changed.
 [[gnu::cold]] inline void derive_all_limits(State& s) {
   uint32_t count = 0;
   if (has_edition(s, kDividingEditions)) s.records.each(kShardMap, "", 0, [&](const StoredRecord&) { ++count; });
@@ -82,6 +85,7 @@ inline void derive_rates(const State& s, MemberEntry& m) {
   for (auto& m : s.members) derive_rates(s, *m);
 }
 
+// Stores an account's stated limits, and derives the limits in force.
 inline void put_account_limits(State& s, const AccountLimits& limits) {
   s.account(limits.account_id)->stated = limits;
   derive_limits(s, limits.account_id);

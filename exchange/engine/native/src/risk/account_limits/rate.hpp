@@ -1,4 +1,4 @@
-// R8.5: order rates, as integer token buckets on log time, per member and per session.
+// Order rate limits per member and per session (R8.5), as integer token buckets on log time.
 #pragma once
 
 #include "declarations.hpp"
@@ -7,16 +7,20 @@ namespace lockstep {
 
 inline constexpr uint64_t kToken = 1'000'000'000;
 
+// A bucket's tokens times 1e9 at `now_ns`. A bucket that does not exist yet is full.
 inline i128 bucket_level(const Bucket& b, uint64_t rate, uint64_t burst, uint64_t now_ns) {
   i128 full = static_cast<i128>(burst ? burst : rate) * kToken;
   if (!b.exists) return full;
   i128 level = static_cast<i128>(b.level) + static_cast<i128>(now_ns - b.ts_ns) * rate;
   return level < full ? level : full;
 }
-// A list that is larger than the bucket needs it full.
+
+// The level for `count` orders. An order list that is larger than the bucket needs it full (R3.10).
 [[gnu::always_inline]] inline uint64_t level_needed(uint64_t count, uint64_t rate, uint64_t burst) {
   return count == 1 ? kToken : std::min(count, burst ? burst : rate) * kToken;
 }
+
+// Whether the sender's bucket, or the session's (0 = none), lacks tokens for `count` orders.
 [[gnu::always_inline]] inline bool is_rate_exceeded(State& s, uint32_t member_id, uint32_t account_id,
                                                     uint32_t session_id, uint64_t count = 1) {
   MemberEntry* m = s.member(member_id);
@@ -31,7 +35,8 @@ inline i128 bucket_level(const Bucket& b, uint64_t rate, uint64_t burst, uint64_
   return bucket_level(session ? session->bucket : none, l.session_rate, l.session_burst, s.now_ns()) <
          level_needed(count, l.session_rate, l.session_burst);
 }
-// For an order that was accepted, so its member exists.
+
+// Takes a token from the sender's and the session's bucket. The order was accepted, so its member exists.
 [[gnu::always_inline]] inline void take_token(State& s, uint32_t member_id, uint32_t account_id, uint32_t session_id) {
   MemberEntry* m = s.members[member_id - 1].get();
   if (!m->has_limits) return;

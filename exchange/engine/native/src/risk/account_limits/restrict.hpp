@@ -1,13 +1,14 @@
-// R8.3: the restricted list: who may not trade what.
+// The restricted list (R8.3), which bars members and accounts from trading instruments.
 #pragma once
 
 #include "control/admin.hpp"
 
 namespace lockstep {
 
+// Whether any row covers an order of this member, account and instrument.
 [[gnu::always_inline]] inline bool is_restricted(const State& s, uint32_t member, uint32_t account,
                                                  uint32_t instrument) {
-  // Nobody trades an index: one lot of it could halt the whole market (R7.3).
+  // Nobody may trade an index, because one lot of it could halt the whole market (R7.3).
   if (s.listing(instrument)->session.rules.breaker_scope == BreakerScope::MARKET_) [[unlikely]]
     return true;
   auto& rows = s.restrictions;

@@ -1,4 +1,4 @@
-// R8.11, R13.3, R14.2: the figures on which margin is judged, across a pool of assets.
+// Collateral (R8.11, R13.3, R14.2): an account's equity and margin over a pool of assets.
 #pragma once
 
 #include "risk/prices/asset_rates.hpp"
@@ -6,9 +6,11 @@
 
 namespace lockstep {
 
-// As in `Worth`, in the root currency. Borrowed assets count in `gross` and `worst`, and the
-// haircuts on what open orders would receive in `fees`. The account's rates apply to `rated_gross`
-// and `rated_worst`; `own_initial` and `own_maintenance` are the margin of everything else.
+// An account's equity, exposure and margin over one pool of assets, in the root currency.
+//
+// Borrowed assets count in `gross` and `worst`, and the haircuts on what open orders would receive count in `fees`. The
+// account's rates apply to `rated_gross` and `rated_worst`. `own_initial` and `own_maintenance` are the margin of the
+// rest, by the instruments' own terms.
 struct Collateral {
   Int256 equity, gross, worst, worst_of_one, fees, rated_gross, rated_worst, own_maintenance, own_initial;
 
@@ -16,11 +18,12 @@ struct Collateral {
   Int256 maintenance(const AccountLimits& l) const {
     return share(rated_gross, margin_bp(l, kMaintenance)) + own_maintenance;
   }
+  // The spare margin: equity less fees and initial margin. It can be negative.
   Int256 spare(const AccountLimits& l) const { return equity - fees - initial(l); }
 };
 
-// Before rules version 10: 20 % of the underlying less the amount out of the money;
-// at least 10 % (put: of the strike).
+// The margin of a short option before rules version 10, in its price units. It is 20 % of the underlying less the
+// amount out of the money, and at least 10 % of the underlying for a call or of the strike for a put.
 inline int64_t margin_price(const State& s, const Instrument& option) {
   const OptionTerms& terms = option.option;
   u128 found = whole_price(s.at(terms.underlying_id)) / power_of_ten(18 - option.price_decimals);
@@ -31,7 +34,7 @@ inline int64_t margin_price(const State& s, const Instrument& option) {
   return std::max(price / 5 - std::max<int64_t>(price - strike, 0), strike / 10);
 }
 
-// The flow of an asset as it would be with a change.
+// How much of an asset the open orders in spot pairs would spend and receive after a change.
 inline Flow flow_with(State& s, uint32_t account_id, uint32_t asset, const Change& c = {}) {
   AccountEntry& a = valued(s, account_id);
   Flow flow = a.flows[asset];
@@ -48,13 +51,13 @@ inline bool is_change_in(const State& s, uint32_t currency, const Change& c) {
   return changed && !changed->is_pair && changed->currency_id == currency;
 }
 
-// As `appraise`, with a change that may be in another currency.
+// Values an account in one currency after a change, which may be in another currency.
 inline Prospect appraise_with(State& s, uint32_t account_id, uint32_t currency, const Change& c, Offsets offsets) {
   if (is_change_in(s, currency, c)) return appraise(s, account_id, c, offsets);
   return {appraise(s, account_id, currency, offsets), {}, false};
 }
 
-// An account in one currency alone, in which it is worth `w` with the change.
+// An account's collateral in one currency alone. `w` is its valuation there after the change.
 inline Collateral own_collateral(State& s, uint32_t account_id, uint32_t currency, const Prospect& w, const Change& c) {
   Collateral own{
       w.equity,          w.gross,      w.worst, w.worst_of_one, w.fees, w.gross - w.own.gross, w.worst - w.own.worst,
@@ -73,6 +76,7 @@ inline Collateral own_collateral(State& s, uint32_t account_id, uint32_t currenc
   return own;
 }
 
+// Adds an account's balance of one pooled asset, with the instruments quoted in that asset, to a pool's totals.
 inline void add_in_root(State& s, Collateral& to, uint32_t account_id, uint32_t asset, const Change& c,
                         Offsets offsets) {
   Prospect w = appraise_with(s, account_id, asset, c, offsets);
@@ -100,13 +104,13 @@ inline void add_in_root(State& s, Collateral& to, uint32_t account_id, uint32_t 
   to.own_initial += w.own.initial > Int256() ? exposed(own.own_initial) : to_root(own.own_initial, rate);
 }
 
-// Makes the totals of an account name every currency in which it has a balance or an obligation.
+// Gives an account's totals an entry for every currency in which it has a balance or an obligation.
 inline void list_currencies(AccountEntry& a) {
   for (auto& [asset, amount] : a.cash) a.total(asset);
   for (auto& [asset, dues] : a.dues) a.total(asset);
 }
 
-// An account in the pool of a currency, as it would be with a change to its open orders.
+// Values an account in a currency's pool, as it would be after a change to its open orders.
 [[gnu::noinline]] inline Collateral collateral(State& s, uint32_t account_id, uint32_t currency, const Change& c = {},
                                                Offsets offsets = Offsets::applied) {
   const AssetLink* link = link_of(s, currency);
@@ -148,7 +152,7 @@ inline bool is_in_margin_call(State& s, uint32_t account_id, uint32_t currency) 
   return !s.calls.empty() && s.calls.contains({account_id, s.currencies[root_of(s, currency)]});
 }
 
-// For valuation only: while it lives, the instrument is as if a mark had been supplied.
+// A scope guard that prices an instrument as if a mark had been supplied. Use it only to value accounts.
 class PricedAt {
  public:
   PricedAt(State& s, Listing& l, int64_t price) : s_(s), l_(l), supplied_(l.supplied.mark.mark_price) {

@@ -1,4 +1,7 @@
-// R19.7, R19.8: what an account loses if each position counts at the worse of its prices.
+// The margin and credit that an account needs for prices that lag its market (R19.7, R19.8).
+//
+// New risk must be covered with each position at the worst of its valuation price, its latest prices and its lending
+// price.
 #pragma once
 
 #include "risk/account_value/collateral.hpp"
@@ -7,17 +10,17 @@
 
 namespace lockstep {
 
-// By how much latest and lending prices lower the spare margin and raise the credit in use.
+// The extra margin and credit that an account needs at latest and lending prices.
 struct Lag {
   Int256 margin, credit;
-  const Listing* listing = nullptr;  // with `price`, the largest part
+  const Listing* listing = nullptr;  // this instrument at `price` causes the largest part
   int64_t price = 0;
 };
 
-// The exposure, plus losses beyond the account's own money.
+// What counts against a credit limit: the exposure, plus losses beyond the account's money.
 inline Int256 credit_used(const Collateral& worth) { return worth.worst + max(-worth.equity, 0); }
 
-// Whether an instrument has latest prices or a far lending price. If not, it leaves `State::lagging`.
+// Whether an instrument has latest prices or a far lending price. If not, it is removed from `State::lagging`.
 inline bool still_lags(State& s, Listing& l) {
   if (l.may_lag && latest_prices(s, l) == LatestPrices{} && !lending_price_beyond_width(s, l)) {
     l.may_lag = false;
@@ -74,7 +77,8 @@ inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t curren
   return found;
 }
 
-// The lag of a currency's pool, with a change to its orders and without one instrument.
+// The extra margin and credit in a currency's pool, after a change to the open orders. The instrument `skipped` is left
+// out. Without `with_latest`, only lending prices count.
 [[gnu::noinline]] inline Lag lag_of(State& s, const AccountLimits& limits, uint32_t currency, const Change& c = {},
                                     const Listing* skipped = nullptr, bool with_latest = true) {
   Lag lag;

@@ -1,4 +1,4 @@
-// R19.8: what an account loses if its orders fill and the price returns to the lending price.
+// An account's loss if its orders fill and a price returns to the lending price (R19.8).
 #pragma once
 
 #include "risk/account_value/collateral.hpp"
@@ -6,12 +6,14 @@
 
 namespace lockstep {
 
-// The loss in one instrument, and the initial margin and exposure that already cover it.
+// An account's loss in one instrument if its price returns to the lending price, with the initial margin and the
+// exposure that already count against that loss.
 struct LendingLoss {
   Int256 amount, margin, exposure;
 };
 
-// Orders count a width from the mark, since they can be repriced to there without a check.
+// The loss of the open orders at `price`. They count as filled a protection width from the mark, since they can be
+// repriced to there without a check.
 inline Int256 order_loss(const Leg& leg, int64_t price) {
   PriceRange worst = width_around(*leg.listing, leg.mark);
   if (price < leg.mark && leg.high() > 0) {
@@ -22,7 +24,7 @@ inline Int256 order_loss(const Leg& leg, int64_t price) {
   return {};
 }
 
-// The loss in anything but a pair, with a change to the open orders, in the root currency.
+// The loss at `price` in an instrument other than a spot pair, in the root currency.
 [[gnu::cold]] inline LendingLoss lending_loss(State& s, const AccountLimits& limits, const Listing& l, int64_t price,
                                               const Change& c) {
   uint32_t currency = l.currency_id;

@@ -1,13 +1,15 @@
-// R19.8 in spot pairs: what is held counts at its lowest rate, and what is owed at its highest.
+// An account's loss in a pool of assets if spot pairs return to their lending prices (R19.8).
 //
-// Assets do not offset each other, because an order that closes one would end the offset.
+// Holdings count at their lowest exchange rate, and debts at their highest. Assets do not offset each other, because an
+// order that closes one would end the offset.
 #pragma once
 
 #include "risk/account_value/lending_loss.hpp"
 
 namespace lockstep {
 
-// What one side's orders in a pair lose, and the pair whose lending price causes that.
+// The loss of an account's open buys or sells in a spot pair at the lending prices. `cause` is the pair whose far
+// lending price causes it, and `closes` says whether the orders together only close.
 struct PairLoss {
   Int256 amount;
   const Listing* cause = nullptr;
@@ -29,7 +31,7 @@ inline Int256 opening_qty(State& s, uint32_t account_id, const Listing& l, int s
   return Int256(side == Side::BUY_ ? leg.high() : -leg.low());
 }
 
-// The first with a far lending price of an active pair and those that value its two assets.
+// The first pair with a far lending price, among an active pair and those that value its two assets.
 inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing* skipped = nullptr) {
   if (!pair.is_pair || pair.is_retired()) return nullptr;
   if (&pair != skipped && far_lending_price(s, pair)) return &pair;
@@ -37,7 +39,8 @@ inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing
   return cause ? cause : RateRange(s, pair.currency_id, skipped).cause;
 }
 
-// Orders count a width worse than the mark, unless they close and lose less than a width.
+// The loss of one side's open orders in a spot pair, filled a width worse than the mark. Orders that only close are
+// exempt if they would lose nothing a width better than the mark.
 [[gnu::cold]] inline PairLoss pair_loss(State& s, uint32_t account_id, const Listing& pair, int side,
                                         const Change& c = {}, const Listing* skipped = nullptr) {
   const Listing* cause = lagging_cause(s, pair, skipped);
@@ -108,7 +111,7 @@ using PoolLosses = std::map<uint32_t, LendingLoss>;
   return losses;
 }
 
-// Whether all orders of the change's side together add no risk.
+// Whether the orders on the side of a change together only close, without a lending loss.
 [[gnu::cold]] inline bool only_closes(State& s, uint32_t account_id, const Change& c) {
   const Listing& l = s.at(c.instrument_id);
   return opening_qty(s, account_id, l, c.side, c) <= Int256() && !pair_loss(s, account_id, l, c.side, c).amount;

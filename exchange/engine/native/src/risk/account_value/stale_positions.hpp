@@ -1,4 +1,4 @@
-// R19.4: how much of a margin account's equity rests on stale prices.
+// The part of a margin account's equity that rests on stale prices (R19.4).
 #pragma once
 
 #include "risk/account_value/collateral.hpp"
@@ -6,8 +6,8 @@
 
 namespace lockstep {
 
-// The value of such holdings in a currency's pool, with `limits` less their initial margin.
-// Options count at least at their strike.
+// The value of an account's holdings with stale prices in a currency's pool. Options count at least at their strike. If
+// `limits` is passed, other positions count less their initial margin.
 [[gnu::noinline]] inline Int256 stale_value(State& s, uint32_t account_id, uint32_t currency,
                                             const AccountLimits* limits = nullptr) {
   Int256 total;
@@ -27,24 +27,25 @@ namespace lockstep {
   return total;
 }
 
-// What such holdings need beyond their initial margin, so that they secure nothing.
+// The extra initial margin on holdings with stale prices, so that they secure nothing.
 inline Int256 stale_margin(State& s, const AccountLimits& limits, uint32_t currency) {
   return stale_value(s, limits.account_id, currency, &limits);
 }
 
-// The spare margin that rests on current prices; it can be negative.
+// The spare margin less the charges for stale and lagging prices. It can be negative.
 inline Int256 free_margin(State& s, const AccountLimits& limits, uint32_t currency) {
   Int256 spare = collateral(s, limits.account_id, currency).spare(limits) - stale_margin(s, limits, currency);
   return spare - lag_of(s, limits, currency).margin;
 }
 
-// Whether a quantity only closes, and its side has at most a stop and a take-profit in all.
+// Whether an order of `qty` only closes, and its side totals at most twice the position. That leaves room for both a
+// stop and a take-profit order.
 [[gnu::cold]] inline bool is_exit(State& s, uint32_t account_id, const Change& c, i128 qty) {
   i128 room = held_qty(s, account_id, s.at(c.instrument_id)) * (c.side == Side::BUY_ ? -1 : 1);
   return qty <= room && open_qty(s, account_id, s.line(account_id, c.instrument_id), c.side) + c.qty <= 2 * room;
 }
 
-// Whether only such holdings would cover a change to the account's orders.
+// Whether a margin account covers a change to its orders only with holdings at stale prices.
 [[gnu::noinline]] inline bool needs_stale_collateral(State& s, const AccountLimits& limits, const Change& c) {
   uint32_t currency = s.at(c.instrument_id).currency_id;
   Int256 doubt = limits.account_type == AccountType::MARGIN_ ? stale_margin(s, limits, currency) : Int256();

@@ -1,4 +1,4 @@
-// A query that values accounts at supposed prices. It leaves the state as it was.
+// The stress test query, which values accounts at hypothetical prices and changes no state.
 #pragma once
 
 #include <forward_list>
@@ -11,11 +11,13 @@ namespace lockstep::stress {
 
 inline constexpr int64_t kDistanceScale = 1'000'000, kDistanceMax = 1'000'000'000'000;
 
-// An option follows its underlying, and a cross rate stays if both its assets move.
+// Whether a market-wide move shocks an instrument's own price. An option follows its underlying instead, and a cross
+// rate stays if both its assets move.
 inline bool moves_with_market(State& s, const Listing& l) {
   return !l.instrument.option.underlying_id && !(l.is_pair && root_of(s, l.currency_id) != l.currency_id);
 }
 
+// The query's prices. A row without a price moves by `move_bp`, as all instruments do if there is no row.
 inline std::vector<SuppliedMark> supposed_marks(State& s, const StressQuery& query) {
   std::vector<SuppliedMark> found;
   auto add = [&](const SuppliedMark& row) {
@@ -35,7 +37,7 @@ inline std::vector<SuppliedMark> supposed_marks(State& s, const StressQuery& que
   return found;
 }
 
-// For valuation only: while it lives, the instrument is as if these prices had been supplied.
+// A scope guard that prices an instrument as if these prices had been supplied. Use it only to value accounts.
 class SupposedMark {
  public:
   SupposedMark(State& s, const SuppliedMark& row)
@@ -71,12 +73,14 @@ class SupposedMark {
   Contract contract_;
 };
 
+// Computes a pool's distance to liquidation, and writes its row if that is at most `within`.
 inline void show_if_near(Out& rows, PoolRiskView pool, int64_t within) {
   Int256 distance = perp::quotient(times(pool.equity - pool.maintenance, kDistanceScale), max(pool.gross, 1));
   pool.distance = static_cast<int64_t>(max(min(distance, kDistanceMax), -kDistanceMax).w[0]);
   if (pool.distance <= within) put_row(rows, pool);
 }
 
+// Writes the rows of an account's perpetual margin pools that are near liquidation.
 inline void show_pools(State& s, Out& rows, uint32_t account_id, int64_t within) {
   if (account_id >= s.perpetuals.accounts.size()) return;
   std::map<PoolId, const PositionEntry*> worst;
@@ -93,6 +97,7 @@ inline void show_pools(State& s, Out& rows, uint32_t account_id, int64_t within)
   }
 }
 
+// Writes a margin account's row for each root currency in which it is near liquidation.
 inline void show_margin_account(State& s, Out& rows, AccountEntry& a, int64_t within) {
   if (a.limits.account_type != AccountType::MARGIN_) return;
   std::set<std::string> currencies;
@@ -109,7 +114,8 @@ inline void show_margin_account(State& s, Out& rows, AccountEntry& a, int64_t wi
   }
 }
 
-// The pools of the next accounts. Returns the `after` of the next query; 0 = there is none.
+// Writes the next page of margin pools and margin accounts near liquidation. Returns the `after` of the next query; 0 =
+// there is none.
 [[gnu::cold]] inline uint32_t show_page(State& s, Out& rows, const StressQuery& query) {
   std::forward_list<SupposedMark> supposed;  // undone last to first
   for (const SuppliedMark& row : supposed_marks(s, query)) supposed.emplace_front(s, row);

@@ -1,18 +1,18 @@
-// An account as if it had traded: for checks and for sizing a liquidation.
+// Hypothetical trades, which value an account after a withdrawal, an exercise or a step of a liquidation.
 #pragma once
 
 #include "risk/account_value/valuation.hpp"
 
 namespace lockstep {
 
-// A signed quantity bought at a price.
+// A signed quantity of an instrument, bought at a price.
 struct Purchase {
   const Listing* listing;
   i128 qty;
   int64_t price;
 };
 
-// For valuation only: while it lives, the account is as if it had made these purchases.
+// A scope guard that changes an account as if it had made these purchases. Use it only to value the account.
 class Supposing {
  public:
   Supposing(State& s, uint32_t account_id, const std::vector<Purchase>& purchases)

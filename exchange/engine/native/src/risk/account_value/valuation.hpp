@@ -1,5 +1,7 @@
-// What an account is worth and what it could come to: marks, equity, worst case, requirements (R8).
-// Of the lines of an account only those that changed are valued (valuation_cache.hpp).
+// Account valuation (R8): equity, worst-case exposure, reservations and margin in one currency.
+//
+// A line is an account's position and open orders in one instrument. Only the lines that have changed are valued again
+// (valuation_cache.hpp).
 #pragma once
 
 #include "accounts/accrued_interest.hpp"
@@ -8,27 +10,30 @@
 
 namespace lockstep {
 
-// An account in one currency; its equity has the cash and the obligations in it, `owed` what it must
-// pay and the cover that its short calls lack.
+// An account's cash, equity, exposure and reservations in one currency. Its equity includes cash and obligations.
+// `owed` includes its payables and the cover that its short calls lack.
 struct Worth : Sums {
   Int256 cash;
   OwnSums own;
   Int256 reserved() const { return buys + buy_fees + own.secured; }  // `buys` includes what pairs would spend
 };
 
-// Whether hedges lower the margin. Ignoring them is cheap, and never gives less.
+// Whether a valuation takes offsets between hedges off the margin. Ignoring them is cheap, and never gives less margin.
 enum class Offsets { applied, initial_only, ignored };
 
+// The signed value of a position at a mark, or its cost if the mark is 0.
 inline Int256 value_at(int64_t mark, const Listing& l, const Line& line) {
   return mark ? at_mark(line.qty, mark, l) : line.cost;
 }
 inline Int256 position_value(const Listing& l, const Line& line) { return value_at(l.quoted_mark(), l, line); }
-// What is retired nobody can sell: it secures nothing.
+
+// A position's value as collateral. Delisted holdings have none, but short positions in them remain owed.
 inline Int256 securing_value(int64_t mark, const Listing& l, const Line& line) {
   Int256 value = value_at(mark, l, line);
   return l.is_retired() ? min(value, Int256()) : value;
 }
-// Of a future: what it gained since it was last settled.
+
+// What a position adds to equity: its value, or for a future its P&L since it was last settled.
 inline Int256 equity_of(const Int256& value, const Listing& l, const Line& line) {
   return l.is_future() && value ? value - line.cost : value;
 }
@@ -40,12 +45,15 @@ inline i128 held_qty(State& s, uint32_t account_id, const Listing& l) {
   return static_cast<i128>(max(-most, min(qty, most)).low());
 }
 
-// The signed position that an order of a side works on, unless it is reduce-only.
+// The signed position that an order of a side changes, unless the order is reduce-only. In hedge mode (R18.13) that is
+// the long for a buy and the short for a sale.
 inline i128 opened_by(State& s, uint32_t account_id, const Listing& l, int side) {
   if (!s.is_hedged(account_id, l.id())) return held_qty(s, account_id, l);
   return s.side_qty(account_id, l.id(), position_side_of(side, 0));
 }
 
+// The open quantity of a side's reduce-only orders. An OCO counts with its larger order, and only if both of its orders
+// are reduce-only.
 [[gnu::noinline]] inline i128 reducing_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
   i128 qty = 0;
   for (auto at = s.reduce_only.lower_bound({line.instrument_id, account_id, 0, nullptr});
@@ -58,20 +66,20 @@ inline i128 opened_by(State& s, uint32_t account_id, const Listing& l, int side)
   return qty;
 }
 
-// The size of a position less its reduce-only orders; negative where they overlap.
+// The size of a position less its reduce-only orders. It is negative if they exceed it.
 inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) {
   return (line.qty < 0 ? -line.qty : line.qty) - reducing_qty(s, account_id, line, line.qty <= 0);
 }
 
-// How much of a side's reduce-only orders does not count.
+// The part of a side's reduce-only orders that `open_qty` leaves out.
 [[gnu::noinline]] inline i128 uncounted_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
   if (s.is_hedged(account_id, line.instrument_id)) return reducing_qty(s, account_id, line, is_buy);
   if (is_buy == (line.qty > 0) || s.rules_version < kRules9) return 0;
   return std::max<i128>(-unexited_qty(s, account_id, line), 0);
 }
 
-// What the open orders of a side can execute: reduce-only orders no more than the position. In hedge
-// mode only those count that open, as the others work on the other position.
+// How much the open orders of a side can execute. Reduce-only orders count up to the position. In hedge mode only
+// opening orders count, because the others change the opposite position.
 [[gnu::always_inline]] inline i128 open_qty(const State& s, uint32_t account_id, const Line& line, int side) {
   bool is_buy = side == Side::BUY_;
   i128 qty = is_buy ? line.buy_qty : line.sell_qty;
@@ -80,7 +88,7 @@ inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) 
   return qty - uncounted_qty(s, account_id, line, is_buy);
 }
 
-// A line at given marks, as it would be with a change to its open orders.
+// A line's position and open orders at a given mark, as they would be after a change.
 [[gnu::always_inline]] inline Leg leg_at(const State& s, uint32_t account_id, const Listing& l, const Line& line,
                                          int64_t mark, const Change* change) {
   Leg leg{&l,
@@ -106,7 +114,7 @@ inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) 
   return leg;
 }
 
-// The same at the marks of now, in any instrument.
+// An account's position and open orders in one instrument at its valuation price, as they would be after a change.
 [[gnu::noinline]] inline Leg leg_of(const State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
   static const Line none;
   const Line* line = s.account(account_id)->find(l.id());
@@ -115,9 +123,10 @@ inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) 
   return leg;
 }
 
+// Whether a line has a position or an open order.
 inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || line.sell_qty; }
 
-// Looks up the fees that the owner of a stake pays.
+// Looks up the fees that a stake's account pays in its instrument, and caches them in the stake.
 [[gnu::noinline]] inline void learn_fees(State& s, Stake& stake, const Listing& l) {
   const Account& owner = stake.owner->row;
   const FeeSchedule* f = schedule_of(s, l.id(), owner.member_id);
@@ -139,6 +148,7 @@ inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || l
          worst_fixed_fee(*stake.fixed, l, qty, stake.line->buy_orders + (c && c->side == Side::BUY_ ? c->orders : 0));
 }
 
+// How much of both assets the open orders in a spot pair would spend and receive after a change.
 inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   const Line& line = *stake.line;
   const Listing& l = s.at(line.instrument_id);
@@ -155,7 +165,7 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   return {{product(sell_qty, l.base_scale), bought}, {buys, sells}};
 }
 
-// Brings an account's flows and unlinked written options up to date with a stake; true for a spot pair.
+// Updates an account's asset flows and its unlinked short options from a stake. Returns true for a spot pair.
 [[gnu::noinline]] inline bool renew_cross(State& s, AccountEntry& a, const Listing& l, Stake& stake) {
   const Line& line = *stake.line;
   if (l.instrument.option.underlying_id && !l.underlying && line.sell_qty > line.qty)
@@ -171,6 +181,7 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   return true;
 }
 
+// What a leg that has its own margin adds to its account's totals, before offsets.
 [[gnu::noinline]] inline OwnSums own_sums_of(const AccountLimits& limits, Leg leg, const Int256& worst) {
   const Listing& l = *leg.listing;
   if (l.underlying) leg.spot = spot_by(l, l.underlying->kept_mark);
@@ -179,7 +190,8 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   return {{}, {}, {}, {}, secured_cash(leg), 1, l.underlying && l.is_call_option() && leg.low() < 0};
 }
 
-// What a line adds to the worth of its account, or would with a change. `own` is set where it has one.
+// What a line adds to its account's valuation, after `change` if there is one. If the instrument has its own margin, it
+// also sets `*own`.
 [[gnu::flatten]] inline Sums sums_of(State& s, Stake& stake, Listing& l, const Change* change, OwnSums* own) {
   const Line& line = *stake.line;
   if (!is_involved(line) && !change) return {};
@@ -210,6 +222,7 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   return sums;
 }
 
+// The risk group of a stake. The stake joins it on the first call.
 inline RiskGroup& join_group(Stake& stake, const Listing& l) {
   if (stake.group) return *stake.group;
   stake.group = &stake.owner->groups[{l.currency_id, risk_group_of(l)}];
@@ -219,7 +232,7 @@ inline RiskGroup& join_group(Stake& stake, const Listing& l) {
   return *stake.group;
 }
 
-// As `sums_of` without a change, for a stake in a risk group: it renews the own sums too.
+// Values a stake in a risk group again, updates its account's own margin totals, and drops the group's cached offsets.
 [[gnu::noinline]] inline Sums renew_grouped(State& s, AccountEntry& a, Stake& stake, Listing& l) {
   OwnSums own;
   Sums sums = sums_of(s, stake, l, nullptr, &own);
@@ -234,7 +247,7 @@ inline RiskGroup& join_group(Stake& stake, const Listing& l) {
   return sums;
 }
 
-// An account, with totals that are up to date.
+// An account's entry, after its cached totals have been brought up to date.
 inline AccountEntry& valued(State& s, uint32_t account_id) {
   AccountEntry& a = *s.account(account_id);
   s.stakes.refresh(a, [&](Stake& stake) {
@@ -249,7 +262,7 @@ inline AccountEntry& valued(State& s, uint32_t account_id) {
   return a;
 }
 
-// The legs of a group that have their own margin, by id.
+// The legs of a risk group that have their own margin, sorted by instrument id.
 inline std::vector<Leg> legs_of(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c) {
   std::vector<Leg> legs;
   legs.reserve(group.lines.size());
@@ -260,12 +273,13 @@ inline std::vector<Leg> legs_of(const State& s, uint32_t account_id, const RiskG
   return legs;
 }
 
+// The value of the cover that short calls lack in one risk group.
 inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c = {}) {
   return uncovered_calls(legs_of(s, account_id, group, c),
                          [&](const Listing& l) { return leg_of(s, account_id, l, c); });
 }
 
-// The value of the cover that a cash account's short calls lack in the risk groups that an instrument covers.
+// The value of the cover that a cash account's short calls lack, in the risk groups that use an instrument.
 [[gnu::noinline]] inline Int256 uncovered(State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
   AccountEntry& a = valued(s, account_id);
   if (const Listing* changed = s.listing(c.instrument_id); changed && changed->underlying)
@@ -281,7 +295,7 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
   return cost;
 }
 
-// Takes what hedges save off the own margin. `changed` is the group that the change is in, if any.
+// Takes the offsets between hedges off an account's own margin. `changed` is the risk group of the change, if any.
 [[gnu::noinline]] inline void apply_offsets(State& s, AccountEntry& a, uint32_t currency, OwnSums& own, Offsets offsets,
                                             const RiskGroup* changed = nullptr, const Change& change = {}) {
   if (a.limits.account_type != AccountType::MARGIN_) return;
@@ -302,7 +316,7 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
   }
 }
 
-// Adds obligations and the sums of risk groups.
+// Adds an account's obligations, its own margin totals and the cover that its short calls lack to a valuation.
 [[gnu::noinline]] inline void add_dues_and_groups(State& s, AccountEntry& a, uint32_t currency, Worth& w) {
   if (auto dues = a.dues.find(currency); dues != a.dues.end()) {
     w.equity += dues->second.receivable - dues->second.payable;
@@ -317,6 +331,7 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
   }
 }
 
+// Values an account in one currency.
 inline Worth appraise(State& s, uint32_t account_id, uint32_t currency, Offsets offsets = Offsets::applied) {
   AccountEntry& a = valued(s, account_id);
   Worth w{a.total(currency), s.balance(account_id, currency), {}};
@@ -326,12 +341,13 @@ inline Worth appraise(State& s, uint32_t account_id, uint32_t currency, Offsets 
   return w;
 }
 
-// An account as it would be with a change, in the currency of that.
+// An account's valuation as it would be after a change to its open orders, in the currency of that change.
 struct Prospect : Worth {
-  Int256 worst_of_one;  // in the instrument of the change
-  bool is_worse;  // than the worst case without it
+  Int256 worst_of_one;  // the worst-case exposure in the instrument of the change
+  bool is_worse;  // whether the change raises that exposure
 };
 
+// Values an account as it would be after a change to its open orders, in the currency of that change.
 inline Prospect appraise(State& s, uint32_t account_id, const Change& change, Offsets offsets = Offsets::applied) {
   Listing& l = s.at(change.instrument_id);
   AccountEntry& a = *s.account(account_id);

@@ -1,48 +1,52 @@
-// What each line adds to the worth of its account, kept until the line or its mark changes: an order
-// is checked by valuing the lines that changed since the last one, however many its account has.
+// The valuation cache, which keeps what each line adds to its account's valuation until the line or its mark changes.
+// Checking an order values only the lines that have changed since the last check, however many the account has.
 //
-// No part of the state: the sums are always those that valuing every line anew would give. So
-// whoever changes what `sums_of` (valuation.hpp) reads says so here. An account that nobody has
-// valued has no stakes. The same reports keep each account's headroom (headroom.hpp) valid.
+// The cache is not part of the state: its sums always equal those of a full valuation. Any code that changes an input
+// of `sums_of` (valuation.hpp) must therefore report that here. The same reports keep each account's headroom
+// (headroom.hpp) valid. An account that has never been valued has no stakes.
 #pragma once
 
 #include "risk/account_value/option_bounds.hpp"
 
 namespace lockstep {
 
+// The cached valuation of one line: one account's position and open orders in one instrument.
 struct alignas(64) Stake {
   Line* line = nullptr;
   AccountEntry* owner = nullptr;
-  uint32_t fee_ppm = 0;  // the most that the owner pays there
-  bool is_marked = false;  // it stands in `marked` of its instrument
-  bool accrues = false;  // its buys reserve interest; `fixed` is then set
-  const FeeSchedule* fixed = nullptr;  // the owner's fees, if some are fixed; known with `fee_ppm`
-  Sums sums;  // as they stand in the totals of its owner
-  RiskGroup* group = nullptr;  // these two for an instrument that `is_grouped`
+  uint32_t fee_ppm = 0;  // the highest fee rate that the owner pays in the instrument
+  bool is_marked = false;  // whether its instrument's `marked` lists it
+  bool accrues = false;  // whether its buys reserve accrued interest; `fixed` is then set
+  const FeeSchedule* fixed = nullptr;  // the owner's fee schedule if it has fixed fees; set with `fee_ppm`
+  Sums sums;  // what its owner's totals currently include for it
+  RiskGroup* group = nullptr;  // this and `own` are set only if the instrument `is_grouped`
   OwnSums own;
 };
 
+// The valuation cache of all accounts. It owns the stakes, and invalidates them and the accounts' headroom when their
+// inputs change. Advancing its era invalidates everything at once.
 class Stakes {
  public:
   explicit Stakes(Region& region) : pool_(region) {}
 
-  // Position, cost or open orders of a line change.
+  // Reports a change to a line's position, cost or open orders. The account loses its headroom.
   [[gnu::always_inline]] void line_changes(AccountEntry& a, Line& line) {
     if (a.valued_in != era_) return;
     outdate(a, line);
     revoke(a);
   }
-  // The same, keeping the headroom, for a signed change to the open orders of one side.
+  // Reports a signed change to the open orders of one side. The headroom is widened instead of revoked.
   [[gnu::always_inline]] void orders_change(AccountEntry& a, Listing& l, Line& line, const Order* o, int64_t qty,
                                             const Int256& value) {
     if (a.valued_in != era_) return;
     if (!line.is_stale) outdate(a, line);
     if ((qty > 0 || !value.negative()) && a.headroom.era == era_) add_order(a, l, line, o->is_buy(), qty, value);
   }
+  // Reports that open orders have shrunk, which leaves the headroom valid.
   [[gnu::always_inline]] void orders_shrink(AccountEntry& a, Line& line) {
     if (a.valued_in == era_ && !line.is_stale) outdate(a, line);
   }
-  // And for a booked trade of a signed quantity, which added `cost` to the line's cost.
+  // Reports a booked trade of a signed quantity, which added `cost` to the line's cost. The headroom is widened.
   [[gnu::noinline]] void traded(AccountEntry& a, Listing& l, Line& line, int64_t qty, const Int256& cost) {
     if (l.perpetual) return;
     if (!line.is_stale) outdate(a, line);
@@ -62,29 +66,29 @@ class Stakes {
     b->has_shorts |= line.qty < 0;
     if (!b->fits()) revoke(a);
   }
-  // The last price of an instrument changes, its best bid or ask, or its phase.
+  // Reports a change to an instrument's last price, best bid or ask, or phase.
   [[gnu::always_inline]] void mark_may_move(Listing& l) {
     if (std::exchange(l.is_corridor_kept, false)) unchecked_.push_back(&l);
     if (!l.is_mark_kept) return;
     l.is_mark_kept = false;
     in_doubt_.push_back(&l);
   }
-  // The prices that were supplied for an instrument change: its scenarios may, even if its mark stays.
+  // Reports a change to an instrument's supplied prices. Its scenario prices may differ even if its mark stays.
   void prices_change(Listing& l) {
     outdate_marked(l);
     mark_may_move(l);
   }
 
-  // While a query supposes other marks (stress.hpp), no account loses its headroom over them.
+  // Suspends the corridor checks while accounts are valued at hypothetical marks, so that none loses its headroom.
   void hold_corridors(bool is_held) { are_corridors_held_ = is_held; }
 
-  // The limits of an account change, and with them the margin of every line.
+  // Invalidates an account's valuation after its limits, and so the margin of every line, have changed.
   void forget(AccountEntry& a) {
     a.valued_in = a.headroom.era = 0;
     sweep_again(a);
   }
 
-  // Anything may change: each account is valued whole when it is next asked for.
+  // Invalidates everything. Each account is valued in full when it is next needed.
   void forget() { ++era_; }
   uint64_t era() const { return era_; }
 
@@ -96,7 +100,7 @@ class Stakes {
     a.headroom.era = 0;
     needs_sweep(a);
   }
-  // The bounds that cover buying or selling on a line, if any; the corridor is valid afterwards.
+  // The bounds that cover buying or selling on a line, if any. The instrument's corridor is valid afterwards.
   [[gnu::always_inline]] Bounds* bounds_for(AccountEntry& a, Listing& l, Line& line, bool is_buy) {
     if (!l.has_plain_bounds && !widen_bounds(a, l, is_buy)) [[unlikely]]
       return nullptr;
@@ -111,7 +115,7 @@ class Stakes {
     return std::max(saturated(value), saturated(product(i128{sold} * l.corridor.high, l.scale64))) + rounding;
   }
 
-  // What an order costs beyond that, where the instrument has no plain bounds.
+  // The margin and fees that an order needs beyond `order_bound`, in an instrument without plain bounds.
   struct Charge {
     i128 margin = 0, fees = 0;
   };
@@ -125,7 +129,7 @@ class Stakes {
     return charge;
   }
 
-  // The cash, positions or limits of an account change.
+  // Reports a change to an account's cash, positions or limits, so that the next margin sweep checks it.
   [[gnu::always_inline]] void needs_sweep(AccountEntry& a) {
     if (a.is_swept) [[unlikely]]
       sweep_again(a);
@@ -134,14 +138,14 @@ class Stakes {
     a.is_swept = false;
     unswept_.insert(a.row.account_id);
   }
-  // The accounts that a sweep must look at. It marks each as swept or hands it to `sweep_again`.
+  // The accounts that a margin sweep must check. The caller marks each as swept or passes it to `sweep_again`.
   std::set<uint32_t> take_unswept(const std::set<uint32_t>& margin_accounts) {
     check_corridors();
     if (std::exchange(swept_in_, era_) != era_) unswept_ = margin_accounts;
     return std::exchange(unswept_, {});
   }
 
-  // Brings the totals of an account up to date; `renew` is given each stake that is stale.
+  // Brings an account's totals up to date by calling `renew` on each of its outdated stakes.
   template <class Renew>
   void refresh(AccountEntry& a, Renew&& renew) {
     check_corridors();
@@ -156,13 +160,13 @@ class Stakes {
     }
     a.stale.clear();
   }
-  // The stake of a line, in an account whose totals are kept; a new one is stale.
+  // The stake of a line in an account whose totals are cached. A new stake starts outdated.
   Stake& of(AccountEntry& a, Line& line) {
     if (!line.stake) [[unlikely]]
       add(a, line);
     return *line.stake;
   }
-  // The mark of an instrument, during `refresh` or after it; the stake is stale once that moves.
+  // An instrument's mark, during or after `refresh`. The stake becomes outdated when that mark moves.
   int64_t mark_for(Stake& stake, Listing& l) {
     if (l.marked_in != era_) [[unlikely]]
       keep_mark(l, l.quoted_mark());
@@ -176,6 +180,7 @@ class Stakes {
   static constexpr int kLegRounding = 4;  // at least what rounding adds to the own margin of a line
 
  private:
+  // Widens an account's bounds by an order, or revokes its headroom if they cannot cover it.
   [[gnu::noinline]] void add_order(AccountEntry& a, Listing& l, Line& line, bool is_buy, int64_t qty,
                                    const Int256& value) {
     if (l.perpetual) return;
@@ -203,6 +208,7 @@ class Stakes {
     return true;
   }
 
+  // Subscribes a stake to its instrument's corridor, so that its account loses its headroom when that moves.
   [[gnu::noinline]] void watch(Stake& stake, Listing& l) {
     open_corridor(l);
     stake.line->watched_in = era_;
@@ -236,6 +242,7 @@ class Stakes {
     return c.holds(l.quoted_mark());
   }
 
+  // Moves the corridor of each instrument whose mark has left it.
   [[gnu::noinline]] void check_corridors() {
     for (Listing* l : unchecked_) {
       if (are_corridors_held_) [[unlikely]]
@@ -269,6 +276,7 @@ class Stakes {
     line.stake->fee_ppm = kFeeUnknown;
     outdate(*line.stake);
   }
+  // Clears an account's totals, and marks all its stakes as outdated.
   [[gnu::noinline]] void begin_anew(AccountEntry& a) {
     a.valued_in = era_;
     a.totals.clear();
@@ -286,7 +294,8 @@ class Stakes {
       outdate(stake);
     }
   }
-  // Each stake here was valued since it last was here: a mark that moves costs no more than that.
+  // Outdates the stakes in an instrument and its options if its mark has moved. Only stakes that were valued since the
+  // last move are listed, so a move costs no more than their valuation did.
   void look_at_mark(Listing& l) {
     int64_t mark = l.quoted_mark();
     if (mark != l.kept_mark) {

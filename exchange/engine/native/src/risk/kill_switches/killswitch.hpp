@@ -1,4 +1,4 @@
-// R9.1, R9.2: kill switches, and the operator's mass cancel.
+// The admin commands for kill switches (R9.1) and for the operator's mass cancel (R9.2).
 #pragma once
 
 #include "control/scope.hpp"
@@ -26,6 +26,8 @@ Verdict judge_switch(State& s, const Command& c, bool engaging) {
 }
 inline Verdict judge(State& s, const EngageKillSwitch& c) { return judge_switch(s, c, true); }
 inline Verdict judge(State& s, const ReleaseKillSwitch& c) { return judge_switch(s, c, false); }
+
+// The open orders that a kill switch cancels. An account's switch includes the orders of its sub-accounts.
 inline std::vector<Order*> ended_by(State& s, const EngageKillSwitch& c) {
   uint32_t id = c.target_id;
   switch (c.scope) {
@@ -40,6 +42,8 @@ inline std::vector<Order*> ended_by(State& s, const EngageKillSwitch& c) {
   }
   return s.select(0, 0, 0, 0);
 }
+
+// How many orders a kill switch would cancel, from counters where there are any.
 inline uint64_t ended_count(State& s, const EngageKillSwitch& c) {
   uint32_t id = c.target_id;
   switch (c.scope) {

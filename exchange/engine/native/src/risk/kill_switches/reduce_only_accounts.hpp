@@ -1,4 +1,4 @@
-// R9.6: the open orders of a reduce-only account, taken together, can only close its positions.
+// Reduce-only accounts (R9.6), whose open orders together may only close their positions.
 #pragma once
 
 #include "orders/unfunded.hpp"
@@ -7,7 +7,8 @@
 
 namespace lockstep {
 
-// What open orders leave to close. Spot pairs with the same base asset share one balance.
+// How much of a position a side's open orders leave to close. It is negative if they open. Spot pairs with the same
+// base asset share one balance, so the orders in all of them count.
 inline Int256 room_to_close(State& s, uint32_t account_id, const Listing& l, int side) {
   Int256 room = -worst_qty(s, account_id, l, side), elsewhere;
   if (!l.is_pair) return room;
@@ -17,7 +18,7 @@ inline Int256 room_to_close(State& s, uint32_t account_id, const Listing& l, int
   return room - ceil_div(elsewhere, l.base_scale);
 }
 
-// Why a reduce-only account may not buy a signed quantity, or "".
+// The rejection detail if a reduce-only account may not buy the signed quantity `more`, or "".
 inline std::string would_open(State& s, uint32_t account_id, const Listing& l, i128 more) {
   if (!more || !s.reducing.contains(account_id)) return "";
   int side = more > 0 ? Side::BUY_ : Side::SELL_;
@@ -31,12 +32,12 @@ inline std::string would_open(State& s, uint32_t account_id, const Listing& l, i
                                           : "; flag it reduce-only");
 }
 
-// Lowers or cancels what could open a position, if the account is reduce-only.
+// If an account is reduce-only, lowers or cancels its orders that could open a position.
 [[gnu::noinline]] inline void fit_account(State& s, Emitter& out, uint32_t account_id, uint32_t instrument_id = 0) {
   if (!s.account(account_id)->open_count || !s.reducing.contains(account_id)) return;
   std::vector<Order*> orders = s.select(0, account_id, instrument_id, 0);
   std::erase_if(orders, [&](const Order* o) { return is_held(s, o); });  // they never execute here
-  for (bool are_stops : {false, true}) {  // any other order goes before a stop does
+  for (bool are_stops : {false, true}) {  // waiting stops give way last
     std::vector<Order*> group = orders;
     std::erase_if(group, [&](const Order* o) { return o->is_waiting != are_stops; });
     fit_to_position(s, out, group, CancelReason::ACCOUNT_REDUCE_ONLY_);
@@ -48,7 +49,7 @@ inline std::string would_open(State& s, uint32_t account_id, const Listing& l, i
   }
 }
 
-// After an admin command, which may have changed any holding.
+// Trims the orders of all reduce-only accounts, since an admin command may move any holding.
 [[gnu::noinline]] inline void fit_accounts(State& s, Emitter& out) {
   for (uint32_t account_id : s.reducing) fit_account(s, out, account_id);
 }

@@ -1,4 +1,5 @@
-// R9.5: runaway limits raise a warning, and then engage the kill switch of their target.
+// Runaway limits (R9.5) on an account's or member's loss, notional, executions and rejections. Near a limit there is a
+// warning, and at the limit the target's kill switch engages.
 #pragma once
 
 #include "risk/account_limits/limits_in_force.hpp"
@@ -13,12 +14,14 @@ inline bool has_any_limit(const RunawayLimits& l) {
   return l.max_loss || l.max_notional || l.max_executions || l.max_rejections;
 }
 
+// The loss of a guard's current window, at the current marks.
 inline Int256 loss_of(const State& s, const RunawayGuard& guard) {
   Int256 loss = -guard.counts.cash;
   for (auto& [id, qty] : guard.held) loss -= marked_value(s.at(id), qty);
   return loss;
 }
 
+// Warns once per window and measure, and engages the kill switch at the first limit that is reached.
 inline void review(State& s, Emitter& out, RunawayGuard& guard) {
   RunawayCounts& counts = guard.counts;
   const RunawayLimits& l = counts.limits;
@@ -42,13 +45,13 @@ inline void review(State& s, Emitter& out, RunawayGuard& guard) {
   }
 }
 
-// Reviews the targets whose counts the running command has changed.
+// Checks the runaway limits whose counters the running command has changed.
 [[gnu::noinline]] inline void review_touched(State& s, Emitter& out) {
   for (auto target : std::exchange(s.runaway.touched, {}))
     s.runaway.each_of(target, [&](RunawayGuard& guard) { review(s, out, guard); });
 }
 
-// With the margin sweep: others' trades move the marks, and so the losses.
+// Checks all loss limits. The margin sweep calls this, since other accounts' trades move the marks.
 inline void review_losses(State& s, Emitter& out) {
   s.runaway.each([&](RunawayGuard& guard) {
     if (!guard.counts.limits.max_loss) return;
@@ -57,6 +60,7 @@ inline void review_losses(State& s, Emitter& out) {
   });
 }
 
+// The first invalid field of runaway limits, or null.
 inline const char* fault_of(const RunawayLimits& l) {
   if (l.scope != KillScope::ACCOUNT_ && l.scope != KillScope::MEMBER_) return "scope";
   if ((has_any_limit(l) && !l.window_ns) || l.window_ns > kRunawayWindowMaxNs) return "window_ns";

@@ -1,4 +1,4 @@
-// The runaway limits of accounts and members, with their current windows (R9.5).
+// The state of the runaway limits of accounts and members, with their current windows (R9.5).
 #pragma once
 
 #include <map>
@@ -9,17 +9,19 @@
 
 namespace lockstep {
 
-// The counts, and by instrument the quantities that turn their `cash` into a P&L.
+// The state of one set of runaway limits: its counters, and signed quantities by instrument. Their value plus
+// `counts.cash` is the window's P&L.
 struct RunawayGuard {
   RunawayCounts counts;
   std::map<uint32_t, Int256> held;
 };
 
+// All runaway limits with their state, by target and currency.
 struct RunawayBook {
   using Target = std::pair<uint8_t, uint32_t>;  // KillScope and id
 
   std::map<Target, std::map<std::string, RunawayGuard, std::less<>>> guards;  // by currency
-  std::set<Target> touched;  // by the running command
+  std::set<Target> touched;  // the targets whose counters the running command has changed
 
   RunawayGuard& put(const RunawayCounts& counts) {
     const RunawayLimits& limits = counts.limits;

@@ -1,4 +1,4 @@
-// R9.5: counts an account's or member's activity per window. runaway.hpp acts on the counts.
+// The counters of runaway limits (R9.5): an account's or member's activity in each window. runaway.hpp acts on them.
 #pragma once
 
 #include "declarations.hpp"
@@ -7,12 +7,13 @@ namespace lockstep {
 
 inline Int256 marked_value(const Listing& l, const Int256& qty) { return qty * at_mark(1, l.quoted_mark(), l); }
 
+// Records in a guard's P&L the purchase of a signed quantity for `paid` cash units.
 inline void hold(RunawayGuard& guard, uint32_t instrument_id, const Int256& qty, const Int256& paid) {
   guard.counts.cash -= paid;
   if (!(guard.held[instrument_id] += qty)) guard.held.erase(instrument_id);
 }
 
-// Counts the P&L of an account's positions from their marks now.
+// Adds an account's positions to a guard's P&L, as if they were bought at their marks now.
 inline void hold_positions(State& s, RunawayGuard& guard, uint32_t account_id) {
   const RunawayLimits& limits = guard.counts.limits;
   if (limits.max_loss)
@@ -21,7 +22,7 @@ inline void hold_positions(State& s, RunawayGuard& guard, uint32_t account_id) {
         hold(guard, l.id(), line->qty, marked_value(l, line->qty));
 }
 
-// Counts from zero. The loss counts from the positions at their marks now.
+// Resets a guard's counters. Its loss counts from the current marks of the positions.
 [[gnu::noinline]] inline void start_window(State& s, RunawayGuard& guard) {
   const RunawayLimits limits = guard.counts.limits;
   guard = {{limits, later(s.now_ns(), limits.window_ns)}, {}};
@@ -31,7 +32,7 @@ inline void hold_positions(State& s, RunawayGuard& guard, uint32_t account_id) {
     hold_positions(s, guard, account_id);
 }
 
-// The guards of an account (0 = none), its main account and its member.
+// Calls `f` with each guard of an account (0 = none), of its main account and of its member.
 template <class F>
 void each_guard(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
   s.runaway.each_of({KillScope::ACCOUNT_, account_id}, f);
@@ -40,7 +41,7 @@ void each_guard(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
   s.runaway.each_of({KillScope::MEMBER_, account_id ? s.account(account_id)->row.member_id : member_id}, f);
 }
 
-// Their counts, each in a running window and due for review.
+// Calls `f` with the counters of each guard of an account and member, in a running window and marked for review.
 template <class F>
 void each_current(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
   each_guard(s, account_id, member_id, [&](RunawayGuard& guard) {
@@ -50,7 +51,7 @@ void each_current(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
   });
 }
 
-// Adds (1) a trade to the P&L of both sides, or takes it back (-1).
+// Adds a trade to the P&L of both sides if `sign` is 1, or takes it back if `sign` is -1.
 inline void count_pnl(State& s, const TradeRecord& r, int sign) {
   auto count = [&](uint32_t account_id, int64_t qty, const Int256& fee) {
     each_guard(s, account_id, 0, [&](RunawayGuard& guard) {
@@ -62,7 +63,7 @@ inline void count_pnl(State& s, const TradeRecord& r, int sign) {
   count(r.sell_account_id, -sign * r.qty, r.sell_fee);
 }
 
-// Counts a trade for both sides, before it is booked.
+// Counts a trade for both sides. Call it before the trade is booked.
 [[gnu::noinline]] inline void count_execution(State& s, const TradeRecord& r) {
   Int256 value = s.at(r.instrument_id).traded_value(r.price, r.qty);
   for (uint32_t account_id : {r.buy_account_id, r.sell_account_id})
@@ -80,9 +81,10 @@ inline void count_rejection(State& s, uint32_t member_id, uint32_t account_id, R
   each_current(s, is_own ? account_id : 0, member_id, [](RunawayCounts& counts) { ++counts.rejections; });
 }
 
+// The guards from whose P&L an instrument was removed, each with its quantity.
 using SetAside = std::vector<std::pair<RunawayGuard*, Int256>>;
 
-// Takes an instrument out of every P&L at its mark, before an operator changes its units.
+// Takes an instrument out of every guard's P&L at its mark, before its units change.
 inline SetAside set_aside(State& s, const Listing& l) {
   SetAside found;
   s.runaway.each([&](RunawayGuard& guard) {
@@ -92,7 +94,8 @@ inline SetAside set_aside(State& s, const Listing& l) {
   return found;
 }
 
-// Puts it back at its new mark, so that the change is neither gain nor loss.
+// Puts removed quantities back at the new mark, so that a change of units is no gain or loss. A split multiplies them
+// by `num` / `den`.
 inline void take_back(const Listing& l, const SetAside& aside, uint64_t num = 1, uint64_t den = 1) {
   for (auto& [guard, former] : aside) {
     Int256 qty = floor_div(times(former, num), den);

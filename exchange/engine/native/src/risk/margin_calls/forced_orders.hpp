@@ -1,4 +1,4 @@
-// The venue's own orders, with which it liquidates an account.
+// Forced orders: the venue's own IOC market orders, with which it liquidates an account. They skip validation.
 #pragma once
 
 #include "control/instrument_changes.hpp"
@@ -6,14 +6,15 @@
 
 namespace lockstep {
 
-// Whether a margin call in a currency covers an instrument.
+// Whether a margin call in a currency covers an instrument: one in its pool that is no perpetual.
 inline bool is_called(State& s, const std::string& currency, const Listing& l) {
   if (l.perpetual) return false;
   return l.currency == currency || root_of(s, l.currency_id) == root_of(s, s.currency_id(currency));
 }
 
-// The pairs and signed quantities to sell that turn an account's assets into the root currency.
-// The farthest asset comes first, and each balance is read when its turn comes.
+// Calls `f` with the spot pairs and signed quantities to sell that turn an account's assets into the root currency. The
+// asset farthest from the root comes first. Each balance is read only when its turn comes, so it includes what the
+// earlier conversions brought.
 template <class F>
 void each_conversion(State& s, uint32_t account_id, const std::string& currency, F&& f) {
   const std::vector<uint32_t>& assets = asset_links(s).order;
@@ -28,13 +29,14 @@ void each_conversion(State& s, uint32_t account_id, const std::string& currency,
   }
 }
 
-// How much of a signed quantity one order can close.
+// How much of a signed position one order can close: whole lots, up to the maximum size.
 inline int64_t forced_qty(const Listing& l, i128 position) {
   auto qty = static_cast<int64_t>(std::min<u128>(magnitude(position), static_cast<u128>(l.qty_ceiling())));
   return qty - qty % l.instrument.lot_size;
 }
 
-// A forced order: the signed quantity that it buys, and how it is marked.
+// The quantity and labels of an order that the venue enters to liquidate or deleverage. `qty` is negative for a sale,
+// and `prefix` starts its client order id.
 struct Forced {
   int64_t qty;
   std::string prefix = "LIQ";
@@ -43,7 +45,7 @@ struct Forced {
   uint8_t position_side = 0;
 };
 
-// Accepts and reports the venue's order; the caller executes it.
+// Accepts and reports a forced order. The caller executes it.
 [[gnu::noinline]] inline Order* accept_forced(State& s, Emitter& out, uint32_t account_id, Listing& l,
                                               const Forced& forced) {
   int side = forced.qty > 0 ? Side::BUY_ : Side::SELL_;
@@ -78,7 +80,7 @@ struct Forced {
   return o;
 }
 
-// Enters the venue's order that closes a signed quantity; returns how much it closed.
+// Enters and matches a forced order that closes a signed quantity. Returns how much it closed.
 inline int64_t force(State& s, Emitter& out, uint32_t account_id, Listing& l, i128 position) {
   int64_t qty = forced_qty(l, position);
   if (!qty) return 0;

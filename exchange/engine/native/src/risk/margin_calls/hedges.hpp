@@ -1,4 +1,4 @@
-// R16.9: how much of a position can be closed without raising the worst-case loss.
+// The payoff at expiry of hedged positions, which limits what a liquidation may close (R16.9).
 #pragma once
 
 #include "risk/account_value/supposing.hpp"
@@ -7,9 +7,9 @@ namespace lockstep {
 
 // The P&L at expiry of positions in one underlying and its options, from today's marks.
 //
-// It is linear between zero, the mark, the strikes and a far price. The worst loss below the mark,
-// the worst above it, and the slope beyond the far price are each kept from getting worse.
-// The further shares that an option delivers stay at their marks.
+// A liquidation uses it to close a position only as far as the worst loss below the mark, the worst loss above it, and
+// the slope beyond a far price get no worse. The P&L is linear between zero, the mark, the strikes and that far price,
+// so only those points are stored. The further shares that an option delivers stay at their marks.
 class Payoff {
  public:
   Payoff(const Listing& underlying, const std::vector<std::pair<Listing*, int64_t>>& positions)
@@ -35,7 +35,7 @@ class Payoff {
     slope_ += Int256(slope_of(l)) * Int256(qty);
   }
 
-  // How much of a signed position can be closed alone; not negative.
+  // How much of a signed position can be closed alone. The result is not negative.
   int64_t closable(const Listing& l, int64_t position) const {
     Int256 most(std::abs(position));
     int sign = position > 0 ? 1 : -1;
@@ -54,6 +54,7 @@ class Payoff {
  private:
   static constexpr int kFar = 3;  // the highest price looked at, as a multiple of the highest strike or mark
 
+  // The P&L of one long base unit at each of the prices.
   std::vector<i128> gains_of(const Listing& l) const {
     std::vector<i128> gains;
     int64_t mark = marks_.at(l.id());

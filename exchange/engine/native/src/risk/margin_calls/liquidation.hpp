@@ -1,8 +1,8 @@
-// R16.9: restores an account's margin, plus a buffer, by closing as little as will do.
+// Liquidation (R16.9): closes as little as restores an account's maintenance margin and a buffer.
 //
-// First go the positions that can be closed alone, the largest margin first, and assets that repay a
-// debt. Hedged positions go last, all their legs in proportion. No step raises the worst-case loss.
-// Further shares that cover short options (R14.5) are legs of those options' group.
+// Positions that can be closed alone go first, largest margin first, and then assets that repay a debt. Hedged
+// positions go last, with all their legs in proportion. No step raises the worst-case loss. Further shares that cover
+// short options (R14.5) are legs of those options' group.
 #pragma once
 
 #include <numeric>
@@ -13,7 +13,7 @@
 
 namespace lockstep {
 
-// How many of `whole` equal parts, which together save `saving`, close a positive gap.
+// How many of `whole` equal parts, which together save `saving`, close a positive gap in equity.
 inline int64_t parts_needed(int64_t whole, const Int256& gap, const Int256& saving) {
   if (gap >= saving) return whole;
   int64_t low = 0, high = whole;  // by bisection: `saving` may be too wide for a divisor
@@ -27,15 +27,18 @@ inline int64_t parts_needed(int64_t whole, const Int256& gap, const Int256& savi
   return low;
 }
 
+// Rounds a quantity up to whole lots.
 inline int64_t in_lots(const Listing& l, int64_t qty) {
   return static_cast<int64_t>(ceil_div(i128{qty}, i128{l.instrument.lot_size})) * l.instrument.lot_size;
 }
 
+// One attempt to meet an overdue margin call by closing the account's positions.
 class Liquidation {
  public:
   Liquidation(State& state, Emitter& emitter, uint32_t account_id, const std::string& currency)
       : s(state), out(emitter), account_id_(account_id), currency_(currency), limits_(s.account(account_id)->limits) {}
 
+  // Makes one pass: single positions, then assets in spot pairs, then hedged groups.
   void run() {
     if (!is_deficient()) return;
     std::vector<Listing*> listings = holdings();
@@ -69,6 +72,7 @@ class Liquidation {
   static constexpr int kReason = CancelReason::FORCED_LIQUIDATION_;
   using Steps = std::vector<std::pair<Listing*, int64_t>>;  // signed quantities
 
+  // The account's equity, its maintenance margin, and the equity to be restored.
   struct Figures {
     Int256 equity, required, target;
   };
@@ -81,12 +85,13 @@ class Liquidation {
     Figures f = figures();
     return f.required > Int256() && f.equity < f.required;
   }
+  // How much equity is missing to the target.
   Int256 gap() {
     Figures f = figures();
     return f.target - f.equity;
   }
 
-  // By how much closing `count` of these steps at their marks narrows the gap.
+  // By how much closing these signed quantities `count` times at their marks would narrow the gap.
   Int256 saving(const Steps& steps, int64_t count = 1) {
     std::vector<Purchase> purchases;
     for (auto [l, qty] : steps) purchases.push_back({l, -qty * count, l->quoted_mark()});
@@ -95,9 +100,9 @@ class Liquidation {
     return before - gap();
   }
 
-  // The position, less what covers options as a further share.
+  // The signed position, less the part that covers options as a further share.
   int64_t held(const Listing& l) { return within_position_max(held_qty(s, account_id_, l) - cover_in(l, l.extra_of)); }
-  // The signed part of a position that these options need as a further share.
+  // The signed part of the position in a further share that covers these short options.
   int64_t cover_in(const Listing& further, const std::vector<Listing*>& options) const {
     int64_t position = within_position_max(s.position(account_id_, further.id()));
     i128 needed = 0;
@@ -116,7 +121,7 @@ class Liquidation {
     return l.phase == Phase::CONTINUOUS_ && !l.hours.extended_from && !exhausted_.contains(l.id());
   }
 
-  // The positions by falling margin, and the spot pairs on which it holds options.
+  // The call's positions, and the spot pairs under its options, largest margin first.
   std::vector<Listing*> holdings() {
     std::set<std::pair<Int256, uint32_t>> ranked;
     auto add = [&](const Listing& l) {
@@ -135,6 +140,7 @@ class Liquidation {
 
   static uint32_t underlying_id(const Listing& l) { return l.underlying ? l.underlying->id() : l.id(); }
 
+  // Builds a shared payoff for each set of instruments that have the same underlying.
   void find_payoffs(const std::vector<Listing*>& listings) {
     std::map<uint32_t, Steps> legs;
     for (Listing* l : listings) legs[underlying_id(*l)].push_back({l, held(*l)});
@@ -149,11 +155,13 @@ class Liquidation {
     auto found = payoffs_.find(l.id());
     return found == payoffs_.end() ? nullptr : found->second.get();
   }
+  // How much of a position one order can close without raising the worst loss at expiry.
   int64_t closable(const Listing& l, int64_t position) const {
     const Payoff* payoff = payoff_of(l);
     return forced_qty(l, payoff ? payoff->closable(l, position) : position);
   }
 
+  // Closes as much of one position's unhedged part as the gap requires.
   void close_alone(Listing& l, const std::vector<Listing*>& listings) {
     int64_t position = held(l), sign = position > 0 ? 1 : -1;
     if (l.is_future()) {  // only what the product's other contracts do not offset
@@ -170,7 +178,8 @@ class Liquidation {
       close(l, sign * in_lots(l, parts_needed(qty, gap(), saved)));
   }
 
-  // What a conversion saves shows only after the next one, so it is sized by its value.
+  // Converts an asset towards the root currency in a spot pair. What that saves can show only after the next
+  // conversion, so it is estimated from the value.
   void convert(Listing& pair, int64_t position) {
     int64_t qty = closable(pair, position);
     Int256 value = to_root(at_mark(qty, pair.quoted_mark(), pair), rate_of(s, pair.currency_id));
@@ -179,7 +188,8 @@ class Liquidation {
     close(pair, position > 0 ? qty : -qty);
   }
 
-  // Closes the same part of every leg, as far as the books allow; the risks go first.
+  // Closes the same fraction of every leg, as far as all their books allow. Short options go first, then the
+  // underlying, and then long options.
   void close_together(Steps steps) {
     std::erase_if(steps, [](auto& one) { return std::abs(one.second) < one.first->instrument.lot_size; });
     if (steps.size() < 2 || !std::ranges::all_of(steps, [&](auto& one) { return is_open(*one.first); })) return;
@@ -198,7 +208,7 @@ class Liquidation {
     for (auto [l, qty] : steps) count = close(*l, qty * count, true) / std::abs(qty);
   }
 
-  // Closes a signed quantity; returns how much of it traded.
+  // Sends a forced order that closes a signed quantity. Returns how much of it traded.
   int64_t close(Listing& l, int64_t position, bool is_strategy = false) {
     int64_t qty = forced_qty(l, position), sign = position > 0 ? 1 : -1;
     if (!qty || l.phase != Phase::CONTINUOUS_) return 0;
@@ -224,7 +234,7 @@ class Liquidation {
   std::map<uint32_t, std::shared_ptr<Payoff>> payoffs_;  // by instrument, where options are involved
 };
 
-// Cancels the orders that do not reduce, then closes positions while margin is short.
+// Cancels an account's opening orders, and then closes positions while it lacks margin.
 [[gnu::cold]] inline void restore_margin(State& s, Emitter& out, uint32_t account_id, const std::string& currency) {
   std::vector<Order*> orders = s.select(0, account_id, 0, 0);
   std::erase_if(orders, [&](Order* o) { return !is_called(s, currency, s.at(o)) || o->is_suspended(); });

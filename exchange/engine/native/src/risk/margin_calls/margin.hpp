@@ -1,4 +1,4 @@
-// R8.11 after the trade: maintenance margin, margin calls, forced liquidation, variation margin.
+// Margin calls from the sweep to their deadline (R8.11), and the daily variation margin of futures.
 #pragma once
 
 #include "accounts/accrued_interest.hpp"
@@ -10,18 +10,21 @@ namespace lockstep {
 
 inline constexpr uint64_t kGraceNs = 3'600ull * 1'000'000'000, kRetryNs = 60ull * 1'000'000'000;
 
+// The maintenance margin on a gross exposure at an account's rate; 0 unless it is a margin account.
 inline Int256 maintenance(State& s, uint32_t account_id, const Int256& gross) {
   const AccountLimits* limits = limits_of(s, account_id);
   if (!limits || limits->account_type != AccountType::MARGIN_) return {};
   return share(gross, margin_bp(*limits, kMaintenance));
 }
 
+// An account's equity and maintenance margin in one currency, and whether the equity is too low.
 struct Judgement {
   Int256 equity, required;
   bool is_deficient;
 };
-// From the positions alone, not by `appraise`: between two sweeps nearly all marks move, and open
-// orders count for nothing here.
+
+// Compares an account's equity with its maintenance margin. Without cross margin it reads the positions directly
+// instead of calling `appraise`: nearly all marks move between two sweeps, and open orders do not count here.
 inline Judgement judge_margin(State& s, uint32_t account_id, const std::string& currency) {
   uint32_t currency_id = s.currency_id(currency);
   if (s.has_cross_margin) {
@@ -43,7 +46,7 @@ inline Judgement judge_margin(State& s, uint32_t account_id, const std::string& 
   return {equity, required, required > Int256() && equity < required};
 }
 
-// The margin calls of one account: after a crash there are thousands of others.
+// A copy of one account's margin calls. It looks up a range, because a market crash can leave thousands of others.
 inline auto calls_of(const State& s, uint32_t account_id) {
   using Calls = decltype(s.calls);
   return Calls(s.calls.lower_bound({account_id, ""}), s.calls.lower_bound({account_id + 1, ""}));
@@ -52,10 +55,14 @@ inline void set_deadline(State& s, uint32_t account_id, const std::string& curre
   s.calls[{account_id, currency}] = deadline;
   s.timers.insert({deadline, TimerKind::LIQUIDATION, account_id});
 }
+
+// Publishes the outcome of a margin call, with the account's current figures.
 inline void tell_margin_call(State& s, Emitter& out, uint32_t account_id, const std::string& currency, int status) {
   Judgement j = judge_margin(s, account_id, currency);
   out.emit(MarginCall{account_id, static_cast<uint8_t>(status), 0, j.equity, j.required, currency});
 }
+
+// Removes a margin call and reports its outcome. Its timer stays if another currency's call shares it.
 inline void end_margin_call(State& s, Emitter& out, uint32_t account_id, const std::string& currency, int status) {
   auto found = s.calls.find({account_id, currency});
   uint64_t deadline = found->second;
@@ -65,7 +72,8 @@ inline void end_margin_call(State& s, Emitter& out, uint32_t account_id, const s
   if (!others) s.timers.erase({deadline, TimerKind::LIQUIDATION, account_id});
   tell_margin_call(s, out, account_id, currency, status);
 }
-// Whether an order could make a position in the currency smaller, now or later.
+
+// Whether an order could reduce a position or balance under a margin call, now or later.
 inline bool can_close(State& s, uint32_t account_id, const std::string& currency) {
   for (Line* line : s.account(account_id)->lines()) {
     const Listing& l = *s.listing(line->instrument_id);
@@ -78,15 +86,15 @@ inline bool can_close(State& s, uint32_t account_id, const std::string& currency
   return can_convert;
 }
 
-// Closes no position before a time.
+// Moves earlier deadlines of margin calls to `until_ns`, so that no position is closed before then.
 inline void postpone_liquidations(State& s, uint64_t until_ns) {
   auto calls = s.calls;
   for (auto& [key, deadline] : calls)
     if (deadline < until_ns && can_close(s, key.first, key.second)) set_deadline(s, key.first, key.second, until_ns);
 }
 
-// Timer MARGIN_SWEEP: judges the margin accounts, by account and currency. One whose headroom rules
-// out a call is skipped until it changes or one of its marks leaves its corridor.
+// Handles the timer MARGIN_SWEEP: checks the loss limits, and each margin account's margin by currency. An account
+// whose headroom rules out a call is skipped until it changes or one of its marks leaves its corridor.
 inline void sweep(State& s, Emitter& out) {
   s.sweep_ts_ns = 0;
   review_losses(s, out);
@@ -131,10 +139,10 @@ inline void sweep(State& s, Emitter& out) {
   }
 }
 
-// Whether all orders of its side do nothing but reduce a position that cannot be closed now.
+// Whether the orders of this side only reduce a position that the venue cannot close now.
 inline bool may_reduce(State& s, const Order& o) {
   Listing& l = *s.listing(o.instrument_id);
-  // The venue's order is as large as the position, and may meet what this one is too small for.
+  // The forced order has the size of the position, so it may trade where this one is too small to.
   i128 room = room_to_reduce(s, o.account_id, o.instrument_id, o.side);
   int64_t qty = static_cast<int64_t>(std::min<i128>(room, kLargeQtyMax));
   bool is_met = price_taken(s, l, o.side, reach_of_forced(l, o.side), qty);
@@ -164,7 +172,7 @@ inline void close_positions(State& s, Emitter& out, uint32_t account_id, const s
   });
 }
 
-// Timer LIQUIDATION: the calls of an account whose deadline has come.
+// Handles the timer LIQUIDATION: acts on an account's margin calls that are past their deadline.
 inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
   if (s.fences.of_account.contains(account_id)) return;  // the sweep that follows the fence sets the timer again
   std::vector<std::string> due;
@@ -195,7 +203,7 @@ inline void liquidate(State& s, Emitter& out, uint32_t account_id) {
   }
 }
 
-// Marks every future, or one, to its reference price, and pays the difference, by account.
+// Pays variation margin: marks every dated future, or `only` one, to its reference price, account by account.
 inline void settle_variation(State& s, Emitter& out, const Listing* only) {
   for (uint32_t account_id = 1; account_id <= s.accounts.size(); ++account_id) {
     for (Line* line : s.account(account_id)->lines()) {

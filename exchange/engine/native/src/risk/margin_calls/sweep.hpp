@@ -1,4 +1,4 @@
-// Schedules the margin sweep one second after a change of marks, cash or limits.
+// The timer of the margin sweep, which runs one second after a change of marks, cash or limits.
 #pragma once
 
 #include "declarations.hpp"
@@ -7,7 +7,7 @@ namespace lockstep {
 
 inline constexpr uint64_t kSweepDelay = 1'000'000'000;
 
-// Has margin accounts and loss limits checked soon, if there are any.
+// Sets the sweep's timer, unless it is set or there is no account or limit to check.
 inline void schedule_sweep(State& s) {
   if (!s.may_sweep || s.sweep_ts_ns || (s.margin_accounts.empty() && s.calls.empty() && s.runaway.guards.empty()))
     return;
@@ -15,7 +15,7 @@ inline void schedule_sweep(State& s) {
   s.timers.insert({s.sweep_ts_ns, TimerKind::MARGIN_SWEEP, 0});
 }
 
-// Drops supplied prices that have lapsed, or whose units have changed.
+// Drops an instrument's supplied prices, because they have lapsed or its units have changed.
 inline void expire_supplied(State& s, Emitter& out, Listing& l) {
   if (!l.supplied.until_ts_ns) return;
   s.drop_supplied(l);

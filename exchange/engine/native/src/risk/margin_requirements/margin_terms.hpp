@@ -1,4 +1,4 @@
-// R16.2, R16.5: an operator sets margin terms, and a service supplies marks.
+// The admin commands that set margin terms (R16.2) and supply marks and index prices (R16.5).
 #pragma once
 
 #include "control/admin.hpp"
@@ -8,6 +8,7 @@
 
 namespace lockstep {
 
+// The first invalid field of margin terms, or null.
 inline const char* fault_of(const MarginTerms& t) {
   auto is_within = [](u128 initial, u128 maintenance) {
     return std::min<u128>(initial, 1) <= maintenance && maintenance <= initial;
@@ -23,6 +24,7 @@ inline const char* fault_of(const MarginTerms& t) {
   return t.scan_bp > kBasisPoints ? "scan_bp" : nullptr;
 }
 
+// The first invalid field of supplied prices, or null.
 inline const char* fault_of(const SuppliedMark& m) {
   auto is_price = [](int64_t price) { return price >= 0 && price <= kPriceMax; };
   if (!is_price(m.mark_price)) return "mark_price";
@@ -31,7 +33,7 @@ inline const char* fault_of(const SuppliedMark& m) {
   return m.scenarios.empty() || is_grid ? nullptr : "scenarios";
 }
 
-// The detail of a refusal is the list, the symbol and the field: `terms[ABC].initial_bp`.
+// Checks each row by itself. A rejection names the list, the symbol and the field, as in terms[ABC].initial_bp.
 template <class Row>
 Verdict judge_rows(const State& s, const std::string& name, const std::vector<Row>& rows) {
   std::set<uint32_t> seen;
@@ -45,7 +47,7 @@ Verdict judge_rows(const State& s, const std::string& name, const std::vector<Ro
   return rows.empty() || rows.size() > kMarginRowsMax ? refuse(R::INVALID_FIELD_, name) : permit();
 }
 
-// The first field that does not fit the instrument or the rest of the table.
+// The first field of an instrument's terms that suits neither it nor its spread group, or null.
 template <class TermsOf>
 const char* misfit(const State& s, const Listing& l, TermsOf&& terms_of) {
   const MarginTerms& t = terms_of(l);

@@ -1,5 +1,7 @@
-// R16.3: what hedges take off the margin of a risk group. The reference engine's risk/margin_requirements/offsets.py
-// describes the matching.
+// Margin offsets (R16.3): what covered options, spreads and straddles save in a risk group. The reference engine's
+// offsets.py describes the matching.
+//
+// A weight is an amount of the underlying in 1e-9 of a share, so that contract sizes compare.
 #pragma once
 
 #include <functional>
@@ -9,9 +11,10 @@
 
 namespace lockstep {
 
+// Looks up an account's position and open orders in an instrument.
 using LegOf = std::function<Leg(const Listing&)>;
 
-// The id of the instrument that names its risk group.
+// The id of the underlying or spread group root that names an instrument's risk group.
 inline uint32_t risk_group_of(const Listing& l) {
   const Listing& root = l.underlying ? *l.underlying : l;
   return root.margin.spread_group_id ? root.margin.spread_group_id : root.id();
@@ -25,7 +28,7 @@ inline u128 weight_of(const Listing& l) {
   return (weight * split.split_num + split.split_den - 1) / split.split_den;
 }
 
-// The same for any share that an option delivers.
+// How much of a share one base unit of an option delivers, in 1e-9 of a share.
 inline u128 weight_in(const Listing& option, const Listing& of) {
   if (&of == option.underlying) return weight_of(option);
   return static_cast<u128>(std::ranges::find(option.extras, &of, &Extra::share)->qty) * weight_of(of);
@@ -43,12 +46,12 @@ inline int64_t within_position_max(i128 qty, int64_t least = -kPositionMax) {
   return static_cast<int64_t>(std::clamp<i128>(qty, least, kPositionMax));
 }
 
-// An option leg and its unmatched quantities. A lower `strike` is further in the money.
+// An account's leg in one option series, with the quantities that no offset has matched yet.
 struct Series {
   const Leg* leg;
   int64_t short_qty, long_qty;
-  int64_t strike;  // negated for a put
-  int64_t unfilled;  // of `short_qty`: open sales. They have earned no premium, so none counts for them.
+  int64_t strike;  // negated for a put, so that a lower value is always further in the money
+  int64_t unfilled;  // the part of `short_qty` that is open sales, which have earned no premium yet
 
   // The part of `short_qty` that is a position.
   int64_t held() const { return std::max<int64_t>(short_qty - unfilled, 0); }
@@ -61,7 +64,7 @@ struct Series {
 
   const Listing& option() const { return *leg->listing; }
   uint64_t expiry() const { return option().instrument.expiry_ts_ns; }
-  // Equal for options that can hedge each other one for one.
+  // A key that is equal for options that can hedge each other one for one.
   auto contract() const {
     const Instrument& i = option().instrument;
     const OptionState& split = option().option_state;
@@ -70,7 +73,7 @@ struct Series {
   }
 };
 
-// The live option legs, latest expiry first, then furthest in the money.
+// The legs in active options, latest expiry first, and then furthest in the money.
 inline std::vector<Series> series_of(const std::vector<Leg>& legs, MarginLevel level) {
   std::vector<Series> found;
   for (const Leg& leg : legs) {
@@ -85,11 +88,11 @@ inline std::vector<Series> series_of(const std::vector<Leg>& legs, MarginLevel l
   return found;
 }
 
-// The weight of an underlying that covers options, by its id and whether they are calls.
+// The weight of each instrument that already covers options, by id and whether they are calls.
 using CoverUsed = std::map<std::pair<uint32_t, bool>, Int256>;
 
-// How much of a short option its further shares cover, at most `qty`; `used` gets their weights.
-// The short options of other risk groups have those shares first.
+// How much of a short option its further shares cover, at most `qty`. Their weights are added to `used`. The short
+// options of other risk groups get those shares first.
 [[gnu::cold, gnu::noinline]] inline int64_t cover_extras(const Listing& option, int64_t qty, const LegOf& leg_of,
                                                          MarginLevel level, CoverUsed& used) {
   bool is_call = option.is_call_option();
@@ -109,8 +112,8 @@ using CoverUsed = std::map<std::pair<uint32_t, bool>, Int256>;
   return qty;
 }
 
-// Covers calls with a long underlying and puts with a short one; `covered` gets each quantity, and
-// the part of it that is a position.
+// Covers short calls with a long underlying, and short puts with a short one. It calls `covered` with each series, the
+// covered quantity, and the part of that which is a position.
 template <class F>
 void cover(std::vector<Series>& series, const LegOf& leg_of, MarginLevel level, CoverUsed& used, F&& covered) {
   std::optional<Leg> held;
@@ -131,7 +134,8 @@ void cover(std::vector<Series>& series, const LegOf& leg_of, MarginLevel level, 
   }
 }
 
-// What a written option takes off its cover: time value, and value above the strike.
+// What one written option takes off the margin of its cover: its time value, and for a call the margin on the cover's
+// value above the strike.
 inline Int256 cover_credit(const AccountLimits& limits, const Series& one, MarginLevel level) {
   const Listing &option = one.option(), &underlying = *option.underlying;
   const Leg& leg = *one.leg;
@@ -155,7 +159,8 @@ inline Int256 cover_credit(const AccountLimits& limits, const Series& one, Margi
   return min(credit, of_cover);
 }
 
-// Matches each short with the nearest long that expires no earlier, preferring no width.
+// What spreads save among options of one type. Each short is matched with a long that expires no earlier. It takes the
+// nearest strike that is at least as far in the money, and otherwise the nearest strike.
 inline Int256 spread_saving(const AccountLimits& limits, const std::vector<Series*>& series, MarginLevel level) {
   Int256 saved;
   std::vector<Series*> pool;
@@ -182,7 +187,8 @@ inline Int256 spread_saving(const AccountLimits& limits, const std::vector<Serie
   return saved;
 }
 
-// Of a short call and a short put, the one that needs less with its premium needs only that.
+// What short straddles and strangles save. Of a short call and a short put, the one whose margin plus premium is less
+// needs no margin.
 inline Int256 straddle_saving(const AccountLimits& limits, const std::vector<Series*>& calls,
                               const std::vector<Series*>& puts, MarginLevel level) {
   auto needs = [&](const Series* one) {
@@ -207,8 +213,9 @@ inline Int256 straddle_saving(const AccountLimits& limits, const std::vector<Ser
   return saved;
 }
 
-// If a long outlives every short, all legs need only their greatest loss together. This serves
-// butterflies and condors. The premium of a sale that is still open does not count.
+// What the legs save if together they need only their greatest loss, as a butterfly or condor does. That requires a
+// long of the same type, which expires no earlier, for every short. The premium of a sale that is still open does not
+// count.
 inline Int256 one_spread_saving(const AccountLimits& limits, std::span<const Series> series, MarginLevel level) {
   auto net = [](const Series& one) { return one.long_qty - one.short_qty; };
   i128 spare_calls = 0, spare_puts = 0;
@@ -237,7 +244,7 @@ inline Int256 one_spread_saving(const AccountLimits& limits, std::span<const Ser
   return apart + longs - max(longs - credit - worst, 0);
 }
 
-// Spreads and straddles, among the options of each contract.
+// What the options of each contract save, in pairs or as one spread, whichever is more.
 inline Int256 pairing_saving(const AccountLimits& limits, std::vector<Series>& series, MarginLevel level) {
   if (!std::ranges::is_sorted(series, {}, &Series::contract)) std::ranges::stable_sort(series, {}, &Series::contract);
   Int256 saved;
@@ -257,7 +264,8 @@ inline Int256 pairing_saving(const AccountLimits& limits, std::vector<Series>& s
 // Signed quantities of futures, each with the margin of one base unit.
 using Months = std::vector<std::pair<int64_t, Int256>>;
 
-// A spread needs the difference of its legs plus the charge, at most the larger leg.
+// The margin of futures positions. A spread needs the difference of its legs' margins plus the charge, and at most the
+// larger leg.
 inline Int256 with_spreads(Months months, const Int256& charge) {
   Int256 margin;
   for (auto& [qty, unit] : months) margin += times(unit, static_cast<uint64_t>(std::abs(qty)));
@@ -277,7 +285,8 @@ inline Int256 with_spreads(Months months, const Int256& charge) {
   return margin;
 }
 
-// Futures of one product: the worse of all buys and all sells executing, with spreads.
+// What calendar spreads save among the futures of one product. The group needs the worse of two cases: all its sells
+// execute, or all its buys. Contracts that cover options are left out.
 inline Int256 calendar_saving(const AccountLimits& limits, const Listing& root, const std::vector<Leg>& legs,
                               CoverUsed& used, MarginLevel level) {
   Int256 charge(level == kInitial ? root.margin.spread_initial_amount : root.margin.spread_maintenance_amount);
@@ -302,7 +311,8 @@ inline Int256 calendar_saving(const AccountLimits& limits, const Listing& root, 
   return whole - max(with_spreads(lows, charge), with_spreads(highs, charge));
 }
 
-// By how much the margin of one group is less than that of its legs, which come by id; never negative.
+// By how much the margin of one risk group is less than the sum over its legs, which are sorted by id. It is never
+// negative.
 [[gnu::noinline]] inline Int256 relief(const AccountLimits& limits, const Listing& root, const std::vector<Leg>& legs,
                                        const LegOf& leg_of, MarginLevel level) {
   std::vector<Series> series = series_of(legs, level);
@@ -321,7 +331,7 @@ inline Int256 calendar_saving(const AccountLimits& limits, const Listing& root, 
   return max(saved, apart - *whole);
 }
 
-// What the underlying would cost that a cash account's short calls lack.
+// The cost of the cover that a cash account's short calls lack, at least at their strikes.
 [[gnu::noinline]] inline Int256 uncovered_calls(const std::vector<Leg>& legs, const LegOf& leg_of) {
   std::vector<Series> series = series_of(legs, kInitial);
   std::erase_if(series, [](const Series& one) { return !one.option().is_call_option(); });

@@ -1,4 +1,4 @@
-// R16.4: the margin of a risk group as its greatest loss over a grid of price moves.
+// Portfolio margin (R16.4): a risk group's greatest loss over a grid of price scenarios.
 #pragma once
 
 #include <optional>
@@ -7,10 +7,11 @@
 
 namespace lockstep {
 
-inline constexpr int64_t kPortfolioInitialBp = 11'000;  // of the greatest loss
+inline constexpr int64_t kPortfolioInitialBp = 11'000;  // initial margin is 110 % of the maintenance margin
 inline constexpr size_t kScenarios = std::size(kScenarioFifths);
 
-// Lapsed prices admit no new risk, but their lapse must not cause a margin call.
+// An option's scenario prices. Lapsed ones count for maintenance margin only: they admit no new risk, but their lapse
+// must not cause a margin call.
 inline const std::vector<ScenarioPrice>& scenarios_of(const Listing& l, MarginLevel level = kMaintenance) {
   return l.supplied.mark.scenarios.empty() && level == kMaintenance ? l.guard.scenarios : l.supplied.mark.scenarios;
 }
@@ -21,6 +22,7 @@ inline bool has_scenario_prices(const Leg& leg, MarginLevel level) {
   return !l.underlying || (!scenarios_of(l, level).empty() && leg.spot > 0);
 }
 
+// The change of a leg's price in the scenario with index `at`.
 inline i128 scenario_gain(const Leg& leg, size_t at, int64_t scan_bp) {
   const Listing& l = *leg.listing;
   auto move_of = [&](int64_t price) {
@@ -30,7 +32,8 @@ inline i128 scenario_gain(const Leg& leg, size_t at, int64_t scan_bp) {
   return std::max<i128>(scenarios_of(l)[at].price, intrinsic(l, leg.spot + move_of(leg.spot))) - leg.mark;
 }
 
-// Long options are collateral here, so giving one away needs margin too.
+// What a leg's open orders would lose against the mark. Long options are collateral under portfolio margin, so selling
+// one too cheaply needs margin too.
 inline Int256 portfolio_slippage(const Leg& leg) {
   Int256 slippage = buy_slippage(leg) + sell_slippage(leg);
   if (!leg.listing->underlying || leg.low() < 0) return slippage;
@@ -38,7 +41,7 @@ inline Int256 portfolio_slippage(const Leg& leg) {
   return slippage + max(leg.at_price(leg.sell_qty, least) - leg.sell_value, 0);
 }
 
-// The requirement; none unless the group has a grid and every leg its prices.
+// A risk group's portfolio margin; nothing without `scan_bp` or if a leg lacks scenario prices.
 inline std::optional<Int256> portfolio_margin(const std::vector<Leg>& legs, int64_t scan_bp, MarginLevel level) {
   if (!scan_bp) return {};
   Int256 losses[kScenarios], margin, apart, slippage;

@@ -1,4 +1,7 @@
-// R16.2, R16.3: the margin of one position and its open orders, before any offset.
+// The margin of one position and its open orders, before any offset (R16.2, R16.3).
+//
+// Most instruments need the account's margin rates on their value. Options, and instruments with margin terms, have
+// their own margin instead.
 #pragma once
 
 #include "accounts/account.hpp"
@@ -10,30 +13,31 @@ inline constexpr u128 kMarginAmountMax = u128{kCashScale} * 1'000'000'000'000;
 
 inline constexpr int64_t kBasisPoints = 10'000;
 
-// What an order may come to where nothing says a price: more than anybody has.
+// The value of an order for which no price is available: more cash units than anybody has.
 inline const Int256 kUnknownValue = Int256(i128{1} << 80) * Int256(i128{1} << 80);
 
-// Initial margin covers open orders too; maintenance margin only positions.
+// The kind of margin: initial covers positions and open orders, maintenance only positions.
 enum MarginLevel { kInitial, kMaintenance };
 
+// The value of a signed quantity at a price, in cash units.
 inline Int256 at_mark(i128 qty, int64_t mark, const Listing& l) {
   return times(product(qty, static_cast<uint64_t>(mark)), l.scale64);
 }
 
 inline Int256 ceil_div(const Int256& value, u128 d) { return -floor_div(-value, d); }
 
-// `bp` basis points of an amount, rounded up.
+// `bp` basis points of an amount. It is rounded up, so a requirement is never too low.
 inline Int256 share(const Int256& value, int64_t bp) {
   return ceil_div(times(value, static_cast<uint64_t>(bp)), static_cast<u128>(kBasisPoints));
 }
 
-// What the house adds to every rate.
+// The house add-on: what an account's limits add to every margin rate.
 inline int64_t add_on_bp(const AccountLimits& l, MarginLevel level) {
   if (!(l.flags & AccountFlag::HOUSE_ADD_ON_)) return 0;
   return level == kInitial ? l.initial_margin_bp : l.maintenance_margin_bp;
 }
 
-// The account's rate.
+// An account's margin rate, for instruments without their own terms.
 inline int64_t margin_bp(const AccountLimits& l, MarginLevel level) {
   int64_t own = level == kInitial ? l.initial_margin_bp : l.maintenance_margin_bp;
   int64_t usual = level == kInitial ? 5'000 : 2'500;
@@ -41,7 +45,7 @@ inline int64_t margin_bp(const AccountLimits& l, MarginLevel level) {
   return own ? own : usual;
 }
 
-// The least that an account pays where an instrument has its own rates.
+// The lowest margin rate of an account in instruments with their own terms.
 inline int64_t floor_bp(const AccountLimits& l, MarginLevel level) {
   return std::max(l.maintenance_margin_bp, level == kInitial ? l.initial_margin_bp : 0);
 }
@@ -53,10 +57,11 @@ inline int64_t rate_bp(const MarginTerms& t, MarginLevel level) {
 inline int64_t option_bp(const MarginTerms& t) { return t.option_bp ? t.option_bp : kOptionBp; }
 inline int64_t option_floor_bp(const MarginTerms& t) { return t.option_floor_bp ? t.option_floor_bp : kOptionFloorBp; }
 
-// Whether margin is so thin that an order's distance from the mark must be paid too.
+// Whether an instrument's margin is so thin that orders must also cover their loss against the mark.
 inline bool counts_slippage(const Listing& l) { return l.has_own_margin && (l.underlying || l.is_future()); }
 
-// An account in one instrument. `value` is the position at the mark, signed; `spot` is an option's.
+// An account's position and open orders in one instrument, as the input of margin formulas. `value` is the signed
+// position at the mark. `spot` is set only for an option.
 struct Leg {
   const Listing* listing;
   i128 position, buy_qty, sell_qty;
@@ -67,26 +72,27 @@ struct Leg {
   i128 low(MarginLevel level = kInitial) const { return level == kInitial ? position - sell_qty : position; }
   i128 high(MarginLevel level = kInitial) const { return level == kInitial ? position + buy_qty : position; }
   Int256 at_mark(i128 qty) const { return lockstep::at_mark(qty, mark, *listing); }
-  // A quantity at any price, in cash units.
+  // The value of a quantity at any price, in cash units.
   Int256 at_price(i128 qty, i128 price) const { return product(price, listing->scale64) * Int256(qty); }
 
-  // The long position with open buys worth `buys`. Orders that only close are left out; those that
-  // turn a position count whole, as closing it may lose what the rest of them needs.
+  // The long exposure if open buys worth `buys` execute. Orders that only close are left out. Orders that reverse a
+  // position count in full, because closing it may lose what the rest of them needs.
   Int256 long_case(const Int256& buys) const {
     if (position >= 0) return value + buys;
     return high() > 0 ? buys : Int256();
   }
-  // Open sells execute at the mark if that is higher.
+  // The value of the open sells, which execute at the mark if that is higher.
   Int256 sold() const { return max(sell_value, at_mark(sell_qty)); }
   Int256 short_case(const Int256& sells) const {
     if (position <= 0) return sells - value;
     return low() < 0 ? sells : Int256();
   }
+  // The worst-case exposure: the larger of the long and the short case.
   Int256 worst_case(const Int256& sells) const { return max(max(long_case(buy_value), short_case(sells)), 0); }
   Int256 worst_case() const { return worst_case(sold()); }
 };
 
-// The margin of an unhedged position that is no option.
+// The margin of an unhedged position in anything but an option (R16.2).
 inline Int256 outright(const AccountLimits& limits, const Listing& l, MarginLevel level, const Int256& value,
                        const Int256& qty) {
   const MarginTerms& t = l.margin;
@@ -97,13 +103,13 @@ inline Int256 outright(const AccountLimits& limits, const Listing& l, MarginLeve
   return max(own, share(value, floor_bp(limits, level)));
 }
 
-// The same as one rate, for an instrument without amounts; rounding adds at most 2.
+// The outright margin as one rate, for an instrument without amounts per unit. Rounding adds at most 2 cash units.
 inline int64_t outright_bp(const AccountLimits& limits, const Listing& l, MarginLevel level) {
   if (!has_requirement(l.margin)) return margin_bp(limits, level);
   return std::max(rate_bp(l.margin, level) + add_on_bp(limits, level), floor_bp(limits, level));
 }
 
-// `bp` basis points of a price, rounded down, without a division of 128 bits.
+// `bp` basis points of a price, rounded down. It avoids a 128-bit division.
 inline i128 part_of_price(int64_t price, int64_t bp) {
   return i128{price / kBasisPoints} * bp + price % kBasisPoints * bp / kBasisPoints;
 }
@@ -121,7 +127,8 @@ inline i128 naked_price(const AccountLimits& limits, const Leg& leg, MarginLevel
   return naked_price(limits, *leg.listing, leg.spot, level);
 }
 
-// What open buys would lose against the mark.
+// What open buys would lose against the mark. Buys that only close count nothing, except beyond the closing range of a
+// written option.
 inline Int256 buy_slippage(const Leg& leg) {
   if (leg.high() > 0) return leg.mark ? max(leg.buy_value - leg.at_mark(leg.buy_qty), 0) : Int256();
   if (!leg.listing->underlying || !(leg.buy_qty || leg.buy_value)) return {};
@@ -133,6 +140,7 @@ inline Int256 sell_slippage(const Leg& leg) {
   return leg.low() < 0 ? max(leg.at_mark(leg.sell_qty) - leg.sell_value, 0) : Int256();
 }
 
+// The initial margin of a leg that is no option: that of its worse side, plus slippage.
 inline Int256 linear_initial(const AccountLimits& limits, const Leg& leg) {
   const Listing& l = *leg.listing;
   Int256 buys = leg.buy_value, slippage;
@@ -146,7 +154,7 @@ inline Int256 linear_initial(const AccountLimits& limits, const Leg& leg) {
                         outright(limits, l, kInitial, max(leg.short_case(leg.sold()), 0), short_qty));
 }
 
-// The margin of a leg whose instrument has its own.
+// The margin of a leg in an option, or in an instrument with margin terms.
 inline Int256 own_margin(const AccountLimits& limits, const Leg& leg, MarginLevel level) {
   Int256 margin;
   if (leg.listing->underlying) {
@@ -162,13 +170,13 @@ inline Int256 own_margin(const AccountLimits& limits, const Leg& leg, MarginLeve
   return leg.worst_case() >= kUnknownValue ? margin + kUnknownValue : margin;
 }
 
-// The margin of any leg.
+// The margin of a leg before offsets, by its instrument's terms or the account's rates.
 inline Int256 margin_of(const AccountLimits& limits, const Leg& leg, MarginLevel level) {
   if (leg.listing->has_own_margin) return own_margin(limits, leg, level);
   return share(level == kInitial ? leg.worst_case() : abs(leg.value), margin_bp(limits, level));
 }
 
-// What a cash account keeps for short puts: their strikes, less the buys that close them.
+// The cash that secures a cash account's short puts: their strikes, less the buys that close them.
 inline Int256 secured_cash(const Leg& leg) {
   if (!leg.listing->is_put_option() || leg.low() >= 0) return {};
   auto at_strike = [&](i128 qty) { return at_mark(qty, leg.listing->strike(), *leg.listing); };

@@ -1,10 +1,12 @@
-// R19.4, R19.7, R19.8: refuse new risk that only stale or lagging prices would cover.
+// Pre-trade check that rejects new risk which only stale or unconfirmed prices would cover. The rules are R19.4 for
+// stale prices, R19.7 for latest prices and R19.8 for lending prices.
 #pragma once
 
 #include "risk/order_checks/shortfall.hpp"
 
 namespace lockstep {
 
+// Appends to a shortfall's text the price at which an instrument counts, and why.
 [[gnu::cold]] inline std::string with_prices(const State& s, std::string text, const Lag& lag) {
   const Listing& l = *lag.listing;
   std::string counted = price_text(l, lag.price), mark = price_text(l, l.quoted_mark());
@@ -17,7 +19,7 @@ namespace lockstep {
   return text.substr(0, kTextMax);
 }
 
-// The detail of a refused withdrawal: its currency, or the price that lowers `free`.
+// The detail of a rejected withdrawal: its currency, or the price that lowers `free`.
 [[gnu::cold]] inline std::string withdrawal_detail(State& s, const AdjustCash& c, const Int256& free) {
   std::string currency(c.currency);
   if (!s.margin_accounts.contains(c.account_id)) return currency;
@@ -27,7 +29,7 @@ namespace lockstep {
   return with_prices(s, needs_text("the withdrawal", Int256(c.amount), free, currency), lag);
 }
 
-// The reason why a change to an order of `order_qty` is refused, or 0.
+// Checks a change to an order of `order_qty` at stale, latest and lending prices. Returns the reject reason or 0.
 [[gnu::noinline]] inline Reason refuse_doubtful(State& s, const AccountLimits& limits, const Change& c,
                                                 int64_t order_qty) {
   bool is_margin = limits.account_type == AccountType::MARGIN_;
@@ -37,7 +39,8 @@ namespace lockstep {
   if (s.rules_version < kRules12) return needs_stale_collateral(s, limits, c) ? R::STALE_PRICE_ : 0;
   Int256 stale = is_margin ? stale_margin(s, limits, currency) : Int256();
   if ((!stale && !lag.listing) || only_closes(s, limits.account_id, c)) return 0;
-  // A stop and a take-profit can reverse a position, so the lending price applies to them.
+  // An exit is exempt from stale and latest prices. The lending price still applies to it, since a stop and a
+  // take-profit together can reverse a position.
   if (is_exit(s, limits.account_id, c, c.qty > 0 ? order_qty : 0)) {
     stale = {};
     lag = lag_of(s, limits, currency, c, nullptr, /*with_latest=*/false);
@@ -50,7 +53,8 @@ namespace lockstep {
     s.perpetuals.refusal = with_prices(s, needs_text(what, needed, available, s.currencies[root_of(s, currency)]), lag);
     return reason;
   };
-  // Later checks refuse an account that is already over its limits, unless it repays in a pair.
+  // An account that is already over its limits is left to the later checks. They let it repay a debt in a spot pair, so
+  // an order that loses at the lending prices is rejected here.
   bool loses = pair_loss(s, limits.account_id, s.at(c.instrument_id), c.side, c).amount > Int256();
   Int256 room = credit - used;
   if (is_margin && (!spare.negative() || loses) && max(spare, 0) < stale + lag.margin)

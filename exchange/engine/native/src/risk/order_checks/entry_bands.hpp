@@ -1,4 +1,4 @@
-// R7.1, R8.7: check the price of an order against the static band and its account's collar.
+// Pre-trade checks of an order's price: the static band (R7.1) and the account's collar (R8.7).
 #pragma once
 
 #include "book/availability.hpp"
@@ -7,7 +7,7 @@
 
 namespace lockstep {
 
-// The refusal of a limit outside the static band.
+// The reject reason for a limit outside the static band. It also sets the rejection's detail.
 [[gnu::cold, gnu::noinline]] inline Reason out_of_static_band(State& s, const Listing& l, int64_t price) {
   if (s.rules_version < kRules12) return R::PRICE_OUT_OF_BAND_;
   Band band = l.band();
@@ -18,7 +18,8 @@ namespace lockstep {
   return R::PRICE_OUT_OF_BAND_;
 }
 
-// Whether a price beyond the collar around `anchor` is refused, which is then explained.
+// Whether a price beyond the collar around `anchor` is rejected. If so, sets the rejection's detail. The default retail
+// collar also allows an order near the price that the market shows.
 [[gnu::cold, gnu::noinline]] inline bool refuses_far_price(State& s, const AccountLimits& limits, Listing& l, int side,
                                                            int64_t price, int64_t anchor, bool is_stop) {
   if (s.rules_version < kRules12) return true;
@@ -36,7 +37,8 @@ namespace lockstep {
   return true;
 }
 
-// `stop_price`: of a stop that waits, else 0; it stands for the last price until that has passed it.
+// Whether a price is beyond the account's collar. `stop_price` is that of a waiting stop, and otherwise 0. A stop is
+// measured from its stop price until the market has passed that.
 inline bool breaks_collar(State& s, const AccountLimits& limits, Listing& l, int side, int64_t price,
                           int64_t stop_price) {
   if (!collar_bp(limits)) return false;

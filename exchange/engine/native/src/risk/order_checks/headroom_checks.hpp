@@ -1,5 +1,7 @@
-// R8.11 to R8.13 from an account's headroom. True means that the exact check would pass; false means
-// that it has to run. A new rule in `refuse_money` or `judge_margin` needs its bound here.
+// The fast path of checks R8.11 to R8.13, which uses an account's headroom instead of valuing it.
+//
+// True means that the exact check would pass, and false means that it has to run. A new rule in `refuse_money` or
+// `judge_margin` needs its bound here.
 #pragma once
 
 #include "risk/account_value/collateral.hpp"
@@ -15,8 +17,8 @@ inline bool has_used_day_trades(const AccountEntry& a) {
   return count >= kDayTradesAllowed;
 }
 
-// Derives the bounds from an exact valuation. An account gets none if its requirement depends on an
-// exchange rate, or is neither a rate nor an option's. Coins that it only holds count as nothing.
+// Derives an account's bounds from an exact valuation. It gets none if its margin depends on an exchange rate, or is
+// neither a rate nor an option's. Coins that it only holds count as nothing.
 [[gnu::noinline]] inline void renew_headroom(State& s, AccountEntry& a) {
   valued(s, a.row.account_id);
   s.stakes.revoke(a);
@@ -69,21 +71,21 @@ inline bool has_used_day_trades(const AccountEntry& a) {
   return true;
 }
 
-// Whether a margin account meets its maintenance margin until `Stakes` reports it again.
+// Whether headroom proves that a margin account meets its maintenance margin until `Stakes` reports it again.
 inline bool is_clear_of_margin_call(State& s, AccountEntry& a) {
   if (s.stakes.has_headroom(a) && is_solvent(s, a)) return true;
   renew_headroom(s, a);
   return s.stakes.has_headroom(a) && is_solvent(s, a);
 }
 
-// At most the worst case of one line.
+// An upper bound on the worst-case exposure of one line.
 [[gnu::noinline]] inline Int256 exposure_of(const Listing& l, const Line& line) {
   Int256 sold = max(line.sell_value, at_mark(line.sell_qty, l.corridor.high, l));
   Int256 at_cost = l.underlying ? abs(line.cost) : Int256();  // an option's corridor includes having no mark
   return abs(value_at(l.corridor.high, l, line)) + at_cost + max(line.buy_value, sold);
 }
 
-// Whether the account can afford a change. A cash account's short sale is the caller's to exclude.
+// Whether headroom proves that an account can afford a change. The caller must exclude a cash account's short sale.
 [[gnu::always_inline]] inline bool fits_headroom(State& s, AccountEntry& a, Listing& l, Line& line, const Change& c) {
   if (!s.stakes.has_headroom(a)) return false;
   bool is_buy = c.side == Side::BUY_;

@@ -1,4 +1,7 @@
-// R16.10: a waiting stop that stands in for an order at another venue.
+// Held orders (R16.10): waiting stops that reserve funds for orders at another venue.
+//
+// An obligation named hold:ORDER_ID:TEXT holds the stop. If the stop ends first, the account is frozen until the
+// obligation ends too.
 #pragma once
 
 #include "declarations.hpp"
@@ -20,14 +23,14 @@ inline uint64_t held_order_id(std::string_view name) {
   return id;
 }
 
-// The account's open order that a name holds, if any.
+// The account's open order that an obligation of this name holds, if any.
 inline Order* held_order(const State& s, uint32_t account_id, std::string_view name) {
   uint64_t id = held_order_id(name);
   Order* o = id ? s.orders.find(id) : nullptr;
   return o && o->leaves_qty && o->account_id == account_id ? o : nullptr;
 }
 
-// Whether `test` is true of the order of any hold. It gets null for an order that is gone.
+// Whether `test` is true for the order of any of an account's holds. It gets null for an order that has ended.
 template <class Test>
 [[gnu::noinline]] bool any_hold(const State& s, const AccountEntry& a, Test test) {
   auto at = a.obligations.lower_bound({std::string(kHoldPrefix), ""});
@@ -36,23 +39,24 @@ template <class Test>
   return false;
 }
 
+// Whether an obligation holds the order.
 [[gnu::always_inline]] inline bool is_held(const State& s, const Order* o) {
   return s.obligation_count && any_hold(s, *s.account(o->account_id), [o](const Order* held) { return held == o; });
 }
 
-// Whether a held order is gone, so that nothing counts the order that it stood for.
+// Whether a held order has ended, so that nothing is reserved for the order it stood for.
 [[gnu::always_inline]] inline bool is_frozen(const State& s, uint32_t account_id) {
   return s.obligation_count && any_hold(s, *s.account(account_id), [](const Order* held) { return !held; });
 }
 
-// Whether a hold is in the instrument, or may be because its order is gone.
+// Whether any account has a hold in an instrument, or may have because its order has ended.
 inline bool has_holds_in(const State& s, uint32_t instrument_id) {
   for (auto& a : s.accounts)
     if (any_hold(s, *a, [=](const Order* held) { return !held || held->instrument_id == instrument_id; })) return true;
   return false;
 }
 
-// A frozen account is rejected as one without funds.
+// The reject reason for a frozen account: that of an account of its type without funds.
 inline Reason frozen_reason(const AccountLimits& limits, int side) {
   if (limits.account_type == AccountType::CASH_)
     return side == Side::BUY_ ? R::INSUFFICIENT_CASH_ : R::INSUFFICIENT_POSITION_;

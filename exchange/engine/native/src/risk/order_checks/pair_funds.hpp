@@ -1,10 +1,11 @@
-// R13.2, R13.3: whether an account can pay for an order in a spot pair.
+// Pre-trade checks of funds, credit and margin for an order in a spot pair (R13.2, R13.3).
 #pragma once
 
 #include "risk/account_value/collateral.hpp"
 
 namespace lockstep {
 
+// Whether a cash account lacks the asset that a change would spend, or must first repay a debt.
 inline bool lacks_pair_funds(State& s, uint32_t account_id, const Listing& l, const Change& c) {
   bool is_buy = c.side == Side::BUY_;
   if (is_buy ? c.value <= Int256() : c.qty <= 0) return false;
@@ -18,6 +19,7 @@ inline bool lacks_pair_funds(State& s, uint32_t account_id, const Listing& l, co
   return bought - l.instrument.lot_size >= -held_qty(s, account_id, l);
 }
 
+// Checks whether an account can afford a change in a spot pair. Returns the reject reason or 0.
 [[gnu::noinline]] inline Reason refuse_pair_funds(State& s, const AccountLimits& limits, const Change& c) {
   const Listing& l = s.at(c.instrument_id);
   uint32_t account_id = limits.account_id, quote = l.currency_id;

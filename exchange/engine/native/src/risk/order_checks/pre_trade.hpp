@@ -1,7 +1,7 @@
-// R8: the pre-trade checks on money, positions and rates; the rungs that validation.hpp puts in order.
+// Pre-trade risk checks (R8) of new orders and replaces. validation.hpp sets their order.
 //
-// An account without limits passes all of them. Rungs 11 to 13 let pass what neither raises the worst
-// case nor opens a position: an account can always reduce.
+// An account without limits passes all of them. An order that neither raises the exposure nor opens a position passes
+// checks 11 to 13, so an account can always reduce.
 #pragma once
 
 #include "fences/refusals.hpp"
@@ -19,20 +19,21 @@
 
 namespace lockstep {
 
-// What an order or replace would add to the open orders of its account.
+// A new order or replace as the pre-trade checks see it: what it adds to an account's risk.
 struct Ask {
-  uint32_t flags;  // of a new or replaced order, else 0
+  uint32_t flags;  // those of a new or replaced order, and 0 when the engine extends an order
   uint32_t account_id;
   Listing& listing;
   int64_t order_qty;
   Change change;
-  int64_t price;  // what the order is reserved at
+  int64_t price;  // the price at which the order is reserved
   int64_t limit = 0;  // the order's own limit
   int64_t stop_price = 0;
   bool is_request = true;  // false where the engine extends an order that it has accepted
 };
 
-// A stop to buy an option trades near its stop price, so today's mark says nothing of it.
+// Whether an order is a stop to buy an option, with any limit near its stop price. It will trade near that price, so
+// its distance from today's mark is no loss.
 inline bool is_stop_loss(const Ask& ask) {
   return ask.listing.underlying && ask.stop_price && ask.change.side == Side::BUY_ &&
          ask.limit - ask.stop_price <= closing_range(ask.listing, ask.stop_price);
@@ -42,19 +43,20 @@ inline bool counts_slippage(const AccountLimits& limits, const Listing& l) {
   return counts_slippage(l) && limits.account_type == AccountType::MARGIN_;
 }
 
-// Where slippage counts, a lower limit of a sale adds risk.
+// Whether a request adds no risk. Where slippage needs margin, a sale's lower limit does add risk.
 inline bool adds_nothing(const AccountLimits& limits, const Ask& ask) {
   const Change& c = ask.change;
   return c.qty <= 0 && c.value <= Int256() && (c.side == Side::BUY_ || !counts_slippage(limits, ask.listing));
 }
 
-// Whether it adds quantity that, with the open orders of its side, closes no position.
+// Whether a request adds quantity that, with the open orders of its side, exceeds the position that they close.
 [[gnu::always_inline]] inline bool opens(const State& s, const Ask& ask, const Line& line) {
   const Change& c = ask.change;
   i128 closable = c.side == Side::BUY_ ? -line.qty : line.qty;
   return c.qty > 0 && open_qty(s, ask.account_id, line, c.side) + c.qty > closable;
 }
 
+// An instrument's average daily volume, cached in its listing; 0 = it has none.
 inline int64_t adv_of(const State& s, Listing& l) {
   if (l.adv_in != s.stakes.era()) [[unlikely]] {
     auto found = s.adv_qty.find(l.id());
@@ -64,6 +66,7 @@ inline int64_t adv_of(const State& s, Listing& l) {
   return l.adv_qty;
 }
 
+// Checks the position limit (R8.9), the share of the daily volume (R8.10), and that a cash account opens no future.
 [[gnu::always_inline]] inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask,
                                                      const Line& line) {
   const Change& c = ask.change;
@@ -80,6 +83,7 @@ inline int64_t adv_of(const State& s, Listing& l) {
   return 0;
 }
 
+// Whether a cash account cannot pay for a buy, or cannot secure a put that it writes.
 inline bool is_cash_short(State& s, const Ask& ask, const Line& line, const Prospect& then) {
   const Change& c = ask.change;
   const Listing& l = ask.listing;
@@ -90,11 +94,11 @@ inline bool is_cash_short(State& s, const Ask& ask, const Line& line, const Pros
     // The cash that secures a put can buy it back, for at most its strike.
     return ask.price > l.strike() || then.reserved() - then.own.secured > then.cash;
   }
-  // Money for securities that a bust left it owing buys those, and nothing else.
+  // If a bust has left the account owing securities, the cash to buy them back buys nothing else.
   return then.reserved() + then.owed > then.cash || owes_elsewhere(s, ask.account_id, l.currency_id);
 }
 
-// Of a cash account's sale.
+// Whether a cash account's sale would be short, or would leave a written call uncovered.
 inline bool is_position_short(State& s, const Ask& ask, const Line& line, const Prospect& then) {
   const Listing& l = ask.listing;
   bool is_opening = opens(s, ask, line);
@@ -103,7 +107,8 @@ inline bool is_position_short(State& s, const Ask& ask, const Line& line, const 
   return needs_cover && then.own.short_calls && uncovered(s, ask.account_id, l, ask.change) > Int256();
 }
 
-// `initial` is the initial margin of a margin account.
+// Runs checks R8.11 to R8.13 on a valuation that includes the request. `initial` is a margin account's initial margin,
+// and `raises` says whether the request adds risk.
 inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask, const Prospect& then,
                            const Int256& initial, bool raises) {
   const Change& c = ask.change;
@@ -113,7 +118,7 @@ inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask
   bool is_called = is_in_margin_call(s, ask.account_id, ask.listing.currency_id);
   if (raises && (is_called || (is_margin && owes_elsewhere(s, ask.account_id, ask.listing.currency_id))))
     return R::ACCOUNT_IN_MARGIN_CALL_;
-  // Losses are on credit too: else a friend could win the limit again and again.
+  // Losses use credit too. Otherwise a colluding account could win the limit again and again.
   Int256 on_credit = then.worst + max(-then.equity, Int256());
   if (raises && limits.credit_limit && Int256(limits.credit_limit) < on_credit) return R::CREDIT_LIMIT_EXCEEDED_;
   if (cash && is_cash_short(s, ask, line, then)) return R::INSUFFICIENT_CASH_;
@@ -134,7 +139,7 @@ inline Int256 initial_of(const Worth& w, const AccountLimits& limits) {
   return share(w.worst - w.own.worst, margin_bp(limits, kInitial)) + w.own.initial;
 }
 
-// A margin account is judged on its whole pool; `then` is its worth in the currency of the ask.
+// Checks a margin account on its whole pool of assets. `then` is its valuation in the request's currency.
 inline Reason refuse_on_margin(State& s, const AccountLimits& limits, const Ask& ask, Prospect& then, bool raises,
                                Offsets offsets) {
   uint32_t account_id = ask.account_id, currency = ask.listing.currency_id;
@@ -148,6 +153,7 @@ inline Reason refuse_on_margin(State& s, const AccountLimits& limits, const Ask&
   return refuse_money(s, limits, ask, then, whole.initial(limits), raises);
 }
 
+// Checks a margin account again with the offsets between its hedges, after it has failed without them.
 [[gnu::noinline]] inline Reason refuse_with_offsets(State& s, const AccountLimits& limits, const Ask& ask,
                                                     bool raises) {
   constexpr Offsets offsets = Offsets::initial_only;
@@ -156,16 +162,17 @@ inline Reason refuse_on_margin(State& s, const AccountLimits& limits, const Ask&
   Reason reason = refuse_on_margin(s, limits, ask, then, true, offsets);
   if (!reason || raises) return reason;
   if (is_stop_loss(ask)) return 0;
-  // No check refuses a margin account what does not raise its margin.
+  // A margin account's request passes if it does not raise the margin.
   return initial > initial_of(appraise(s, ask.account_id, ask.listing.currency_id, offsets), limits) ? reason : 0;
 }
 
-// Keeps what was refused for funds, for the detail of the rejection (shortfall.hpp).
+// Remembers a rejected change, from which the rejection's detail is written (shortfall.hpp).
 inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   if (reason && s.rules_version >= kRules10) s.refused = {ask.account_id, ask.change};
   return reason;
 }
 
+// Runs checks R8.11 to R8.13 on an exact valuation, and renews the account's headroom if they pass.
 [[gnu::noinline]] inline Reason refuse_by_valuation(State& s, const AccountLimits* limits, const Ask& ask) {
   AccountEntry& a = *s.account(ask.account_id);
   Prospect then = appraise(s, ask.account_id, ask.change, Offsets::ignored);
@@ -174,7 +181,7 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   if (limits->account_type != AccountType::MARGIN_) {
     reason = refuse_money(s, *limits, ask, then, {}, raises);
   } else {
-    // What passes as if it raised the margin, and without offsets, passes.
+    // Offsets only lower the margin, so a request that passes without them, as if it added risk, needs no more work.
     bool has_offsets = !a.groups.empty();
     reason = refuse_on_margin(s, *limits, ask, then, raises || has_offsets, Offsets::ignored);
     if (reason && has_offsets) reason = refuse_with_offsets(s, *limits, ask, raises);
@@ -183,7 +190,8 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   return note_refusal(s, ask, reason);
 }
 
-// R20.3. Perpetuals have their own wallets, which no event touches.
+// Rejects an order of an account that waits for clearing to book an event (R20.3). Perpetuals are exempt, because they
+// have their own wallets, which no such event touches.
 [[gnu::cold]] inline Reason refuse_fenced(State& s, const AccountLimits& limits, const Ask& ask) {
   const Change& c = ask.change;
   if (ask.listing.perpetual || !ask.is_request) return 0;
@@ -197,7 +205,8 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   return R::AWAITS_CLEARING_;
 }
 
-// R20.7. A buy that is short of cash even without commissions is left to the later checks.
+// Rejects a cash account's buy that leaves too little cash for commissions (R20.7). A buy that lacks cash even without
+// commissions is left to the later checks.
 [[gnu::noinline]] inline Reason refuse_commission(State& s, const AccountLimits& limits, const Ask& ask) {
   const Change& c = ask.change;
   const Listing& l = ask.listing;
@@ -216,8 +225,8 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   return R::INSUFFICIENT_CASH_;
 }
 
-// The checks of accounts that are fenced or pay commissions (R20), are frozen (R16.10), reduce-only (R9.6), in a family
-// (R8.14) or in hedge mode (R18.13).
+// Runs the checks that only some accounts have. Those accounts are fenced or pay commissions (R20), or are frozen
+// (R16.10), reduce-only (R9.6), in a family (R8.14) or in hedge mode (R18.13).
 [[gnu::noinline]] inline Reason refuse_owner(State& s, const AccountEntry& a, const Ask& ask) {
   const Change& c = ask.change;
   uint32_t id = ask.account_id;
@@ -243,7 +252,7 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   return is_over_family_credit(s, id, ask.listing, c) ? R::CREDIT_LIMIT_EXCEEDED_ : 0;
 }
 
-// R8.9 to R8.13.
+// Runs checks R8.9 to R8.13. Returns the reject reason, or 0 if they pass.
 [[gnu::hot]] inline Reason refuse_exposure(State& s, const Ask& ask) {
   const AccountLimits* limits = limits_of(s, ask.account_id);
   if (!limits || adds_nothing(*limits, ask)) return 0;
@@ -263,18 +272,20 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   return refuse_by_valuation(s, limits, ask);
 }
 
-// What an order adds that goes from one quantity and notional (in price units) to another: of two
-// orders of an OCO on one side only one executes, and what both have is reserved once.
+// An order's open quantity and its notional, in price units.
 struct Open {
   i128 qty, value;
 };
+
+// What an order adds to the reservations when it goes from `former` to `now`. Only one order of an OCO on one side can
+// execute, so what it shares with its `twin` is reserved only once.
 inline Open added(Open now, Open former, const Order* twin) {
   Open other = twin ? Open{twin->leaves_qty, twin->open_value()} : Open{0, 0};
   return {std::max(now.qty, other.qty) - std::max(former.qty, other.qty),
           std::max(now.value, other.value) - std::max(former.value, other.value)};
 }
 
-// R8.9 to R8.13 for more quantity and value on the side of a NewOrder or an Order, up to a price.
+// Runs checks R8.9 to R8.13 when the engine extends a NewOrder or an Order by a quantity and notional, up to a price.
 template <class AnyOrder>
 Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
   Listing& l = s.at(o.instrument_id);
@@ -287,12 +298,12 @@ Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
   std::string detail = s.perpetuals.refusal;
   Reason reason = refuse_exposure(
       s, {0, o.account_id, l, static_cast<int64_t>(more.qty), change, price, o.price, stop_price, false});
-  s.perpetuals.refusal = detail;  // no rejection reports this one
+  s.perpetuals.refusal = detail;  // no rejection reports this check, so it must not leave a detail behind
   return reason;
 }
 
-// A reduce-only order adds only what other such orders leave of the position. In hedge mode it
-// adds nothing, as `open_qty` does not count it.
+// Caps what a reduce-only order adds at the position that other such orders leave. In hedge mode it adds nothing,
+// because `open_qty` does not count it.
 template <class AnyOrder>
 i128 within_position(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
   if (!(o.flags & OrderFlag::REDUCE_ONLY_) || s.rules_version < kRules9) [[likely]]
@@ -303,6 +314,7 @@ i128 within_position(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
   return std::min(qty, left) - std::min<i128>(left, 0);
 }
 
+// Runs checks R8.9 to R8.13 on a new order. Returns the reject reason or 0.
 inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
   if (!t.parent_cl_ord_id.empty()) return 0;  // an exit is checked when it starts to work
   int64_t worst = reach_of(s, l, o, t).worst;
@@ -319,7 +331,8 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
   return refuse_exposure(s, {o.flags, o.account_id, l, o.order_qty, change, worst, o.price, t.stop_price});
 }
 
-// The rungs for what a replace makes of a live order; what only reduces passes.
+// Runs checks R8.3, R8.5 to R8.7 and R8.9 to R8.13 on a replace. One that only lowers the quantity passes. `converted`
+// is the order with its new type or time in force, if it gets one.
 inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t price, const OrderTerms& terms,
                              uint32_t session_id, const NewOrder* converted) {
   Listing& l = *s.listing(o->instrument_id);

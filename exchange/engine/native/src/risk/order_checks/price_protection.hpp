@@ -1,4 +1,5 @@
-// R8.7, R8.11: how far an order without a price may execute, and what it is reserved at.
+// The protection price of an order without a limit (R8.7, R8.11): how far it may execute, and the price at which it is
+// reserved. The reference engine's price_protection.py has the table by order type.
 #pragma once
 
 #include "risk/account_value/valuation.hpp"
@@ -7,39 +8,46 @@ namespace lockstep {
 
 inline constexpr int64_t kRetailCollarBp = 500, kMarketCollarBp = 500;
 
+// An account's limits in force; null if it has none.
 inline const AccountLimits* limits_of(const State& s, uint32_t account_id) {
   AccountEntry* a = s.account(account_id);
   return a && a->has_limits ? &a->limits : nullptr;
 }
 
+// An account's collar in basis points: its own, or the default for retail; 0 = none.
 inline int64_t collar_bp(const AccountLimits& l) {
   if (l.collar_bp) return l.collar_bp;
   return l.flags & AccountFlag::RETAIL_ ? kRetailCollarBp : 0;
 }
 
-// R8.7, R8.11: `o` is a NewOrder or an Order.
+// Where a protection price starts: the far touch in continuous trading, and the mark in other phases. If that is
+// missing, the other one is used.
 inline int64_t reach_start(Listing& l, int side) {
   int64_t far = l.book.opposite(side).best_price();
   if (far && l.phase == Phase::CONTINUOUS_) return far;
   int64_t mark = l.anchor();
   return mark ? mark : far;
 }
-// The price at which an order with this limit is judged: a sale executes there or better.
+
+// The price at which a limit order is checked: its limit, or for a sale a higher far touch.
 inline int64_t judged_at(Listing& l, int side, int64_t price) {
   return side == Side::BUY_ ? price : std::max(price, reach_start(l, side));
 }
-// The last price no further than `bp` beyond another.
+
+// The most aggressive limit that is at most `bp` basis points through `price`.
 inline int64_t beyond(int side, int64_t price, i128 bp) {
   if (side == Side::BUY_)
     return static_cast<int64_t>(std::min<i128>(price * (kBasisPoints + bp) / kBasisPoints, kPriceMax));
   return static_cast<int64_t>(std::max<i128>(-floor_div(price * (bp - kBasisPoints), kBasisPoints), 1));
 }
-// The less aggressive of two limits; 0 = none.
+
+// The less aggressive of two limit prices, where 0 means no limit.
 inline int64_t tighter(int side, int64_t one, int64_t other) {
   return side == Side::BUY_ && one && other ? std::min(one, other) : std::max(one, other);
 }
-// The worst price of the venue's own order that closes a position: from the mark, as a stub quote is
-// no market; 0 = there is no mark.
+
+// The worst price at which a liquidation order may execute; 0 = there is no mark. It starts from the mark, because the
+// far touch may be a stub quote.
 inline int64_t reach_of_forced(const Listing& l, int side) {
   Band band = l.band();
   int64_t bound = protection_price(l, side);
@@ -51,6 +59,8 @@ inline int64_t reach_of_forced(const Listing& l, int side) {
                  static_cast<int64_t>(std::clamp<i128>(side == Side::BUY_ ? mark + reach : mark - reach, 1, kPriceMax)),
                  bound);
 }
+
+// The reserved price and the protection price of a NewOrder or an Order that is entered now.
 template <class AnyOrder>
 Reach reach_of(const State& s, Listing& l, const AnyOrder& o, const OrderTerms& t = kNoTerms) {
   bool pegged = o.ord_type == OrdType::PEGGED_, buying = o.side == Side::BUY_;
@@ -59,7 +69,7 @@ Reach reach_of(const State& s, Listing& l, const AnyOrder& o, const OrderTerms& 
   int64_t price = reach_start(l, o.side);
   if (buying) price = std::max(price, t.stop_price);
   bool is_bounded = limits && (limits->account_type || limits->credit_limit || collar_bp(*limits));
-  // What is not bounded goes on behind the far touch, where one lot may stand.
+  // An unbounded buy trades past the far touch, which may be one lot, so the mark is a floor.
   int64_t worst = buying ? std::max(price, l.anchor()) : price, cap = 0;
   if (!worst) worst = t.stop_price;
   if (is_bounded && price) {
@@ -79,8 +89,9 @@ Reach reach_of(const State& s, Listing& l, const AnyOrder& o, const OrderTerms& 
   }
   return {worst, cap};
 }
-// The reach of a stop without a price that was triggered, before its funds are considered.
-// With a collar it starts from the last price: no far touch was judged.
+
+// The prices of a triggered stop without a limit, before its funds are considered. With an account's collar they start
+// from the collar's reference price, because no check has seen the far touch.
 inline Reach reach_at_release(const State& s, Listing& l, const Order& stop) {
   Reach r = reach_of(s, l, stop);
   const AccountLimits* limits = limits_of(s, stop.account_id);

@@ -1,4 +1,4 @@
-// The figures behind a rejection for funds: what is needed, what there is, and what uses it.
+// The detail text of a risk rejection: what is needed, what is available, and what uses it.
 #pragma once
 
 #include "risk/account_limits/family_limits.hpp"
@@ -15,14 +15,14 @@ inline std::string price_text(const Listing& l, int64_t price) {
 
 inline std::string cash_text(const Int256& amount) { return number_text(floor_div(amount, power_of_ten(10)), 8, 2); }
 
-// As in "the order needs 1200.00 USD, 1190.00 available".
+// Writes a detail such as "the order needs 1200.00 USD, 1190.00 available".
 [[gnu::cold]] inline std::string needs_text(const std::string& what, const Int256& needed, const Int256& available,
                                             const std::string& currency) {
   return (what + " needs " + cash_text(needed) + " " + currency + ", " + cash_text(available) + " available")
       .substr(0, kTextMax);
 }
 
-// How much of the account's funds in a currency an instrument takes, for ranking.
+// How much of the account's funds in a currency an instrument uses. It serves only to rank instruments.
 inline Int256 funds_used(const State& s, const AccountLimits& limits, const Listing& l, uint32_t currency) {
   Leg leg = leg_of(s, limits.account_id, l);
   if (l.is_pair && l.base_id == currency) return leg.sell_value;
@@ -33,7 +33,7 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   return margin_of(limits, leg, kInitial);
 }
 
-// As in "the order needs 1200.00 USD, 1190.00 available; used by ABC, XYZ".
+// Writes a detail such as "the order needs 1200.00 USD, 1190.00 available; used by ABC, XYZ".
 [[gnu::noinline]] inline std::string cash_shortfall(const State& s, const AccountLimits& limits,
                                                     const std::string& what, const Int256& needed,
                                                     const Int256& available, uint32_t currency) {
@@ -49,7 +49,7 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   return text.substr(0, kTextMax);
 }
 
-// The same for credit, with the family's figures if its limit is the one exceeded.
+// Writes the detail for exceeded credit, with the family's figures if its limit is the one exceeded.
 [[gnu::cold]] inline std::string credit_shortfall(State& s, const AccountLimits& limits, const Listing& l,
                                                   const char* when, Int256 used) {
   std::string what = "credit";
@@ -64,7 +64,7 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   return cash_shortfall(s, limits, what + " " + when, used, limit, root_of(s, l.currency_id));
 }
 
-// As in "the order needs 100 ABC, 40 available".
+// Writes a detail such as "the order needs 100 ABC, 40 available".
 [[gnu::cold]] inline std::string qty_shortfall(const std::string& what, const Listing& l, const Int256& needed,
                                                const Int256& available) {
   size_t decimals = l.instrument.qty_decimals;
@@ -72,8 +72,8 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
          number_text(max(available, 0), decimals) + " available";
 }
 
-// How much of a share the account's short calls need, and how much is not offered.
-// Of the shares that an option delivers, it is the first that is lacking.
+// Writes the detail for uncovered calls: the shares they need, and those not offered for sale. If `listing` is an
+// option, the detail names the first share it delivers that is lacking.
 [[gnu::cold]] inline std::string cover_shortfall(const State& s, uint32_t account_id, const Listing& listing,
                                                  const Change& c = {}) {
   std::string first;
@@ -90,6 +90,7 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   return first;
 }
 
+// The detail for a cash account's lack of cash or securities.
 [[gnu::cold]] inline std::string explain_cash(State& s, const AccountLimits& limits, const Change& c, Reason reason) {
   uint32_t account_id = limits.account_id;
   const Listing& l = s.at(c.instrument_id);
@@ -106,7 +107,8 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   return cash_shortfall(s, limits, "the order", then.reserved() - now.reserved(), free, asset);
 }
 
-// The detail of the rejection that the pre-trade checks have just given; "" if it has none.
+// The detail of the rejection that the pre-trade checks have just given; "" if it has none. A check that writes its own
+// detail leaves it in `s.perpetuals.refusal`, whatever the instrument.
 [[gnu::noinline]] inline std::string explain(State& s, Reason reason) {
   if (!s.perpetuals.refusal.empty()) return std::exchange(s.perpetuals.refusal, {});
   if (reason == R::ORDER_RATE_EXCEEDED_ && s.shares > 1)

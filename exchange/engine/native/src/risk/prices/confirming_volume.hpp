@@ -1,4 +1,5 @@
-// R19.2: how much volume confirms a price. It grows with the positions that the price values.
+// The confirming volume (R19.2): how much must trade or be quoted to move the guard price. It grows with the positions
+// that the price values.
 #pragma once
 
 #include "risk/account_value/valuation.hpp"
@@ -6,8 +7,9 @@
 namespace lockstep {
 
 inline constexpr size_t kDepthLevelsMax = 100;
-inline constexpr int64_t kWidthsMax = 50;  // however far an auction's price is, it needs no more volume than here
+inline constexpr int64_t kWidthsMax = 50;  // an auction more protection widths away needs no further volume
 
+// The sum of all long positions in an instrument.
 [[gnu::hot, gnu::noinline]] inline Int256 open_interest_of(State& s, const Listing& l) {
   Int256 interest;
   for (AccountEntry* a : s.holders(l.id()))
@@ -15,7 +17,7 @@ inline constexpr int64_t kWidthsMax = 50;  // however far an auction's price is,
   return interest;
 }
 
-// A hundredth of the leveraged positions in an instrument, rounded up.
+// 1 % of the leveraged positions in an instrument and its options, rounded up.
 [[gnu::cold]] inline int64_t confirming_qty(State& s, const Listing& l) {
   Int256 leveraged, weight;
   if (l.is_future() || l.underlying) {
@@ -31,12 +33,12 @@ inline constexpr int64_t kWidthsMax = 50;  // however far an auction's price is,
   return (static_cast<int64_t>(min(leveraged, kPositionMax).w[0]) + kThinVolume - 1) / kThinVolume;
 }
 
-// Whether a volume reaches that quantity, and is more than one lot.
+// Whether a volume reaches the confirming volume and is more than one lot.
 [[gnu::cold]] inline bool is_confirming(State& s, const Listing& l, i128 volume) {
   return volume > l.instrument.lot_size && volume >= confirming_qty(s, l);
 }
 
-// Whether each side displays a quantity within the protection width of its best price.
+// Whether each side of the book displays `qty` within a protection width of its best price.
 [[gnu::cold]] inline bool has_depth(const Listing& l, int64_t qty) {
   for (const BookSide* side : {&l.book.bids, &l.book.asks}) {
     int64_t best = side->best_price(), width = l.width_at(best);
@@ -50,7 +52,7 @@ inline constexpr int64_t kWidthsMax = 50;  // however far an auction's price is,
   return true;
 }
 
-// Whether an auction confirms its price. Each width of distance needs that quantity again.
+// Whether an auction has the confirming volume for each protection width that it moved.
 [[gnu::cold]] inline bool is_broad(State& s, const Listing& l, int64_t price, i128 volume) {
   if (volume <= l.instrument.lot_size || volume < l.session.rules.min_closing_qty) return false;
   int64_t confirmed = l.guard.valuation.price ? l.guard.valuation.price : l.quoted_mark();

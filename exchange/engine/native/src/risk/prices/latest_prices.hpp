@@ -1,21 +1,24 @@
-// R19.7: the prices that the market has shown, but that the valuation price has not confirmed.
+// Latest prices (R19.7): trades and quotes that the valuation price has not confirmed.
+//
+// A far trade lies outside the confirmed range around the valuation price. A run is a series of trades near one price
+// at or beyond an end of that range. `Listing::discovery` tracks both.
 #pragma once
 
 #include "declarations.hpp"
 
 namespace lockstep {
 
-inline constexpr int64_t kRunSpread = 10;  // a run of trades ends a tenth away from its mean price
-inline constexpr uint64_t kFeedDelayNs = 60'000'000'000;  // a mark that is supplied so long after a trade overrules it
+inline constexpr int64_t kRunSpread = 10;  // a run ends with a trade more than a tenth from its mean price
+inline constexpr uint64_t kFeedDelayNs = 60'000'000'000;  // prices supplied this long after a far trade overrule it
 
-// Lets no earlier trade count against the valuation price.
+// Stops counting any earlier trade against the valuation price.
 inline void forget_far_trades(Listing& l) {
   PriceDiscovery& seen = l.discovery;
   seen.low = seen.high = seen.doubt_qty = 0;
   seen.traded_ns = 0;
 }
 
-// Counts a trade for or against the valuation price.
+// Counts a trade as evidence for or against the valuation price.
 [[gnu::noinline]] inline void weigh_trade(State& s, Listing& l, int64_t price, int64_t qty) {
   PriceRange range = l.confirmed_range();
   if (!range.high || s.rules_version < kRules12) return;
@@ -45,7 +48,7 @@ inline void forget_far_trades(Listing& l) {
   s.note_lag(l);
 }
 
-// A trade was busted or corrected.
+// Stops counting a busted or corrected trade against the valuation price.
 inline void take_back_far_trade(Listing& l, int64_t price, int64_t qty) {
   if (l.confirmed_range().holds(price)) return;
   PriceDiscovery& seen = l.discovery;
@@ -54,7 +57,7 @@ inline void take_back_far_trade(Listing& l, int64_t price, int64_t qty) {
   if (seen.doubt_qty <= 0) forget_far_trades(l);
 }
 
-// Drops the far trades that the valuation price has reached.
+// Drops the run and the far trades that the confirmed range has reached.
 inline void forget_reached_trades(Listing& l) {
   PriceRange range = l.confirmed_range();
   PriceDiscovery& seen = l.discovery;
@@ -64,19 +67,20 @@ inline void forget_reached_trades(Listing& l) {
   if (!seen.low && !seen.high) forget_far_trades(l);
 }
 
-// Starts again from a confirmed price.
+// Drops the far trades, the run and the last thin auction, once a price is confirmed.
 inline void forget_evidence(Listing& l) {
   forget_far_trades(l);
   l.discovery.run_price = l.discovery.run_qty = l.discovery.collar_price = 0;
 }
 
-// The valuation price before a far auction, while it still counts; else 0.
+// The price before an auction that moved it by more than a width; 0 once that has expired.
 inline int64_t former_price(const State& s, const Listing& l) {
   const PriceDiscovery& seen = l.discovery;
   return seen.former_until_ns && seen.former_until_ns <= s.now_ns() ? 0 : seen.former_price;
 }
 
-// After a change of phase or session: only unbroken regular trading makes it lapse.
+// Starts or resets the expiry of the pre-auction price after a change of phase or session. Only unbroken continuous
+// trading in the regular session lets it expire.
 inline void time_former_price(const State& s, Listing& l) {
   PriceDiscovery& seen = l.discovery;
   if (!former_price(s, l)) return;
@@ -86,7 +90,7 @@ inline void time_former_price(const State& s, Listing& l) {
     seen.former_until_ns = later(s.now_ns(), l.session.rules.volatility_call_ns);
 }
 
-// The lowest such price below the confirmed range and the highest above it; 0 = there is none.
+// The lowest latest price below the confirmed range and the highest above it; 0 = there is none.
 using LatestPrices = std::array<int64_t, 2>;
 inline LatestPrices latest_prices(const State& s, const Listing& l) {
   PriceRange range = l.confirmed_range();

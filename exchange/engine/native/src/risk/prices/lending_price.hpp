@@ -1,4 +1,4 @@
-// R19.8: the lending price, which follows the venue's own book by half a width a day.
+// The lending price (R19.8), which follows the guard price by half a protection width a day.
 #pragma once
 
 #include "declarations.hpp"
@@ -7,11 +7,13 @@
 
 namespace lockstep {
 
-// The clock of the shard that a symbol came from can be ahead.
+// The whole days since the lending price was stored. That time can be in the future if the symbol came from a shard
+// whose clock is ahead.
 inline uint64_t lending_days_passed(const State& s, const Listing& l) {
   return (std::max(s.now_ns(), l.discovery.lending_ns) - l.discovery.lending_ns) / kDayNs;
 }
 
+// The stored lending price, moved towards the guard price for each whole day since.
 inline int64_t lending_price(const State& s, const Listing& l) {
   int64_t stored = l.discovery.lending_price, guard_price = l.guard.valuation.price;
   if (!stored || !guard_price || !l.guard.valuation.protection_bp) return guard_price;
@@ -19,7 +21,7 @@ inline int64_t lending_price(const State& s, const Listing& l) {
   return static_cast<int64_t>(std::clamp<i128>(guard_price, stored - distance, stored + distance));
 }
 
-// Records where it stands, before the book moves the guard price.
+// Stores the current lending price. Call this before the book moves the guard price.
 inline void store_lending_price(const State& s, Listing& l) {
   PriceDiscovery& seen = l.discovery;
   int64_t price = lending_price(s, l);
@@ -35,8 +37,8 @@ inline int64_t lending_price_beyond_width(const State& s, const Listing& l) {
   return distance && distance > l.width_at(price) ? price : 0;
 }
 
-// The lending price if it is far enough away to count; else 0.
-// Options are paid in full, so only a price above the mark counts: the writer's loss.
+// The lending price if it is more than a protection width from the guard price; else 0. Long options are paid in full,
+// so an option's lending price counts only above its mark, where the writer loses.
 [[gnu::noinline]] inline int64_t far_lending_price(const State& s, const Listing& l) {
   if (l.supplied.mark.mark_price || l.is_retired()) return 0;
   int64_t price = lending_price_beyond_width(s, l);
@@ -52,7 +54,8 @@ inline int64_t lending_price_beyond_width(const State& s, const Listing& l) {
   return price > l.quoted_mark() ? price : 0;
 }
 
-// What a pooled asset is worth if each pair that values it may return to its lending price.
+// The range of a pooled asset's exchange rate if its pairs may return to their lending prices. The pair `skipped`
+// counts at its valuation price only.
 class RateRange {
  public:
   [[gnu::noinline]] RateRange(State& s, uint32_t asset, const Listing* skipped = nullptr) {
@@ -63,11 +66,11 @@ class RateRange {
       ratios_.push_back(asset == link->pair->base_id ? std::pair(price, mark) : std::pair(mark, price));
     }
   }
-  // The least and the most that a value at the present rate can become.
+  // These two restate a value from the current rate to the lowest or the highest one.
   Int256 lowest(const Int256& value) const { return scaled(value, false); }
   Int256 highest(const Int256& value) const { return scaled(value, true); }
 
-  const Listing* cause = nullptr;  // the first such pair whose lending price is far
+  const Listing* cause = nullptr;  // the first pair in the asset's chain with a far lending price
 
  private:
   [[gnu::noinline]] Int256 scaled(Int256 value, bool upwards) const {

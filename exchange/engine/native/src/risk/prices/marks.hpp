@@ -1,4 +1,7 @@
-// R16.5: the marks of options and of instruments with supplied prices.
+// Valuation prices of options and of instruments with supplied prices (R16.5), and protection prices (R19.3). The
+// ordinary mark is computed by `Listing`.
+//
+// An option's spot is the price of what it delivers, in the option's own price units.
 #pragma once
 
 #include <functional>
@@ -16,7 +19,7 @@ inline std::pair<u128, u128> price_ratio(const Listing& option, const Listing& u
           u128{power_of_ten(underlying.instrument.price_decimals)} * split.split_den};
 }
 
-// A price of the underlying, without its offset, in the option's price units.
+// Converts a price of the underlying, without its offset, to the option's price units.
 inline int64_t spot_at(const Listing& option, const Listing& underlying, int64_t price) {
   if (option.instrument.price_decimals == underlying.instrument.price_decimals &&
       option.option_state.split_num == option.option_state.split_den)
@@ -27,13 +30,13 @@ inline int64_t spot_at(const Listing& option, const Listing& underlying, int64_t
 
 using PriceOf = std::function<int64_t(const Listing&)>;
 
-// R14.5: what a further share adds to the price of what an option delivers, in the option's price units.
+// What delivering one further share at `price` adds to an option's spot (R14.5).
 [[gnu::cold]] inline int64_t extra_price(const Listing& option, const Extra& one, int64_t price) {
   return static_cast<int64_t>(
       min(floor_div(Int256(i128{one.qty} * price) * one.share->scale, option.scale64), kPriceMax).w[0]);
 }
 
-// `spot` with what all of them add.
+// Adds all of an option's further shares to a spot that has only its underlying.
 [[gnu::cold, gnu::noinline]] inline int64_t with_extras(const Listing& option, int64_t spot,
                                                         const PriceOf& price_of = &Listing::quoted_mark) {
   i128 sum = spot;
@@ -41,7 +44,7 @@ using PriceOf = std::function<int64_t(const Listing&)>;
   return static_cast<int64_t>(std::min<i128>(sum, kPriceMax));
 }
 
-// The price of what it delivers if the underlying has this one; kNoSpot for 0.
+// An option's spot if its underlying is at `mark`; kNoSpot if that is 0. `of_extras` may price its further shares.
 template <class... Prices>
 int64_t spot_by(const Listing& option, int64_t mark, const Prices&... of_extras) {
   if (!mark) return kNoSpot;
@@ -49,21 +52,24 @@ int64_t spot_by(const Listing& option, int64_t mark, const Prices&... of_extras)
   int64_t spot = spot_at(option, underlying, std::max<int64_t>(mark - underlying.instrument.price_offset, 0));
   return option.extras.empty() ? spot : with_extras(option, spot, of_extras...);
 }
+
+// An option's spot at the valuation prices; kNoSpot if it is no option or its underlying has no price.
 inline int64_t spot_of(const Listing& l) { return l.underlying ? spot_by(l, l.underlying->quoted_mark()) : kNoSpot; }
 
-// The strike in the underlying's price units, without its offset; it may be out of range.
+// The strike minus `less`, in the underlying's price units and without its offset. The result may be outside the range
+// of valid prices.
 inline Int256 strike_of(const Listing& option, const Listing& underlying, int64_t less = 0) {
   auto [num, den] = price_ratio(option, underlying);
   return floor_div(Int256(std::max<int64_t>(option.strike() - less, 0)) * Int256(den), num);
 }
 
-// What exercise pays with the underlying at `spot`.
+// What exercising an option pays with the underlying at `spot`.
 inline i128 intrinsic(const Listing& option, i128 spot) {
   i128 gain = spot - option.strike();
   return std::max<i128>(option.is_call_option() ? gain : -gain, 0);
 }
 
-// How far from its mark an option can be closed without margin: a wide bid-ask spread.
+// How far from its mark an option can be closed without margin. It allows for a wide spread.
 inline int64_t closing_range(const Listing& option, int64_t mark) { return mark / 4 + option.strike() / 100; }
 
 // How far the underlying has moved against the option since its reference price.
@@ -73,8 +79,11 @@ inline int64_t adverse_move(const Listing& option, int64_t spot) {
   return close == kNoSpot ? 0 : std::max<int64_t>(option.is_call_option() ? close - spot : spot - close, 0);
 }
 
-// A bid counts only up to what the option can ever pay: the underlying, or a put's strike. An offer
-// counts only as far as that move: a writer must not free the time value of all contracts by offering one.
+// An option's own mark: its last price, moved by a higher bid or a lower offer.
+//
+// A bid counts only up to what the option can ever pay: the spot, or a put's strike. An offer counts only as far as the
+// underlying has moved against the option today. Otherwise a writer could withdraw the time value of all its contracts
+// by offering one.
 inline int64_t option_quote(const Listing& option, int64_t spot) {
   int64_t price = option.option_state.kept_quote ? option.option_state.kept_quote : option.mark();
   if (option.phase != Phase::CONTINUOUS_) return price;
@@ -84,19 +93,21 @@ inline int64_t option_quote(const Listing& option, int64_t spot) {
   return best.ask && best.ask < price ? std::max(best.ask, price - adverse_move(option, spot)) : price;
 }
 
-// Continuous trading ends: two-sided quotes keep their hold on the mark until a trade.
+// When continuous trading ends, keeps two-sided quotes' effect on an option's mark until a trade.
 inline void keep_quote(Listing& option) {
   if (!option.book.shown().bid || !option.book.shown().ask) return;
   int64_t price = option_quote(option, spot_of(option));
   option.option_state.kept_quote = price == option.mark() ? 0 : price;
 }
 
+// An option's valuation price at a given spot. It is at least the intrinsic value.
 inline int64_t option_mark(const Listing& option, int64_t spot) {
   int64_t given = option.supplied.mark.mark_price;
   int64_t price = given ? given : held_by(option.guard.valuation, option_quote(option, spot));
   return spot == kNoSpot ? price : std::max(price, static_cast<int64_t>(intrinsic(option, spot)));
 }
 
+// The valuation price of a perpetual, an option, or an instrument with a supplied mark.
 inline int64_t modelled_mark(const Listing& l) {
   if (l.perpetual) return l.perpetual->mark;
   return l.underlying ? option_mark(l, spot_of(l)) : l.supplied.mark.mark_price;
@@ -117,7 +128,7 @@ inline int64_t modelled_mark(const Listing& l) {
   return {!l.session.has_traded && price == l.instrument.reference_price ? REFERENCE_ : MARKET_, traded_ns};
 }
 
-// R19.3: the worst price, on a tick, at which an incoming order trades; 0 = any.
+// The worst price, on a tick, at which an incoming order may trade (R19.3); 0 = any.
 [[gnu::noinline]] inline int64_t protection_price(const Listing& l, int side) {
   int64_t price = l.guard.valuation.protection_bp ? l.quoted_mark() : 0;
   if (!price) return 0;
@@ -127,7 +138,7 @@ inline int64_t modelled_mark(const Listing& l) {
   return static_cast<int64_t>(on_tick_table(l.instrument, end, side));
 }
 
-// The valid prices within the protection width of a price.
+// The range of valid prices within one protection width of a price.
 inline PriceRange width_around(const Listing& l, int64_t price) {
   i128 width = l.width_at(price);
   return {valid_price(price - width), valid_price(price + width)};

@@ -1,4 +1,8 @@
-// R19.2, R19.4: move the guard price, which follows a real move but no single trade.
+// The guard price (R19.2, R19.4), which follows a real market move but no single trade.
+//
+// Without a supplied mark, the valuation price stays within the guard range, one step either side of the guard price. A
+// ValuationChanged record holds both. This file moves them after trades, quotes, auctions and supplied prices, and has
+// the command that sets price protection.
 #pragma once
 
 #include "control/scope.hpp"
@@ -10,14 +14,14 @@
 
 namespace lockstep {
 
-// Has pegs, dark orders and those that follow the band looked at again.
+// Has pegs, dark orders and orders that follow the band priced again after this command.
 inline void revisit_orders(State& s, Listing& l) {
   if (!l.pegs.empty()) l.peg_bid = l.peg_ask = -1;  // they are priced again after this command
   if (!l.pegs.empty() || !l.dark.is_empty()) l.book.mark();
   s.follow_band_soon(l);
 }
 
-// Keeps and reports a valuation, if it is new.
+// Stores and publishes an instrument's guard price and range, if they have changed.
 [[gnu::noinline]] inline void publish(State& s, Emitter& out, Listing& l, const ValuationChanged& v) {
   if (v == l.guard.valuation) return;
   s.stale_count += v.is_stale - l.guard.valuation.is_stale;
@@ -31,11 +35,12 @@ inline void revisit_orders(State& s, Listing& l) {
   schedule_sweep(s);
 }
 
+// Clamps a price to within `distance` of `center`.
 inline int64_t within_of(int64_t price, int64_t center, int64_t distance) {
   return center + std::clamp(price - center, -distance, distance);
 }
 
-// The valuation at one price, until the market confirms another.
+// A guard range of a single price, which holds until the market confirms another.
 inline ValuationChanged pinned(const Listing& l, int64_t price, bool is_stale) {
   ValuationChanged v = l.guard.valuation;
   v.price = v.low = v.high = price;
@@ -43,7 +48,7 @@ inline ValuationChanged pinned(const Listing& l, int64_t price, bool is_stale) {
   return v;
 }
 
-// The valuation with a range of one step around a trustworthy guard price; 0 = none.
+// A guard range of one step either side of a trusted price. A price of 0 means no guard.
 [[gnu::noinline]] inline ValuationChanged centered(const Listing& l, int64_t price) {
   ValuationChanged v = pinned(l, price, false);
   if (!price) return v;
@@ -53,27 +58,27 @@ inline ValuationChanged pinned(const Listing& l, int64_t price, bool is_stale) {
   return v;
 }
 
-// The valuation with a trustworthy price in range. Without price protection, the guard ends.
+// A guard range with a trusted price inside it. Without price protection there is no guard.
 inline ValuationChanged covering(const Listing& l, int64_t price) {
   const ValuationChanged& v = l.guard.valuation;
   if (!v.protection_bp) return centered(l, 0);
   return v.low < price && price < v.high ? v : centered(l, price);
 }
 
-// Brings the range and the lending price to a price from outside.
+// Moves the guard range and the lending price to a price from outside the venue's book.
 inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
   l.discovery.lending_price = 0;
   publish(s, out, l, covering(l, price));
 }
 
-// Publishes a valuation that rests on the venue's own book. The lending price stays behind.
+// Publishes a guard price that comes from the venue's own book. The lending price lags it.
 [[gnu::cold]] inline void follow_book(State& s, Emitter& out, Listing& l, const ValuationChanged& v) {
   if (s.rules_version >= kRules12) store_lending_price(s, l);
   publish(s, out, l, v);
   trim_unsecured_orders(s, out, l);
 }
 
-// Starts again from an operator's price, or from one in new units.
+// Restarts the guard and lending prices from an operator's price, or from one in new units.
 [[gnu::cold]] inline void restart_guard(State& s, Emitter& out, Listing& l, int64_t price) {
   l.guard.strays = 0;
   l.guard.scenarios.clear();
@@ -85,11 +90,14 @@ inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
   publish(s, out, l, l.perpetual || l.is_retired() ? ValuationChanged{l.id()} : v);
 }
 
-// Goes on after a split or dividend. A stale price stays stale.
+// Restates the guard price and the other remembered prices after a split or dividend. A stale price stays stale.
 inline void convert_guard(State& s, Emitter& out, Listing& l, auto convert) {
   int64_t former = l.guard.valuation.price, price = convert(former);
   PriceDiscovery &seen = l.discovery, before = seen;
-  l.guard.valuation.is_stale ? publish(s, out, l, pinned(l, price, true)) : restart_guard(s, out, l, price);
+  if (l.guard.valuation.is_stale)
+    publish(s, out, l, pinned(l, price, true));
+  else
+    restart_guard(s, out, l, price);
   if (!former) return;
   for (auto far :
        {&PriceDiscovery::low, &PriceDiscovery::high, &PriceDiscovery::former_price, &PriceDiscovery::lending_price})
@@ -100,24 +108,26 @@ inline void convert_guard(State& s, Emitter& out, Listing& l, auto convert) {
   forget_reached_trades(l);
 }
 
+// Whether continuous trading has a bid and an offer at most a protection width apart.
 inline bool is_quoted(Listing& l) {
   int64_t bid = l.book.bids.best_price(), ask = l.book.asks.best_price();
   return l.phase == Phase::CONTINUOUS_ && bid && bid < ask && ask - bid <= l.width_at(bid);
 }
 
-// The valuation once a supplied mark has ended.
+// The guard pinned at a lapsed mark. It is stale in continuous trading without tight quotes.
 inline ValuationChanged lapsed(Listing& l, int64_t mark) {
   return pinned(l, mark, l.phase == Phase::CONTINUOUS_ && !is_quoted(l));
 }
 
-// A current index price decides, but a future has a basis.
+// Replaces a price by the current index price, if there is one. An option ignores the index. A future has a basis, so
+// its price is only clamped to within a protection width of the index.
 inline int64_t near_index(const Listing& l, int64_t price) {
   int64_t index = l.supplied.mark.index_price;
   if (!index || l.underlying) return price;
   return within_of(price, index, l.is_future() && price ? l.width_at(index) : 0);
 }
 
-// An auction has traded. With enough volume, it restarts the guard price.
+// Moves the guard price to the price of an uncross, if that had enough volume.
 [[gnu::cold]] inline void take_auction(State& s, Emitter& out, Listing& l, int64_t price, i128 volume) {
   PriceDiscovery& seen = l.discovery;
   int64_t confirmed = l.guard.valuation.price;
@@ -140,7 +150,7 @@ inline int64_t near_index(const Listing& l, int64_t price) {
   follow_book(s, out, l, covering(l, price));
 }
 
-// Prices were supplied or removed.
+// Updates the guard and lending prices after a mark or index price was supplied or removed.
 inline void take_supplied(State& s, Emitter& out, Listing& l) {
   if (s.rules_version >= kRules12) revisit_orders(s, l);
   if (l.perpetual || s.rules_version < kRules11) return;
@@ -155,7 +165,7 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
   if (mark || (l.supplied.mark.index_price && !l.underlying)) l.discovery.lending_price = 0;
 }
 
-// Timer MARK_EXPIRY: the last supplied mark stays until the market has a price of its own.
+// Handles the timer MARK_EXPIRY: the last supplied mark becomes the guard price (R19.4).
 [[gnu::cold]] inline void lapse_supplied(State& s, Emitter& out, Listing& l) {
   bool is_settling = l.is_future() && l.is_expired(s.now_ns());
   if (is_settling && s.fences.accounts.contains(l.id())) return;  // it is settled at the mark of its due time
@@ -168,7 +178,7 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
   if (last.mark_price) publish(s, out, l, lapsed(l, last.mark_price));
 }
 
-// Where the trades and quotes that count lead; nothing if that is within the range.
+// The price to which the trades and quotes lead; nothing if it is inside the guard range.
 [[gnu::cold]] inline std::optional<int64_t> guard_target(Listing& l, bool has_traded, bool has_quotes) {
   const ValuationChanged& v = l.guard.valuation;
   bool is_open = l.phase == Phase::CONTINUOUS_;
@@ -203,6 +213,7 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
 
 inline constexpr uint64_t kThinStepNs = 60'000'000'000;
 
+// The price to which tight quotes with a tenth of the confirming volume lead, if any.
 [[gnu::cold]] inline std::optional<int64_t> thin_target(State& s, Listing& l) {
   if (s.rules_version < kRules12 || l.hours.extended_from || !l.is_guarded || l.supplied.mark.mark_price) return {};
   auto target = guard_target(l, false, is_quoted(l));
@@ -211,7 +222,7 @@ inline constexpr uint64_t kThinStepNs = 60'000'000'000;
   return has_depth(l, least) ? target : std::nullopt;
 }
 
-// Quotes with a tenth of the confirming volume must stand for a minute before each step.
+// Moves one step for each minute that quotes with a tenth of the confirming volume stand.
 [[gnu::cold]] inline void follow_thin_quotes(State& s, Emitter& out, Listing& l) {
   PriceDiscovery& seen = l.discovery;
   auto target = thin_target(s, l);
@@ -228,7 +239,7 @@ inline constexpr uint64_t kThinStepNs = 60'000'000'000;
   s.review_guard_soon(l);
 }
 
-// Timer GUARD_REVIEW: takes one step towards repeated trades or tight quotes.
+// Handles the timer GUARD_REVIEW: moves one step towards repeated trades or tight quotes.
 [[gnu::cold]] inline void review_guard(State& s, Emitter& out, Listing& l) {
   auto next = next_step(s, l);
   l.guard.review_ns = 0;
@@ -251,6 +262,7 @@ inline Protection protection_of(const Listing& l) {
   return {has_edition(s, kProtectingEditions) ? kProtectionBp : 0, 0};
 }
 
+// Publishes a new protection setting, with the guard range that follows from it.
 [[gnu::cold]] inline void set_protection(State& s, Emitter& out, Listing& l, Protection setting) {
   if (setting == protection_of(l)) return;
   ValuationChanged &own = l.guard.valuation, former = own;
@@ -259,13 +271,13 @@ inline Protection protection_of(const Listing& l) {
   publish(s, out, l, std::exchange(own, former));
 }
 
-// Gives an instrument the edition's price protection, unless it has its own.
+// Gives an instrument the edition's price protection, unless an operator has set its own.
 inline void take_edition(State& s, Emitter& out, Listing& l) {
   if (!l.is_retired() && !l.perpetual && !l.guard.valuation.is_explicit)
     set_protection(s, out, l, default_protection(s));
 }
 
-// The edition or the rules version has changed.
+// Updates all instruments' price protection after the edition or the rules version has changed.
 [[gnu::cold]] inline void follow_edition(State& s, Emitter& out) {
   for (auto& l : s.listings) take_edition(s, out, *l);
 }

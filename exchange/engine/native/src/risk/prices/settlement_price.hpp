@@ -1,4 +1,4 @@
-// R19.5: the price at which a dated future is settled, and whether it can be trusted.
+// The settlement price of a dated future (R19.5), and the guard price at the end of a day.
 #pragma once
 
 #include "auctions/call_end.hpp"
@@ -7,12 +7,14 @@
 
 namespace lockstep {
 
-// A price; unless `doubted_by` is 0, it is stale or too far from that one to be paid.
+// A dated future's daily settlement price, and whether it must be withheld. `doubted_by` is 0 if `price` can be paid.
+// Otherwise `price` is stale or too far from that one.
 struct Settlement {
   int64_t price, doubted_by = 0;
 };
 
-// `price`, unless a quarter of all contracts cost far from it: then the largest such entry.
+// The entry price of the largest position that was entered far from `price`. It is `price` itself unless such positions
+// make up a quarter of all contracts.
 [[gnu::cold]] inline int64_t far_entry(State& s, const Listing& l, int64_t price) {
   Int256 total, far;
   std::pair<u128, int64_t> largest;
@@ -29,7 +31,7 @@ struct Settlement {
   return far && times(far, 4) >= total ? largest.second : price;
 }
 
-// The average of the fewest last minutes that are not thin, if `price` lags it; else 0.
+// The average price of the fewest last minutes that are not thin, if `price` lags it; else 0.
 [[gnu::cold]] inline int64_t outdated_by(const Listing& l, int64_t price, const Int256& interest) {
   u128 qty = 0;
   Int256 value;
@@ -43,6 +45,7 @@ struct Settlement {
   return 0;
 }
 
+// The price at which a dated future would be settled now.
 [[gnu::cold]] inline Settlement settlement_of(State& s, const Listing& l) {
   const ValuationChanged& v = l.guard.valuation;
   int64_t price = final_price(l), index = l.supplied.mark.index_price;
@@ -65,6 +68,7 @@ struct Settlement {
   return {price, price && interest && is_doubted ? anchor : 0};
 }
 
+// Moves a future's guard price to its settlement price and returns that; 0 if it is withheld.
 inline int64_t close_future(State& s, Emitter& out, Listing& l) {
   auto [price, doubted_by] = settlement_of(s, l);
   l.guard.is_stated = 0;
@@ -76,14 +80,14 @@ inline int64_t close_future(State& s, Emitter& out, Listing& l) {
   return price;
 }
 
-// A closing price, as far as the last trades lead there and are not thin.
+// Goes from the guard price towards `target`, as far as a confirming run of trades has gone.
 inline int64_t supported_close(State& s, const Listing& l, int64_t target) {
   int64_t confirmed = l.guard.valuation.price, volume = l.discovery.run_qty, last = l.mark() ? l.mark() : confirmed;
   if (target == confirmed || !volume || volume < confirming_qty(s, l)) return confirmed;
   return std::clamp(target, std::min(confirmed, last), std::max(confirmed, last));
 }
 
-// Ends an instrument's day; returns its next reference price, or 0 to keep the present one.
+// Moves the guard price at the day's end. Returns the next reference price; 0 = it stays.
 inline int64_t close_valuation(State& s, Emitter& out, Listing& l) {
   int64_t price = closing_price(l).first;
   if (s.rules_version < kRules11 || l.perpetual || l.is_retired()) return price;
