@@ -217,7 +217,7 @@ class Engine {
       case TimerKind::DARK_CROSS: return draw_session(s, *s.listing(id));
       case TimerKind::DARK_HOLD: return cross(s, out, *s.listing(id));
       case TimerKind::EXPIRY: return expire_instrument(s, out, *s.listing(id));
-      case TimerKind::MARK_EXPIRY: return lapse_supplied(s, out, *s.listing(id));
+      case TimerKind::MARK_EXPIRY: return lapse_supplied_prices(s, out, *s.listing(id));
       case TimerKind::PRICE_BAND: return band_is_due(*s.listing(id));
       case TimerKind::FUNDING: return perp::fix_funding(s, out, *s.listing(id));
       case TimerKind::PERPETUAL_SLICE: return perp::run_slice(s, out);
@@ -227,8 +227,8 @@ class Engine {
       case TimerKind::FOLLOW_BAND: return follow_band(s, out, *s.listing(id));
       case TimerKind::EX_DATE: return begin_hold(s, out, *s.listing(id));
       case TimerKind::FENCE: return fence::follow(s, out, *s.listing(id));
-      case TimerKind::MARGIN_SWEEP: return sweep(s, out);
-      case TimerKind::LIQUIDATION: return liquidate(s, out, id);
+      case TimerKind::MARGIN_SWEEP: return run_margin_sweep(s, out);
+      case TimerKind::LIQUIDATION: return liquidate_overdue_calls(s, out, id);
     }
     throw Invariant("unknown timer kind " + std::to_string(timer.kind));
   }
@@ -349,7 +349,7 @@ class Engine {
       if constexpr (is_same_v<Command, ActivateRules>)
         if (!s.head.applied_index) return start_under(s, c);
       carry_out(s, out, c, origin, 0, c.operator_);
-      if constexpr (!is_same_v<Command, SetMarks>) fit_accounts(s, out);
+      if constexpr (!is_same_v<Command, SetMarks>) trim_reduce_only_accounts(s, out);
     }
   }
 

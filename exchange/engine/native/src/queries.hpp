@@ -163,7 +163,7 @@ class Queries {
     for (auto& [key, deadline] : s_.calls)
       if (key.first == account_id) currencies.insert(key.second);
     if (a->limits.account_type == AccountType::MARGIN_)
-      for (auto& currency : currencies) currencies.insert(s_.currencies[root_of(s_, s_.currency_id(currency))]);
+      for (auto& currency : currencies) currencies.insert(s_.currencies[root_currency(s_, s_.currency_id(currency))]);
     for (auto& currency : currencies) balance(account_id, a->limits, currency);
   }
   void cash() {
@@ -184,8 +184,9 @@ class Queries {
       Listing& listing = *s_.listing(l->instrument_id);
       auto most = a->position_limits.find(listing.id());
       row(HoldingViewRow{l->instrument_id, Int256(l->qty), l->cost, l->realised, position_value(listing, *l) - l->cost,
-                         listing.quoted_mark(), Int256(l->buy_qty), Int256(l->sell_qty), margin(*a, listing, kInitial),
-                         margin(*a, listing, kMaintenance), most == a->position_limits.end() ? 0 : most->second});
+                         listing.valuation_price(), Int256(l->buy_qty), Int256(l->sell_qty),
+                         margin(*a, listing, kInitial), margin(*a, listing, kMaintenance),
+                         most == a->position_limits.end() ? 0 : most->second});
     }
   }
   uint64_t day_trades(uint32_t account_id) {
@@ -224,10 +225,10 @@ class Queries {
   }
   void instrument_risk(uint32_t id) {
     if (const Listing* l = s_.listing(id))
-      row(InstrumentRiskRow{l->margin, l->quoted_mark(), l->supplied, l->matching.rules, l->matching.band,
-                            l->matching.is_ipo, l->guard.valuation, source_of(*l).first, source_of(*l).second,
-                            protection_price(*l, Side::SELL_), protection_price(*l, Side::BUY_),
-                            far_lending_price(s_, *l)});
+      row(InstrumentRiskRow{l->margin, l->valuation_price(), l->supplied, l->matching.rules, l->matching.band,
+                            l->matching.is_ipo, l->guard.valuation, valuation_source(*l).first,
+                            valuation_source(*l).second, protection_price(*l, Side::SELL_),
+                            protection_price(*l, Side::BUY_), far_lending_price(s_, *l)});
   }
   void obligations(uint32_t account_id) {
     auto show = [&](const ObligationChanged& r) { row(r); };
@@ -244,7 +245,7 @@ class Queries {
 
   void perpetual(uint32_t id) { perp::show_contract(s_, out_, id); }
   void fund_covers() { perp::show_fund_covers(s_, out_); }
-  uint32_t stress(const StressQuery& query) { return stress::show_page(s_, out_, query); }
+  uint32_t stress(const StressQuery& query) { return stress::run_stress_query(s_, out_, query); }
   void wallets(uint32_t account_id) { perp::show_wallets(s_, out_, account_id); }
   void perpetual_positions(uint32_t account_id, bool ranked) { perp::show_positions(s_, out_, account_id, ranked); }
 
@@ -296,22 +297,22 @@ class Queries {
 
   void balance(uint32_t account_id, const AccountLimits& limits, const std::string& currency) {
     uint32_t id = s_.currency_id(currency);
-    Worth w = appraise(s_, account_id, id);
+    AccountValuation w = value_account(s_, account_id, id);
     int64_t initial_bp = margin_bp(limits, kInitial);
     Int256 initial, required, power;
     if (limits.account_type == AccountType::CASH_) {
       power = max(w.cash - w.reserved() - w.owed, Int256());
     } else if (limits.account_type == AccountType::MARGIN_) {
-      Collateral whole = collateral(s_, account_id, id);
-      Int256 spare = whole.spare(limits) - lag_of(s_, limits, id).margin;
+      CollateralValuation whole = value_collateral(s_, account_id, id);
+      Int256 spare = whole.spare(limits) - price_lag_charge(s_, limits, id).margin;
       power = floor_div(times(max(spare, 0), kBasisPoints), static_cast<u128>(initial_bp));
-      if (root_of(s_, id) == id) {
+      if (root_currency(s_, id) == id) {
         w.equity = whole.equity;
         w.gross = whole.gross;
         initial = whole.initial(limits);
         required = whole.maintenance(limits);
       } else {
-        power = from_root(power, rate_of(s_, id));
+        power = from_root(power, asset_rate(s_, id));
       }
     }
     auto call = s_.calls.find({account_id, currency});

@@ -115,8 +115,8 @@ struct State {
   std::map<uint64_t, uint64_t> paid_minimum;  // by order: until when its minimum commission counts
   std::map<std::pair<uint32_t, std::string>, uint64_t> calls;  // -> deadline
   std::set<uint32_t> margin_accounts;
-  std::set<uint32_t> reducing;  // derived: the accounts that can only reduce
-  uint32_t shares = 1;  // derived: among how many shards a limit is divided
+  std::set<uint32_t> reduce_only_accounts;  // derived from the accounts and their main accounts (R9.6)
+  uint32_t shard_count = 1;  // derived: the number of shards that divide a limit between them (R8.15)
   std::map<Key, u128> withdrawal_holds;  // by account and currency
   std::map<uint64_t, uint64_t> changed_seqs;  // by instrument, 0 = all: its last change (R12.2)
   FenceBook fences;
@@ -136,7 +136,7 @@ struct State {
   std::map<std::pair<uint32_t, uint32_t>, uint64_t> liquidated;  // by account and instrument: the last trade
   std::map<std::tuple<uint32_t, uint32_t, uint8_t, uint8_t, uint8_t>, uint64_t> mass_cancels;  // missed_cancels.hpp
   RunawayBook runaway;
-  std::optional<std::pair<uint32_t, Change>> refused;  // the account and the change that were last refused
+  std::optional<std::pair<uint32_t, ExposureChange>> refused;  // the account and the change that were last refused
   std::set<uint32_t> halts_touched;
   PerpetualBooks perpetuals;
   std::set<uint32_t> lagging;  // at least the instruments that have latest prices or a far lending price; derived
@@ -547,7 +547,7 @@ struct State {
     count_shared(o, -1);
     note_pair(o);
     // A pair counts as reduce-only only if both are.
-    if (reducing.contains(o->account_id)) moved.push_back({o->account_id, o->instrument_id});
+    if (reduce_only_accounts.contains(o->account_id)) moved.push_back({o->account_id, o->instrument_id});
   }
   // Indexes the later order of an OCO.
   void note_pair(Order* later) { at(later).pairs.insert({later->order_id, later}); }

@@ -61,7 +61,7 @@ struct OwnSums {
 
 // What a new order or a replace would add to an account's open orders on one side. `orders` is the number of added
 // orders, for fees that are charged per order.
-struct Change {
+struct ExposureChange {
   uint32_t instrument_id = 0;
   int side = 0;
   i128 qty = 0;
@@ -122,7 +122,7 @@ struct OpenOrders {
 };
 
 // The token bucket of an order rate limit: `level` is its tokens times 1e9 at `ts_ns`.
-struct Bucket {
+struct TokenBucket {
   bool exists = false;
   uint64_t level = 0, ts_ns = 0;
 };
@@ -144,7 +144,7 @@ struct AccountEntry {
   std::vector<std::pair<uint32_t, Int256>> cash;
   std::map<uint32_t, uint64_t> day_trades;
   AccountLimits limits;  // in force (limits_in_force.hpp)
-  Bucket* rate_bucket = nullptr;
+  TokenBucket* rate_bucket = nullptr;
   // Kept with `totals`:
   Lazy<std::map<uint32_t, PairFlows>> pair_flows;  // by instrument
   Lazy<std::map<uint32_t, Flow>> flows;  // their sums, by asset
@@ -155,7 +155,7 @@ struct AccountEntry {
   Lazy<std::map<std::pair<std::string, std::string>, Int256>> obligations;  // by name and currency
   Lazy<std::map<uint32_t, Dues>> dues;  // their sums, by currency
   Lazy<std::map<uint32_t, int64_t>> position_limits;  // after splits, by instrument
-  Bucket bucket;  // of an independent account
+  TokenBucket bucket;  // of an independent account
   AccountLimits stated;  // as they were set
   Lazy<std::set<uint32_t>> sub_accounts;
   std::string name;
@@ -280,7 +280,7 @@ struct MemberEntry {
   bool may_charge = false;  // it has had commission terms
   bool has_limits = false;
   MemberLimits limits, stated;  // this shard's share, and as they were set
-  Bucket bucket;
+  TokenBucket bucket;
 
   bool has_stated() const { return has_limits; }
 };
@@ -288,7 +288,7 @@ struct MemberEntry {
 struct SessionEntry {
   uint32_t session_id, member_id;
   uint8_t cancel_on_disconnect;
-  Bucket bucket;
+  TokenBucket bucket;
 };
 
 }  // namespace lockstep

@@ -133,7 +133,7 @@ inline void effect(State& s, Emitter& out, const BustTrade& c) {
   convert_fee(s, out, r, -1);
   perp::revising(s, out, r, [&] { unbook_trade(s, out, r); });
   count_pnl(s, r, -1);
-  give_back_opened(s, r);
+  reverse_opened_qty(s, r);
   revise_orders(s, r, -r.qty, -i128{r.price} * r.qty);
   uncount_day_trades(s, r);
   tell_revised(s, out, TradeBusted{}, r, c);
@@ -160,10 +160,10 @@ inline void effect(State& s, Emitter& out, const CorrectTrade& c) {
   perp::revising(s, out, r, [&] {
     unbook_trade(s, out, r);
     count_pnl(s, r, -1);
-    give_back_opened(s, r);
+    reverse_opened_qty(s, r);
     if (c.price) r.price = c.price;
     if (c.qty) r.qty = c.qty;
-    take_again(s, r);
+    reapply_opened_qty(s, r);
     revise_orders(s, r, r.qty - former.qty, i128{r.price} * r.qty - i128{former.price} * former.qty);
     set_current_fees(s, r);
     count_pnl(s, r, 1);

@@ -12,29 +12,29 @@ namespace lockstep {
 inline bool is_secured(State& s, const AccountLimits& limits, const Listing& l) {
   uint32_t account_id = limits.account_id;
   if (limits.account_type == AccountType::MARGIN_) return !free_margin(s, limits, l.currency_id).negative();
-  Worth w = appraise(s, account_id, l.currency_id);
-  return (l.options.empty() || !uncovered(s, account_id, l)) && !w.cash.negative() && !w.equity.negative();
+  AccountValuation w = value_account(s, account_id, l.currency_id);
+  return (l.options.empty() || !missing_call_cover(s, account_id, l)) && !w.cash.negative() && !w.equity.negative();
 }
 
 // Whether an account may give away `qty` of a long position, which none of its orders offers.
 inline bool is_secured_without(State& s, uint32_t account_id, Listing& l, int64_t qty) {
   const AccountLimits* limits = limits_of(s, account_id);
   if (l.is_retired() || !limits || !limits->account_type) return true;
-  if (owes_elsewhere(s, account_id, l.currency_id)) return false;
-  if (s.rules_version >= kRules10 && l.quoted_mark() && !l.is_future()) {
-    Supposing given(s, account_id, {{&l, -qty, 0}});
+  if (has_deficit_elsewhere(s, account_id, l.currency_id)) return false;
+  if (s.rules_version >= kRules10 && l.valuation_price() && !l.is_future()) {
+    AssumeTrades given(s, account_id, {{&l, -qty, 0}});
     return is_secured(s, *limits, l);
   }
   if (limits->account_type == AccountType::CASH_ && !l.options.empty()) {
-    Supposing given(s, account_id, {{&l, -qty, 0}});
-    if (uncovered(s, account_id, l)) return false;
+    AssumeTrades given(s, account_id, {{&l, -qty, 0}});
+    if (missing_call_cover(s, account_id, l)) return false;
   }
-  Worth w = appraise(s, account_id, l.currency_id);
+  AccountValuation w = value_account(s, account_id, l.currency_id);
   const Line& line = s.line(account_id, l.id());
   Int256 value = floor_div(position_value(l, line) * Int256(qty), static_cast<u128>(line.qty));
   if (limits->account_type == AccountType::CASH_) return !w.cash.negative() && w.equity >= value;
-  Collateral whole = collateral(s, account_id, l.currency_id);
-  if (link_of(s, l.currency_id)) value = to_root(value, rate_of(s, l.currency_id));
+  CollateralValuation whole = value_collateral(s, account_id, l.currency_id);
+  if (link_of(s, l.currency_id)) value = to_root(value, asset_rate(s, l.currency_id));
   if (!l.has_own_margin) whole.rated_worst -= value;
   return whole.spare(*limits) >= value;
 }

@@ -48,7 +48,7 @@ struct CommissionTerms {
 
 // What the open buys of an account would pay. A sale pays from its proceeds.
 [[gnu::noinline]] inline Int256 commission_reserve(State& s, uint32_t account_id, uint32_t currency,
-                                                   const Change& c = {}) {
+                                                   const ExposureChange& c = {}) {
   std::optional<CommissionTerms> terms = commission_terms(s, account_id);
   if (!terms) return {};
   if (c.instrument_id) s.line(account_id, c.instrument_id);

@@ -93,7 +93,7 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
     o->cum_qty = to.filled;
     o->order_qty = o->cum_qty + to.qty;
     if (has_new_terms) s.extras_of(o).set_terms(to.terms);
-    if (!o->price) s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
+    if (!o->price) s.extras_of(o).set_reach(order_protection(s, l, *o, o->terms()));
   });
   if (o->price && o->own_extras && s.rules_version >= kRules12 && !is_market_stop(o))
     o->own_extras->cap_price = 0;  // the limit that it followed the band to is in former units
@@ -112,7 +112,7 @@ inline i128 adjusted_price(const Instrument& i, const ApplyExDate& c, i128 price
 // Today's prices included the dividend, which now counts as an obligation (R16.6).
 inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
   auto lowered = [&](int64_t price) { return price ? std::max(price - dividend, l.instrument.tick_size) : 0; };
-  SetAside aside = set_aside(s, l);
+  RemovedFromPnl aside = remove_from_runaway_pnl(s, l);
   if (l.session.has_traded) {
     l.session.dynamic_base = l.last_price;
     l.last_price = lowered(l.last_price);
@@ -130,7 +130,7 @@ inline void lower_prices(State& s, Emitter& out, Listing& l, int64_t dividend) {
   if (is_stale) set_reference();
   convert_guard(s, out, l, lowered);
   if (price && !is_stale && far_lending_price(s, l)) set_reference();
-  take_back(l, aside, 1, 1);
+  restore_to_runaway_pnl(l, aside, 1, 1);
   restart_band(l);
   schedule_sweep(s);
 }

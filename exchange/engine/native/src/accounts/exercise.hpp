@@ -45,22 +45,22 @@ struct Proceeds {
 // They are in cash where the underlying cannot be delivered; none if that has no price.
 inline std::optional<Proceeds> proceeds_of(const State& s, const ExerciseOption& c) {
   const Listing &option = s.at(c.instrument_id), &l = *option.underlying;
-  auto size = static_cast<i128>(weight_of(option) / weight_of(l));
-  Int256 strike = strike_of(option, l) + l.instrument.price_offset;
+  auto size = static_cast<i128>(underlying_weight(option) / underlying_weight(l));
+  Int256 strike = strike_in_underlying(option, l) + l.instrument.price_offset;
   bool is_live =
       !option.delivers_any([&](const Listing& one) { return one.is_retired() || one.is_expired(s.now_ns()); });
-  bool is_whole = weight_of(option) % weight_of(l) == 0;
+  bool is_whole = underlying_weight(option) % underlying_weight(l) == 0;
   if (is_live && l.currency_id == option.currency_id && strike && strike <= kPriceMax && is_whole && !c.cash_settled)
     return Proceeds{&option, &l, option.is_call_option() ? size : -size, static_cast<int64_t>(strike.w[0]), 0};
   int64_t spot = spot_of(option);
   if (spot == kNoSpot) return {};
-  return Proceeds{&option, &l, 0, 0, static_cast<int64_t>(intrinsic(option, spot))};
+  return Proceeds{&option, &l, 0, 0, static_cast<int64_t>(intrinsic_value(option, spot))};
 }
 
 inline Int256 unoffered(State& s, uint32_t account_id, const Listing& l) {
   const Line& line = s.line(account_id, l.id());
   if (!l.is_pair) return line.qty - line.sell_qty;
-  Worth w = appraise(s, account_id, l.base_id);
+  AccountValuation w = value_account(s, account_id, l.base_id);
   return min(floor_div(w.cash - w.reserved() - w.owed, l.base_scale), kPositionMax);
 }
 
@@ -70,7 +70,7 @@ inline Verdict judge_delivery(State& s, const AccountLimits& limits, const Proce
   const Listing& l = *p.underlying;
   if (l.is_future()) return refuse(R::ACCOUNT_TYPE_NOT_ALLOWED_, l.symbol);
   if (p.size > 0) {
-    Worth w = appraise(s, account_id, l.currency_id);
+    AccountValuation w = value_account(s, account_id, l.currency_id);
     Int256 cost = -p.amount(qty), free = max(w.cash - w.reserved() - w.owed, 0);
     if (cost <= free) return permit();
     return refuse(R::INSUFFICIENT_CASH_, cash_shortfall(s, limits, "the exercise", cost, free, l.currency_id));
@@ -78,17 +78,18 @@ inline Verdict judge_delivery(State& s, const AccountLimits& limits, const Proce
   for (const Purchase& one : p.bought(qty))
     if (Int256 needed(-one.qty), free = unoffered(s, account_id, *one.listing); needed > free)
       return refuse(R::INSUFFICIENT_POSITION_, qty_shortfall("the exercise", *one.listing, needed, free));
-  Supposing exercised(s, account_id, p.purchases(qty));
-  bool lacks = p.option->delivers_any([&](const Listing& one) { return !uncovered(s, account_id, one).zero(); });
+  AssumeTrades exercised(s, account_id, p.purchases(qty));
+  bool lacks =
+      p.option->delivers_any([&](const Listing& one) { return !missing_call_cover(s, account_id, one).zero(); });
   return lacks ? refuse(R::INSUFFICIENT_POSITION_, cover_shortfall(s, account_id, *p.option)) : permit();
 }
 
 inline Verdict judge_limits(State& s, const AccountLimits& limits, const Listing& l, i128 bought) {
   uint32_t account_id = limits.account_id;
   i128 held = held_qty(s, account_id, l);
-  if (std::string detail = would_open(s, account_id, l, bought); !detail.empty())
+  if (std::string detail = reduce_only_breach(s, account_id, l, bought); !detail.empty())
     return refuse(R::ACCOUNT_REDUCE_ONLY_, detail);
-  if (std::string detail = above_family_position(s, account_id, l, bought); !detail.empty())
+  if (std::string detail = family_position_breach(s, account_id, l, bought); !detail.empty())
     return refuse(R::POSITION_LIMIT_EXCEEDED_, detail);
   u128 most = std::max(magnitude(position_limit(*s.account(account_id), l)), magnitude(held));
   return limits.max_position && magnitude(held + bought) > most ? refuse(R::POSITION_LIMIT_EXCEEDED_, l.symbol)
@@ -96,18 +97,18 @@ inline Verdict judge_limits(State& s, const AccountLimits& limits, const Listing
 }
 
 inline Verdict judge_funds(State& s, const AccountLimits& limits, const Proceeds& p, int64_t qty) {
-  uint32_t account_id = limits.account_id, root = root_of(s, p.option->currency_id);
+  uint32_t account_id = limits.account_id, root = root_currency(s, p.option->currency_id);
   for (const Purchase& one : p.size ? p.bought(qty) : std::vector<Purchase>{{p.underlying, 0, 0}})
     if (Verdict v = judge_limits(s, limits, *one.listing, one.qty); v.reason) return v;
   if (limits.account_type == AccountType::CASH_ && p.size)
     if (Verdict v = judge_delivery(s, limits, p, qty); v.reason) return v;
-  Collateral now = collateral(s, account_id, root), then;
-  Lag lag_now = lag_of(s, limits, root), lag;
+  CollateralValuation now = value_collateral(s, account_id, root), then;
+  PriceLagCharge lag_now = price_lag_charge(s, limits, root), lag;
   Int256 spare_now = now.spare(limits) - lag_now.margin;
   {
-    Supposing exercised(s, account_id, p.purchases(qty));
-    then = collateral(s, account_id, root);
-    lag = lag_of(s, limits, root);
+    AssumeTrades exercised(s, account_id, p.purchases(qty));
+    then = value_collateral(s, account_id, root);
+    lag = price_lag_charge(s, limits, root);
   }
   auto [others, limit] = family_credit(s, account_id, *p.option);
   Int256 used = credit_used(then) + lag.credit, used_now = credit_used(now) + lag_now.credit;

@@ -25,15 +25,15 @@ struct Sale {
   auto is_cash = [&](uint32_t id) { return s.account(id)->limits.account_type == AccountType::CASH_; };
   // What neither payables nor written puts need. Open orders give way.
   auto free_cash = [&](uint32_t id) {
-    Worth w = appraise(s, id, l.currency_id);
+    AccountValuation w = value_account(s, id, l.currency_id);
     return w.cash - w.own.secured - s.account(id)->dues_in(l.currency_id).payable;
   };
   if (s.rules_version < kRules12 || !option.is_call_option()) return {};
   if (l.is_future() || l.is_retired() || l.is_expired(s.now_ns())) return {};
-  int64_t price = l.quoted_mark();
+  int64_t price = l.valuation_price();
   Int256 value = at_mark(1, price, l);
   if (!value || l.currency_id != option.currency_id || !is_cash(a.writer_id)) return {};
-  Int256 freed = ceil_div(Int256(a.qty) * Int256(weight_in(option, l)), weight_of(l));
+  Int256 freed = ceil_div(Int256(a.qty) * Int256(delivery_weight(option, l)), underlying_weight(l));
   Int256 cover = min(min(freed, held_qty(s, a.writer_id, l)), kPositionMax);
   Int256 funds = cover * value;
   if (is_cash(a.holder_id)) funds = min(funds, free_cash(a.holder_id));

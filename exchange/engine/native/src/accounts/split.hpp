@@ -124,7 +124,7 @@ inline void split_limits(State& s, Emitter& out, const Listing& l, const SplitIn
   for (auto& a : s.accounts) {
     if (!a->limits.max_position) continue;
     auto takes_part = [&](uint32_t id) {
-      Leg leg = leg_of(s, id, l);
+      MarginLeg leg = leg_of(s, id, l);
       return leg.position || leg.buy_qty || leg.sell_qty;
     };
     if (std::ranges::none_of(s.covered_by(a->row.account_id), takes_part) && !a->position_limits.contains(l.id()))
@@ -169,7 +169,7 @@ inline int64_t price_in_lieu(const State& s, const Listing& l) {
     if (line && line->qty) owners.push_back(a->row.account_id);
   }
   int64_t former = l.instrument.reference_price, former_last = l.last_price, price = price_in_lieu(s, l);
-  SetAside aside = set_aside(s, l);
+  RemovedFromPnl aside = remove_from_runaway_pnl(s, l);
   int64_t reference = static_cast<int64_t>(price_after(l, c, former));
   if (former_last) l.last_price = std::max(kept_price(l, c, former_last), l.instrument.tick_size);
   out.emit(InstrumentSplit{l.id(), c.num, c.den, former, reference, former_last, l.last_price, owners.size(),
@@ -206,7 +206,7 @@ inline int64_t price_in_lieu(const State& s, const Listing& l) {
   }
   expire_supplied(s, out, l);
   convert_guard(s, out, l, [&](int64_t before) { return kept_price(l, c, before); });
-  take_back(l, aside, c.num, c.den);
+  restore_to_runaway_pnl(l, aside, c.num, c.den);
   schedule_sweep(s);
   hold_options(s, out, l, c);
 }

@@ -8,22 +8,22 @@
 
 namespace lockstep {
 
-inline Int256 free_on_margin(State& s, const AccountLimits& limits, uint32_t currency, const Worth& w) {
-  Collateral whole = collateral(s, limits.account_id, currency);
+inline Int256 free_on_margin(State& s, const AccountLimits& limits, uint32_t currency, const AccountValuation& w) {
+  CollateralValuation whole = value_collateral(s, limits.account_id, currency);
   Int256 spare = whole.spare(limits) - stale_margin(s, limits, currency);
-  spare -= lag_of(s, limits, currency).margin;
+  spare -= price_lag_charge(s, limits, currency).margin;
   if (!link_of(s, currency)) return min(w.cash, spare);
   Int256 own = min(w.cash, w.equity) - flow_with(s, limits.account_id, currency).outgoing;
-  u128 rate = rate_of(s, currency);
+  u128 rate = asset_rate(s, currency);
   if (!whole.initial(limits) || (!rate && !spare.negative())) return own;
   Int256 higher = RateRange(s, currency).highest(Int256(rate));
   return min(own, from_root(spare, u128{higher.w[1]} << 64 | higher.w[0]));
 }
 
 inline Int256 free_cash(State& s, uint32_t account_id, uint32_t currency) {
-  if (is_frozen(s, account_id) || owes_elsewhere(s, account_id, currency)) return {};
+  if (is_frozen(s, account_id) || has_deficit_elsewhere(s, account_id, currency)) return {};
   const AccountLimits* limits = limits_of(s, account_id);
-  Worth w = appraise(s, account_id, currency);
+  AccountValuation w = value_account(s, account_id, currency);
   Int256 free = w.cash - s.account(account_id)->dues_in(currency).payable;
   if (limits && limits->account_type == AccountType::CASH_) {
     free = min(w.cash - w.reserved() - w.owed, w.equity) - commission_reserve(s, account_id, currency);

@@ -22,11 +22,12 @@ inline std::vector<Order*> short_of(const Listing& l, int64_t price, PriceRange 
 inline bool fits_collar(const State& s, const Listing& l, const Order* o, int64_t price) {
   const AccountLimits* limits = limits_of(s, o->account_id);
   if (!limits || !limits->collar_bp || is_market_stop(o)) return true;
-  return l.anchor() && is_in_reach(o->side, beyond(o->side, l.anchor(), limits->collar_bp), price);
+  return l.collar_reference() &&
+         is_in_reach(o->side, collar_limit(o->side, l.collar_reference(), limits->collar_bp), price);
 }
 
 // The order keeps its place among the market orders.
-[[gnu::cold]] inline void set_reach(State& s, Listing& l, Order* o, Reach to) {
+[[gnu::cold]] inline void set_reach(State& s, Listing& l, Order* o, OrderProtection to) {
   BookSide& side = l.book.side(o->side);
   side.gather_market(o, -i128{o->leaves_qty});
   s.amend(o, [&] { s.extras_of(o).set_reach(to); });
@@ -35,12 +36,12 @@ inline bool fits_collar(const State& s, const Listing& l, const Order* o, int64_
 
 // Lets market orders reach a price, and notes their former reach; says whether all could.
 [[gnu::cold]] inline bool extend_to(State& s, Listing& l, int64_t price, PriceRange further,
-                                    std::vector<std::pair<Order*, Reach>>& extended) {
+                                    std::vector<std::pair<Order*, OrderProtection>>& extended) {
   FurtherReach funds(s, l, price);
   bool is_complete = true;
   for (Order* o : short_of(l, price, further)) {
     if (fits_collar(s, l, o, price) && funds.is_funded(o)) {
-      Reach former{o->extras().worst_price, o->cap_price()};
+      OrderProtection former{o->extras().worst_price, o->cap_price()};
       extended.emplace_back(o, former);
       set_reach(s, l, o, {std::max(former.worst, price), price});
     } else {
@@ -55,7 +56,7 @@ inline bool fits_collar(const State& s, const Listing& l, const Order* o, int64_
   Uncross found = uncross_within(s, l, kNoReach);
   if (s.rules_version < kRules12 || l.perpetual) return {found, true};
   PriceRange further = market_reach(s, l, found, is_final);
-  std::vector<std::pair<Order*, Reach>> extended;
+  std::vector<std::pair<Order*, OrderProtection>> extended;
   if (further != kNoReach) {
     found = uncross_within(s, l, further);
     if (!extend_to(s, l, found.price, further, extended)) found = uncross_within(s, l, kNoReach);
@@ -77,7 +78,7 @@ inline bool fits_collar(const State& s, const Listing& l, const Order* o, int64_
 // Cancels short sales that lack margin at this price; says whether there were any.
 // Market orders, and limits more than a width below, were checked at a lower price. The last in the queue go first.
 [[gnu::cold]] inline bool cancel_unfunded_sales(State& s, Emitter& out, Listing& l, int64_t price) {
-  int64_t mark = l.quoted_mark();
+  int64_t mark = l.valuation_price();
   if (s.rules_version < kRules12 || l.perpetual || price <= mark) return false;
   std::vector<Order*> sales;
   auto add = [&](const Queue& queue) {
@@ -87,19 +88,20 @@ inline bool fits_collar(const State& s, const Listing& l, const Order* o, int64_
   add(l.book.asks.market);
   for (size_t at = l.book.asks.rungs.size(); at-- > 0;) {
     const Level& level = *l.book.asks.rungs[at].level;
-    if (price - std::max(level.price, mark) <= l.width_at(mark)) break;
+    if (price - std::max(level.price, mark) <= l.protection_width(mark)) break;
     add(level.queue);
     add(level.dark);
   }
   std::ranges::reverse(sales);
   auto lacks_margin = [&](uint32_t owner) {
-    PricedAt supposed(s, l, price);
-    return collateral(s, owner, l.currency_id).spare(s.account(owner)->limits).negative();
+    AssumeMark supposed(s, l, price);
+    return value_collateral(s, owner, l.currency_id).spare(s.account(owner)->limits).negative();
   };
   bool has_canceled = false;
   for (Order* o : sales) {
     if (!o->is_resting) continue;
-    if (is_exit(s, o->account_id, {l.id(), o->side, 0, {}}, o->leaves_qty) || !lacks_margin(o->account_id)) continue;
+    if (is_exit_order(s, o->account_id, {l.id(), o->side, 0, {}}, o->leaves_qty) || !lacks_margin(o->account_id))
+      continue;
     cancel(s, out, o, CancelReason::UNFUNDED_);
     has_canceled = true;
   }

@@ -49,9 +49,9 @@ inline constexpr PriceRange kNoReach{kPriceMax + 1, 0};
 
 // How far market orders go where no limits cross. Beyond that, an order is a stub quote.
 inline PriceRange lone_reach(State& s, const Listing& l) {
-  int64_t price = protected_price(l), last = l.mark() ? l.mark() : price;
+  int64_t price = protected_price(l), last = l.last_or_reference_price() ? l.last_or_reference_price() : price;
   int64_t nearer = std::clamp(last, price / 2, valid_price(i128{2} * price));
-  if (nearer != last && !is_confirming(s, l, l.discovery.doubt_qty)) last = nearer;
+  if (nearer != last && !is_confirming_volume(s, l, l.discovery.doubt_qty)) last = nearer;
   return price ? PriceRange{std::min(price, last) / 2, valid_price(i128{2} * std::max(price, last))} : kNoReach;
 }
 
@@ -77,14 +77,14 @@ inline constexpr int kLeadRatio = 10;
   int64_t bid = best_call_limit(l.book.bids), ask = best_call_limit(l.book.asks);
   bool is_pause = l.phase == Phase::VOLATILITY_AUCTION_;
   if (auto volume = static_cast<i128>(plain.volume); volume && ask && ask <= bid) {
-    PriceRange near = width_around(l, plain.price);
+    PriceRange near = protection_range(l, plain.price);
     bool leads = volume * kLeadRatio >= std::max<i128>(l.book.bids.market_qty, l.book.asks.market_qty);
     if (l.discovery.is_unbanded) return near;
     if (!is_final) {
-      bool goes_far = !lone.holds(plain.price) && leads && is_confirming(s, l, volume);
+      bool goes_far = !lone.holds(plain.price) && leads && is_confirming_volume(s, l, volume);
       return goes_far ? near : narrowed(near, lone);
     }
-    if (leads && !is_pause && is_broad(s, l, plain.price, volume)) {
+    if (leads && !is_pause && auction_confirms_price(s, l, plain.price, volume)) {
       bool is_scheduled = l.session.call_length_ns || !l.session.schedule.empty();
       bool is_unattended = is_scheduled && l.phase == Phase::CLOSING_AUCTION_;
       return is_unattended ? narrowed(near, call_collar(s, l)) : near;
@@ -100,7 +100,7 @@ inline PriceRange market_reach(State& s, const Listing& l, const Uncross& plain,
   if (s.rules_version < kRules12 || l.perpetual || !l.book.has_market_orders()) return kNoReach;
   PriceRange found = reach_by_book(s, l, plain, is_final);
   int64_t supplied = l.supplied.mark.mark_price;
-  return supplied ? narrowed(found, width_around(l, supplied)) : found;
+  return supplied ? narrowed(found, protection_range(l, supplied)) : found;
 }
 
 // The uncross if market orders also count within `further`.
@@ -114,7 +114,8 @@ inline Uncross uncross_within(State& s, Listing& l, PriceRange further) {
         l.book.side(o->side).gather_market(o, sign * qty);
   };
   gather(-1);
-  Uncross found = find_uncross(l.book.bids, l.book.asks, l.mark(), l.instrument, l.band(), s.rules_version, further);
+  Uncross found = find_uncross(l.book.bids, l.book.asks, l.last_or_reference_price(), l.instrument, l.band(),
+                               s.rules_version, further);
   gather(1);
   return found;
 }

@@ -151,7 +151,7 @@ inline i128 uncross(State& s, Emitter& out, Listing& l, const Uncross& found) {
       l.session.auction_close = found.price;
   }
   out.emit(Uncrossed{l.id(), found.price, static_cast<u128>(volume), found.imbalance_side, found.imbalance_qty});
-  if (volume) take_auction(s, out, l, found.price, volume);
+  if (volume) follow_auction_price(s, out, l, found.price, volume);
   settle_leftovers(s, out, l, found.price);
   return volume;
 }

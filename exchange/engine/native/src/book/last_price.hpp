@@ -42,7 +42,7 @@ inline void revise_last_price(State& s, Emitter& out, const TradeRecord& r, int6
   bool stands = r.status == kStands;
   if (!l.hours.extended_from || r.trade_id < l.hours.extended_from)
     revise_late_trade(session.late, r.trade_id, price, qty, stands ? r.price : 0, stands ? r.qty : 0);
-  take_back_far_trade(l, price, qty);
+  reverse_far_trade(l, price, qty);
   bool is_last = l.last_price == price && l.last_qty == qty;
   if (is_last) {
     std::optional<TradeRecord> last = newest_print(s, l.id());

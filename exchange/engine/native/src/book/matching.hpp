@@ -41,7 +41,7 @@ inline int64_t affordable_qty(const Listing& l, const Order* incoming, const Ord
     if (!incoming->price && incoming->extras().budget) qty = affordable_qty(l, incoming, resting, price);
     if (!qty || interrupts(s, out, l, price)) break;
     if (!is_in_reach(incoming->side, edge, price)) [[unlikely]] {
-      interrupt(s, out, l, price, l.quoted_mark(), "price protection");
+      interrupt(s, out, l, price, l.valuation_price(), "price protection");
       break;
     }
     lowest = lowest ? std::min(lowest, price) : price;

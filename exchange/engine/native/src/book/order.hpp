@@ -63,7 +63,7 @@ struct Level;
 
 // The price at which an order is reserved, and the protection price that limits its fills (R8.7, R8.11). `worst` is 0
 // if no price is available, and `cap` is 0 if the order may execute at any price.
-struct Reach {
+struct OrderProtection {
   int64_t worst, cap;
 };
 
@@ -82,7 +82,7 @@ struct alignas(64) Extras {
   int64_t moving_price = 0;  // the print that moves a trailing stop
   int64_t passed = 0, trigger_price = 0;  // of a stop that was triggered and waits on, else 0
 
-  void set_reach(Reach r) {
+  void set_reach(OrderProtection r) {
     worst_price = r.worst;
     cap_price = r.cap;
   }

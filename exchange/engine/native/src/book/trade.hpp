@@ -59,7 +59,7 @@ inline void leave_trail(State& s, Listing& l, int64_t price) {
     if (l.is_watched) {
       if (l.is_guarded) s.note_price(l, price);
       if (!l.is_guarded || (l.guard.strays | l.discovery.run_price | l.discovery.doubt_qty))
-        weigh_trade(s, l, price, qty);
+        record_price_evidence(s, l, price, qty);
     }
     s.stakes.mark_may_move(l);
     if (!l.hours.extended_from) [[likely]]
@@ -73,7 +73,7 @@ inline void leave_trail(State& s, Listing& l, int64_t price) {
   if (!s.reduce_only.empty()) {
     trim(s, out, buy->account_id, l.id());
     trim(s, out, sell->account_id, l.id());
-    if (s.reducing.empty()) s.moved.resize(moved_before);  // theirs are in line
+    if (s.reduce_only_accounts.empty()) s.moved.resize(moved_before);  // theirs are in line
   }
 }
 

@@ -38,7 +38,7 @@ inline void effect(State& s, Emitter& out, const ActivateRules& c) {
   out.emit(RulesActivated{c.version, previous});
   convert_state(s, c.version);
   s.stakes.forget();
-  follow_edition(s, out);
+  reapply_default_protection(s, out);
   if (c.version >= kRules11) derive_all_limits(s);
   if (previous < kRules11 && c.version >= kRules11) adopt_sub_accounts(s, out);
   if (previous < kRules12 && c.version >= kRules12) {

@@ -21,7 +21,7 @@ inline void halt_by_breaker(State& s, Emitter& out, Listing& l, const BreakerTri
   s.note_halt(l);
   if (reopen_ns) {
     uint64_t call_ns = session.rules.volatility_call_ns;
-    if (reopen_ns - s.now_ns() > call_ns && trades_by_edition(s, kCollectingEditions))
+    if (reopen_ns - s.now_ns() > call_ns && has_trading_edition(s, kCollectingEditions))
       reopen_ns -= call_ns;  // the reopening call is the last part of the halt
     session.reopen_ns = reopen_ns;
     s.timers.insert({reopen_ns, TimerKind::REOPENING, l.id()});

@@ -27,7 +27,7 @@ inline void expire_day_orders(State& s, Emitter& out, const std::vector<Listing*
 // Begins an instrument's next day, from its closing price.
 inline void roll_over(State& s, Emitter& out, Listing& l) {
   int64_t tick = l.instrument.tick_size;
-  int64_t price = close_valuation(s, out, l) / tick * tick;
+  int64_t price = close_valuation_day(s, out, l) / tick * tick;
   if (price && price != l.instrument.reference_price && !l.is_retired()) {
     l.instrument.reference_price = price;
     out.emit(InstrumentChanged{0, l.instrument});

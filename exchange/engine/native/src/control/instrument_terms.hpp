@@ -93,7 +93,8 @@ inline void follow_prices(State& s, Emitter& out, Listing& l, const Instrument& 
     l.option_state.kept_quote = 0;
     expire_supplied(s, out, l);
     restart_guard(s, out, l,
-                  i.reference_price && i.reference_price != former.reference_price ? i.reference_price : l.mark());
+                  i.reference_price && i.reference_price != former.reference_price ? i.reference_price
+                                                                                   : l.last_or_reference_price());
   }
   restart_band(l);
 }

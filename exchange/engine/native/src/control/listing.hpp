@@ -171,7 +171,7 @@ struct Listing {
   Instrument instrument;
   Book book;
   Notes<int64_t> prints;  // trades that the stops have not seen
-  int64_t kept_mark = 0;  // `quoted_mark`, as `marked` were valued at it
+  int64_t kept_mark = 0;  // `valuation_price`, as `marked` were valued at it
   uint64_t marked_in = 0;  // the era of `Stakes` in which that holds
   std::vector<Stake*> marked;
   uint64_t corridor_in = 0;  // the era in which `corridor` and `watchers` hold
@@ -272,8 +272,8 @@ struct Listing {
     has_price_checks = is_guarded || perpetual;
     is_anchored = !underlying && (perpetual || v.price || (given && guard.supplied_ns));
     bool is_known = is_guarded && low && !v.is_stale && !underlying;
-    safe_buy = is_known ? low + std::min(width_at(low), kPriceMax - low) : 0;
-    safe_sale = is_known ? std::max<int64_t>(high - width_at(low), 1) : INT64_MAX;
+    safe_buy = is_known ? low + std::min(protection_width(low), kPriceMax - low) : 0;
+    safe_sale = is_known ? std::max<int64_t>(high - protection_width(low), 1) : INT64_MAX;
   }
   [[gnu::always_inline]] bool needs_price_checks(int side, int64_t price) const {
     return has_price_checks && (side == Side::BUY_ ? !price || price > safe_buy : price < safe_sale);
@@ -282,7 +282,7 @@ struct Listing {
     return side == Side::BUY_ ? book.asks.is_reached(safe_sale) : book.bids.is_reached(safe_buy);
   }
   // R19.1: the protection width around a price. Options move further, and cheap ones most.
-  int64_t width_at(int64_t price) const {
+  int64_t protection_width(int64_t price) const {
     i128 bp = guard.valuation.protection_bp ? guard.valuation.protection_bp : kProtectionBp;
     i128 base = underlying ? i128{5} * price + strike() / 10 : price;
     return static_cast<int64_t>(
@@ -346,18 +346,18 @@ struct Listing {
     prints.push_back(price);
   }
   // The last price of today, else the reference price; 0 = there is none.
-  int64_t mark() const {
+  int64_t last_or_reference_price() const {
     int64_t reference = instrument.reference_price;
     return session.has_traded || !reference ? last_price : reference;
   }
-  // Where collars start: the valuation price, if that is more than the market's own.
-  int64_t anchor() const { return is_anchored ? valued_anchor() : mark(); }
+  // The price from which an account's collar is measured (R8.7).
+  int64_t collar_reference() const { return is_anchored ? valued_anchor() : last_or_reference_price(); }
   [[gnu::noinline, gnu::pure]] int64_t valued_anchor() const {
-    int64_t price = quoted_mark();
-    return price ? price : mark();
+    int64_t price = valuation_price();
+    return price ? price : last_or_reference_price();
   }
-  // The valuation price.
-  int64_t quoted_mark() const {
+  // The price at which positions are valued (R19.1); 0 = there is none.
+  int64_t valuation_price() const {
     if (is_modelled) [[unlikely]]
       return modelled_mark(*this);
     int64_t own = within_quotes();
@@ -366,7 +366,7 @@ struct Listing {
   // The mark, held within the displayed bid and ask. Quotes move it towards what was paid only: the
   // reference price and the average of late trades.
   int64_t within_quotes() const {
-    int64_t found = mark();
+    int64_t found = last_or_reference_price();
     const int64_t bid = book.shown().bid, ask = book.shown().ask;
     bool is_market = phase == Phase::CONTINUOUS_ && bid && bid < ask;
     if (!found || !is_market || (bid <= found && found <= ask)) return found;

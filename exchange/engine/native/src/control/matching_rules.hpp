@@ -62,7 +62,7 @@ inline const char* fault_of(const MatchingRules& r) {
     begin_call(s, out, l, Phase::OPENING_AUCTION_, {c.operator_, "IPO"});
   } else if (l.phase == Phase::OPENING_AUCTION_) {
     move_on(s, out, l, Phase::CONTINUOUS_, {c.operator_, "IPO released"});
-    restart_guard(s, out, l, l.mark());
+    restart_guard(s, out, l, l.last_or_reference_price());
     if (l.discovery.is_unbanded && l.instrument.static_band_bp && l.last_price) {
       l.instrument.reference_price = l.last_price;  // the static band lies around the first price
       out.emit(InstrumentChanged{0, l.instrument});

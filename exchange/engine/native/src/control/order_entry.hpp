@@ -9,7 +9,7 @@ namespace lockstep {
 // The phase whose orders an instrument takes: in a halt, that in which it will reopen.
 inline int entry_phase(const State& s, const Listing& l) {
   const SessionState& session = l.session;
-  if (l.phase != Phase::HALTED_ || !trades_by_edition(s, kCollectingEditions)) return l.phase;
+  if (l.phase != Phase::HALTED_ || !has_trading_edition(s, kCollectingEditions)) return l.phase;
   int holds = session.holds | (l.underlying ? l.underlying->session.holds : 0);
   for (const Extra& one : l.extras) holds |= one.share->session.holds;
   if (session.is_barred || holds & HaltScope::EX_DATE_) return l.phase;

@@ -75,7 +75,7 @@ inline void note_discovery(State& s, Listing& l, int previous) {
     seen.pause_price = 0;
   else if (previous == Phase::VOLATILITY_AUCTION_ && s.rules_version >= kRules12)
     seen.next_call_ns = later(s.now_ns(), kCallGapNs);
-  time_former_price(s, l);
+  update_former_price_expiry(s, l);
   s.note_lag(l);
 }
 
@@ -84,7 +84,7 @@ inline void move(State& s, Emitter& out, Listing& l, int phase, Why why) {
   int previous = l.phase;
   bool was_closing = is_in_closing_call(l);
   SessionState& session = l.session;
-  if (l.underlying && previous == Phase::CONTINUOUS_) keep_quote(l);
+  if (l.underlying && previous == Phase::CONTINUOUS_) keep_option_quote(l);
   s.note_halt(l);
   stop_call_timers(s, l);
   session.indicated = {};

@@ -93,7 +93,7 @@ inline std::pair<PriceBandChanged, uint64_t> next_band(State& s, Emitter& out, L
   auto oldest_ends = [&] { return later(l.samples.front().second * kSecondNs, kSecondNs + window_ns); };
   while (!l.samples.empty() && oldest_ends() <= now_ns) l.samples.pop_front();
   if (former.pause_ts_ns && m.reference_ns && is_at_limit(l, former)) return {former, former.pause_ts_ns};
-  int64_t reference = m.reference_ns ? former.reference_price : l.mark();
+  int64_t reference = m.reference_ns ? former.reference_price : l.last_or_reference_price();
   if (l.discovery.pause_price) {  // the pause ended without a trade
     reference = std::exchange(l.discovery.pause_price, 0);
     l.discovery.collar_price = 0;
@@ -131,7 +131,8 @@ inline void pause_at_limit(State& s, Emitter& out, Listing& l) {
   if (m.band.pause_ts_ns && m.band.pause_ts_ns <= s.now_ns() && is_at_limit(l, m.band)) pause_at_limit(s, out, l);
   PriceBandChanged band{l.id()};
   uint64_t due_ns = 0;
-  if (l.phase == Phase::CONTINUOUS_ && m.rules.limit_band_bp && l.hours.current.band_percent && l.mark()) {
+  if (l.phase == Phase::CONTINUOUS_ && m.rules.limit_band_bp && l.hours.current.band_percent &&
+      l.last_or_reference_price()) {
     std::tie(band, due_ns) = next_band(s, out, l);
   } else {
     m.reference_ns = 0;

@@ -60,7 +60,7 @@ inline Verdict judge_put(State& s, const PutRecord& c, const std::optional<Store
 
 inline void follow_record(State& s, Emitter& out, std::string_view space, std::string_view key) {
   bool is_edition = space == kPolicies && key == kEditionKey;
-  if (is_edition) follow_edition(s, out);
+  if (is_edition) reapply_default_protection(s, out);
   if (is_edition || space == kShardMap) derive_all_limits(s);
   if (space == kClearingDue && key == kDefaultDue)
     fence::follow_default_record(s);

@@ -34,7 +34,7 @@ inline void effect(State& s, Emitter& out, const CreateInstrument& c) {
   link_extras(s);
   out.emit(InstrumentChanged{1, l.instrument});
   note_change(s, out, l.id());
-  take_edition(s, out, l);
+  apply_default_protection(s, out, l);
 }
 constexpr uint32_t kBasicFields = (1u << 16) - 1, kAllFields = (1u << 28) - 1;
 constexpr uint32_t kSymbolField = 1u << 1, kReferencePrice = 1u << 11;
@@ -129,7 +129,7 @@ inline Verdict judge(State& s, const UpdateInstrument& c) {
     if (!v.reason && ends_future(i)) v = perp::judge_settlement(s, *l, named ? named : l->perpetual->mark);
     if (v.reason) return v;
   } else if (ends_future(i) && !(c.mask & kReferencePrice && i.reference_price)) {
-    if (auto [price, doubted_by] = settlement_of(s, *l); doubted_by) {
+    if (auto [price, doubted_by] = settlement_price_of(s, *l); doubted_by) {
       std::string why = price == doubted_by ? " is stale" : " is far from " + price_text(*l, doubted_by);
       return refuse(R::STALE_PRICE_,
                     "the settlement price " + price_text(*l, price) + why + "; state a reference price");
@@ -165,7 +165,7 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
   if (converts(now, former)) now.converted_at_trade_id = s.head.last_trade_id;
   bool is_closing_price = names_closing_price(*l, c), is_stated = names_price(*l, c);
   int64_t withheld = l->guard.valuation.withheld_price;
-  int64_t settlement = s.rules_version >= kRules11 && l->is_future() ? settlement_of(s, *l).price : 0;
+  int64_t settlement = s.rules_version >= kRules11 && l->is_future() ? settlement_price_of(s, *l).price : 0;
   if (is_closing_price) {
     l->session.has_traded = false;
     l->session.auction_close = 0;
@@ -176,14 +176,14 @@ inline void effect(State& s, Emitter& out, const UpdateInstrument& c) {
     l->session.trail.clear();
     l->session.dynamic_base = 0;
   }
-  SetAside aside = set_aside(s, *l);
+  RemovedFromPnl aside = remove_from_runaway_pnl(s, *l);
   bool is_converted = converts(now, former);
   s.put_instrument(l, now);
   out.emit(InstrumentChanged{0, l->instrument});
   note_change(s, out, l->id());
   apply_terms(s, out, *l, former, c.operator_, is_stated || is_priced_by_clearing(c));
   if (is_stated) take_stated_price(s, out, *l, withheld);
-  if (!is_converted) take_back(*l, aside);
+  if (!is_converted) restore_to_runaway_pnl(*l, aside);
   if (is_closing_price) publish_closing_price(out, *l);
   s.calls_touched.insert(l->id());
   fence::follow(s, out, *l);

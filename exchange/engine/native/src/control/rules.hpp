@@ -50,7 +50,7 @@ inline Verdict judge(State& s, const SetIndex& c) {
 inline void effect(State& s, Emitter& out, const SetIndex& c) {
   Listing& l = *s.listing(c.instrument_id);
   if (is_off_hours(s, l)) {  // the last regular value stays the close
-    if (!l.session.auction_close) l.session.auction_close = l.mark();
+    if (!l.session.auction_close) l.session.auction_close = l.last_or_reference_price();
   } else if (s.rules_version >= kRules12 && (is_open_phase(l.phase) || l.phase == Phase::HALTED_)) {
     l.session.auction_close = 0;
   }
@@ -59,7 +59,7 @@ inline void effect(State& s, Emitter& out, const SetIndex& c) {
   l.session.has_traded = true;
   l.session.late.clear();
   out.emit(IndexChanged{c.instrument_id, c.price});
-  follow_price(s, out, l, c.price);
+  follow_external_price(s, out, l, c.price);
   watch_decline(s, out, l, c.price);
 }
 

@@ -23,10 +23,11 @@ namespace lockstep {
   main.sub_accounts.insert(account_id);
   derive_limits(s, main_id);
   out.emit(AccountChanged{0, a.row});
-  s.runaway.each_of({KillScope::ACCOUNT_, main_id}, [&](RunawayGuard& guard) { hold_positions(s, guard, account_id); });
+  s.runaway.each_of({KillScope::ACCOUNT_, main_id},
+                    [&](RunawayGuard& guard) { add_positions_to_pnl(s, guard, account_id); });
   if (s.kill_switches.contains({KillScope::ACCOUNT_, main_id}))
     cancel_all(s, out, s.select(0, account_id, 0, 0), CancelReason::KILL_SWITCH_);
-  fit_account(s, out, account_id);
+  trim_reduce_only_account(s, out, account_id);
 }
 
 // Links the accounts that a record names. Its key is MEMBER/MAIN, its value a JSON list.

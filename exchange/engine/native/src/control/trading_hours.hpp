@@ -25,10 +25,10 @@ namespace lockstep {
     out.emit(Requeued{l.id(), o->order_id, waits});
   }
   l.book.mark();
-  revisit_orders(s, l);
+  schedule_repricing(s, l);
   s.expect_followers(l);
   s.note_quotes(l);
-  time_former_price(s, l);
+  update_former_price_expiry(s, l);
   if (l.phase == Phase::CONTINUOUS_ && (crossing_pair(l.book).first || l.book.has_market_orders()))
     begin_call(s, out, l, Phase::OPENING_AUCTION_, {kBySchedule, "regular session"},
                l.session.rules.volatility_call_ns);

@@ -28,7 +28,7 @@ inline int64_t dynamic_reference(const State& s, const Listing& l) {
 }
 
 // The price at the middle of price protection, or the last price where there is none.
-inline int64_t protected_price(const Listing& l) { return l.is_guarded ? l.quoted_mark() : l.anchor(); }
+inline int64_t protected_price(const Listing& l) { return l.is_guarded ? l.valuation_price() : l.collar_reference(); }
 
 // The price at the middle of the instrument's band or of its call's collar; 0 = none.
 inline int64_t trading_reference(const State& s, const Listing& l) {
@@ -45,7 +45,7 @@ inline uint32_t dynamic_band_bp(const Listing& l) {
 // Whether the US plan governs the instrument's limit up-limit down band.
 inline bool follows_luld_plan(const State& s, const Listing& l) {
   bool is_us_equity = l.instrument.asset_class == AssetClass::EQUITY_ && l.currency == "USD";
-  return is_us_equity && l.matching.rules.limit_band_bp && trades_by_edition(s, kLuldPlanEditions);
+  return is_us_equity && l.matching.rules.limit_band_bp && has_trading_edition(s, kLuldPlanEditions);
 }
 
 inline i128 cents(const Listing& l, int count) { return i128{count} * power_of_ten(l.instrument.price_decimals) / 100; }
@@ -74,7 +74,7 @@ inline bool has_moving_band(const Listing& l) {
 // Whether limit orders meet the instrument's own band instead of default price protection.
 inline bool own_band_decides(const State& s, const Listing& l) {
   bool has_own = l.matching.band.high || dynamic_band_bp(l);
-  return has_own && !l.guard.valuation.is_explicit && trades_by_edition(s, kOneBandEditions);
+  return has_own && !l.guard.valuation.is_explicit && has_trading_edition(s, kOneBandEditions);
 }
 
 // R19.3: beyond which price a limit starts a protection call; 0 = never.
@@ -84,7 +84,7 @@ inline bool own_band_decides(const State& s, const Listing& l) {
   const PriceDiscovery& seen = l.discovery;
   int64_t edge = protection_price(l, side);
   if (!edge || !seen.collar_price) return edge;
-  PriceRange near = width_around(l, seen.collar_price);
+  PriceRange near = protection_range(l, seen.collar_price);
   bool is_buy = side == Side::BUY_;
   int64_t end = on_passive_tick(l, side, is_buy ? near.high : near.low);
   if (is_buy) return seen.high >= seen.collar_price ? std::max(edge, end) : edge;
@@ -102,7 +102,7 @@ inline bool own_band_decides(const State& s, const Listing& l) {
   if (is_paused)
     width = std::max<i128>(price * l.matching.rules.limit_band_bp / kBasisPoints, 1);
   else
-    width = std::max(l.width_at(middle), valid_price(price * l.session.rules.dynamic_band_bp / kBasisPoints));
+    width = std::max(l.protection_width(middle), valid_price(price * l.session.rules.dynamic_band_bp / kBasisPoints));
   i128 high = price + (width << std::min(count, kDoublingsMax));
   return {valid_price(std::min(price - width, price * price / high)), valid_price(high)};
 }

@@ -38,8 +38,8 @@ inline int64_t dark_midpoint(const State& s, const Listing& l) {
   int64_t bid = l.book.bids.best_price(), offer = l.book.asks.best_price();
   if (!bid || !offer) return 0;
   auto price = static_cast<int64_t>((static_cast<i128>(bid) + offer) / 2);
-  int64_t mark = l.guard.valuation.protection_bp ? l.quoted_mark() : 0;
-  if (l.guard.valuation.is_stale || (mark && std::abs(price - mark) > l.width_at(mark))) return 0;
+  int64_t mark = l.guard.valuation.protection_bp ? l.valuation_price() : 0;
+  if (l.guard.valuation.is_stale || (mark && std::abs(price - mark) > l.protection_width(mark))) return 0;
   const PriceBandChanged& limits = l.matching.band;
   if (limits.high && (price < limits.low || price > limits.high)) return 0;
   return l.band().holds(price) && dynamic_band(s, l).holds(price) ? price : 0;

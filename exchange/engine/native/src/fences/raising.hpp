@@ -9,7 +9,7 @@ namespace lockstep::fence {
 
 inline int64_t market_payoff(const Listing& option) {
   int64_t spot = spot_of(option);
-  return spot == kNoSpot ? 0 : static_cast<int64_t>(intrinsic(option, spot));
+  return spot == kNoSpot ? 0 : static_cast<int64_t>(intrinsic_value(option, spot));
 }
 
 // The most that clearing may pay per unit: at the market's price, or at a stated one.
@@ -38,7 +38,7 @@ inline Needs needs_of(State& s, uint32_t account_id, const Listing& option) {
   Int256 cash = max(s.balance(account_id, option.currency_id), 0);
   // Cover and strike are reserved already, but a call may be settled in cash.
   if (qty < 0) return {option.is_call_option() ? min(at_mark(-qty, payoff(s, option), option), cash) : Int256()};
-  if (weight_of(option) % weight_of(underlying) || underlying.is_future()) return {};
+  if (underlying_weight(option) % underlying_weight(underlying) || underlying.is_future()) return {};
   if (option.is_call_option()) {
     Int256 cost = at_mark(1, option.strike(), option);
     bool has_shards = false;  // the rest may be in transit
@@ -48,7 +48,7 @@ inline Needs needs_of(State& s, uint32_t account_id, const Listing& option) {
   i128 puts = qty;
   for (const Listing* l : delivered_by(option))
     puts = std::min(puts, std::max<i128>(held_qty(s, account_id, *l), 0) /
-                              static_cast<i128>(weight_in(option, *l) / weight_of(*l)));
+                              static_cast<i128>(delivery_weight(option, *l) / underlying_weight(*l)));
   return {{}, puts};
 }
 
@@ -56,7 +56,7 @@ inline void add(State& s, uint32_t account_id, const Listing& option, const Int2
   if (cash) s.add_cash(account_id, option.currency_id, cash);
   if (!puts) return;
   for (const Listing* l : delivered_by(option)) {
-    i128 qty = puts * static_cast<i128>(weight_in(option, *l) / weight_of(*l));
+    i128 qty = puts * static_cast<i128>(delivery_weight(option, *l) / underlying_weight(*l));
     if (l->is_pair)
       s.add_cash(account_id, l->base_id, product(qty, l->base_scale));
     else

@@ -28,12 +28,12 @@ inline Order* met_by(Listing& l, const Order* o) {
 // The worst price that protection and the account's own collar allow now; 0 = unknown.
 [[gnu::cold]] inline int64_t band_end(State& s, Listing& l, const Order* o) {
   const AccountLimits* limits = limits_of(s, o->account_id);
-  int64_t collar = limits ? limits->collar_bp : 0, anchor = l.anchor();
+  int64_t collar = limits ? limits->collar_bp : 0, anchor = l.collar_reference();
   int64_t edge = l.perpetual ? perp::furthest_price(s, l, o) : protection_price(l, o->side);
   if (l.perpetual && !edge) return 0;
   if (!anchor || (edge && !collar)) return edge;
   int64_t usual = l.supplied.mark.mark_price ? kProtectionBp : kMarketCollarBp;
-  return tighter(o->side, edge, beyond(o->side, anchor, collar ? collar : usual));
+  return tighter_limit(o->side, edge, collar_limit(o->side, anchor, collar ? collar : usual));
 }
 
 // The end of the band, or else the opposite price, if that is further and funded; else 0.
@@ -41,9 +41,9 @@ inline Order* met_by(Listing& l, const Order* o) {
   int side = o->side;
   int64_t edge = band_end(s, l, o);
   if (!edge) return 0;
-  if (Band band = l.band(); band.bp && band.reference) edge = tighter(side, edge, band.end(side));
-  edge = tighter(side, l.within_band(side, edge), own_limit(o));
-  for (int64_t bound : {edge, tighter(side, edge, opposite)}) {
+  if (Band band = l.band(); band.bp && band.reference) edge = tighter_limit(side, edge, band.end(side));
+  edge = tighter_limit(side, l.within_band(side, edge), own_limit(o));
+  for (int64_t bound : {edge, tighter_limit(side, edge, opposite)}) {
     int64_t price = on_passive_tick(l, side, bound);
     if (!price || is_in_reach(side, o->price, price)) return 0;
     if (l.perpetual || FurtherReach(s, l, price).is_funded(o)) return price;
@@ -94,7 +94,7 @@ inline Order* met_by(Listing& l, const Order* o) {
   std::vector<Order*> orders = band_followers(l);
   l.discovery.follow_ns = 0;
   l.discovery.has_followers = !orders.empty();
-  bool is_moving = !orders.empty() && next_step(s, l);
+  bool is_moving = !orders.empty() && next_guard_step(s, l);
   for (Order* o : orders) {
     if (l.phase != Phase::CONTINUOUS_) break;
     const Order* met = is_follower(o) ? met_by(l, o) : nullptr;

@@ -67,12 +67,12 @@ inline bool grow_exit(State& s, Emitter& out, Order* o, BracketExit& row) {
   if (!due_qty) return false;
   Order* twin = is_new ? open_order(s, row.sibling_id) : s.twin_of(o);
   if (is_new && twin && (twin->is_suspended() || twin->linked_id())) twin = nullptr;
-  if (is_new && !o->price) s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
-  Open former = is_new ? Open{0, 0} : Open{o->leaves_qty, o->open_value()};
-  Open more = added({qty, i128{qty} * o->reserved_price()}, former, twin);
-  more.qty = within_position(s, *o, twin, more.qty);
+  if (is_new && !o->price) s.extras_of(o).set_reach(order_protection(s, l, *o, o->terms()));
+  OpenAmount former = is_new ? OpenAmount{0, 0} : OpenAmount{o->leaves_qty, o->open_value()};
+  OpenAmount more = added_exposure({qty, i128{qty} * o->reserved_price()}, former, twin);
+  more.qty = cap_reduce_only(s, *o, twin, more.qty);
   if (qty % l.instrument.lot_size || o->cum_qty + qty > l.qty_ceiling() ||
-      (qty > kQtyMax && refuse_large(s, l, *o, due_qty)) || refuse_more(s, *o, more, o->reserved_price())) {
+      (qty > kQtyMax && refuse_large(s, l, *o, due_qty)) || refuse_extension(s, *o, more, o->reserved_price())) {
     if (is_new) cancel(s, out, o, CancelReason::BRACKET_);
     return false;
   }

@@ -63,7 +63,7 @@ void reject_request(State& s, Emitter& out, const Command& c, const Origin& orig
   if (uses_id)
     remember(s, nullptr, origin, EventKind::CANCEL_REJECTED_, e.reason, e.order_id, c.orig_cl_ord_id, nullptr);
   if (is_replace) count_rejection(s, c.member_id, o ? o->account_id : 0, e.reason);
-  std::string detail = is_replace ? explain(s, e.reason) : "";
+  std::string detail = is_replace ? risk_rejection_detail(s, e.reason) : "";
   e.detail = detail;
   out.emit(e);
 }

@@ -83,7 +83,7 @@ inline Reason refuse_new_type(const Order* o, const NewOrder& c, const OrderTerm
     return R::ABOVE_MAX_ORDER_QTY_;
   if (is_notional_too_large(l, valued_at(l, c.side, c.price, t.stop_price), c.order_qty) ||
       (limits && limits->max_order_notional &&
-       product(i128{reach_of(s, l, c, t).worst} * c.order_qty, l.scale64) > Int256(limits->max_order_notional)))
+       product(i128{order_protection(s, l, c, t).worst} * c.order_qty, l.scale64) > Int256(limits->max_order_notional)))
     return R::ABOVE_MAX_ORDER_NOTIONAL_;
   if (c.price && !l.band().holds(c.price)) return out_of_static_band(s, l, c.price);
   bool meets_book = !c.price && !t.stop_price && l.phase == Phase::CONTINUOUS_;

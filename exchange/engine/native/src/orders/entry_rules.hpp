@@ -31,7 +31,7 @@ bool is_too_small(Listing& l, const AnyOrder& o, const OrderTerms& t, int64_t pr
   if (!least || o.flags & OrderFlag::REDUCE_ONLY_ || !t.parent_cl_ord_id.empty()) return false;
   if (!price) price = t.stop_price;
   if (!price) price = l.book.opposite(o.side).best_price();
-  if (!price) price = l.mark();
+  if (!price) price = l.last_or_reference_price();
   Int256 value = t.cash_qty ? Int256(t.cash_qty) : at_mark(qty, price, l);
   return value && value < Int256(least);
 }
@@ -43,7 +43,7 @@ bool is_unmarked_short(State& s, const Listing& l, const AnyOrder& o, int64_t mo
   unsigned needed = rule == ShortSaleRule::MARKED_ ? kShortMarks : unsigned{OrderFlag::SHORT_EXEMPT_};
   if (o.flags & (needed | OrderFlag::REDUCE_ONLY_)) return false;
   i128 offered = open_qty(s, o.account_id, s.line(o.account_id, l.id()), Side::SELL_);
-  return offered + more > opened_by(s, o.account_id, l, o.side);
+  return offered + more > position_for_side(s, o.account_id, l, o.side);
 }
 
 inline Reason refuse_exit(State& s, const NewOrder& o, const OrderTerms& t, const Order* sibling) {

@@ -17,9 +17,9 @@ class FurtherReach {
     i128 more = o->is_buy() ? i128{o->leaves_qty} * std::max<int64_t>(price_ - o->reserved_price(), 0) : 0;
     bool is_margin = s_.margin_accounts.contains(o->account_id);
     bool closes = is_margin && o->leaves_qty <= closable(s_, o->account_id, l_, o->side);
-    if (more && !closes && refuse_more(s_, *o, {0, more}, price_)) return false;
-    int64_t mark = l_.quoted_mark(), loss = o->is_buy() ? price_ - mark : mark - price_;
-    if (!is_margin || !mark || loss <= l_.width_at(mark)) return true;
+    if (more && !closes && refuse_extension(s_, *o, {0, more}, price_)) return false;
+    int64_t mark = l_.valuation_price(), loss = o->is_buy() ? price_ - mark : mark - price_;
+    if (!is_margin || !mark || loss <= l_.protection_width(mark)) return true;
     i128 qty = trading_qty(o);
     return covers_loss(s_, o->account_id, {l_.id(), o->side, 0, product(more, l_.scale64)}, qty, Int256(qty) * loss);
   }

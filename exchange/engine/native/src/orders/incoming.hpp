@@ -71,7 +71,7 @@ inline bool may_act(State& s, Emitter& out, Listing& l, Order* o) {
   bool is_capped = o->cap_price() && s.rules_version >= kRules11 && o->time_in_force != TimeInForce::IOC_;
   if (!o->terms().stop_price || !(is_capped || (l.matching.band.high && l.phase == Phase::CONTINUOUS_))) return;
   int64_t bound = bound_of(l, o);
-  if (o->is_buy() && !is_capped) bound = tighter(o->side, bound, o->extras().worst_price);
+  if (o->is_buy() && !is_capped) bound = tighter_limit(o->side, bound, o->extras().worst_price);
   int64_t price = on_passive_tick(l, o->side, bound);
   if (!price) return;
   s.set_price(o, price);

@@ -52,7 +52,7 @@ inline Reason size_by_cash(State& s, NewOrder& o, const OrderTerms& t) {
       t.cash_qty >> 127 || !l || l->instrument.price_offset)
     return R::INVALID_CASH_QTY_;
   auto budget = static_cast<i128>(t.cash_qty / l->scale64);
-  o.order_qty = market_cost(*l, o.side, reach_of(s, *l, o).cap, l->qty_ceiling(), budget).qty;
+  o.order_qty = market_cost(*l, o.side, order_protection(s, *l, o).cap, l->qty_ceiling(), budget).qty;
   return R::CASH_QTY_NOT_FILLABLE_;
 }
 
@@ -82,20 +82,21 @@ inline MarketCost affordable_cost(State& s, const NewOrder& o, const OrderTerms&
   if (s.rules_version < kRules9 || !lacks_funds || o.side != Side::BUY_ || !trades_now(o)) return {};
   Listing& l = s.at(o.instrument_id);
   if (l.perpetual) return {};
-  MarketCost cost = market_cost(l, o.side, reach_of(s, l, o).cap, o.order_qty);
+  MarketCost cost = market_cost(l, o.side, order_protection(s, l, o).cap, o.order_qty);
   if (must_fill(o, t)) cost.value = i128{cost.qty} * cost.last_price;  // it cannot stop halfway
-  return cost.qty < o.order_qty || refuse_more(s, o, {cost.qty, cost.value}, cost.last_price) ? MarketCost{} : cost;
+  return cost.qty < o.order_qty || refuse_extension(s, o, {cost.qty, cost.value}, cost.last_price) ? MarketCost{}
+                                                                                                   : cost;
 }
 
 // The reach of a triggered stop. A buy passes its reserved price only as far as it can pay.
-inline Reach release_reach(State& s, Listing& l, const Order& stop) {
-  Reach r = reach_at_release(s, l, stop);
+inline OrderProtection release_reach(State& s, Listing& l, const Order& stop) {
+  OrderProtection r = released_stop_protection(s, l, stop);
   int64_t reserved = stop.extras().worst_price, qty = stop.leaves_qty;
   if (!stop.is_buy() || !r.cap || !reserved) return r;
   if (r.cap > reserved && s.rules_version >= kRules9) {
     bool covers = s.margin_accounts.contains(stop.account_id) && qty <= -held_qty(s, stop.account_id, l);
     for (int64_t price : {r.cap, market_cost(l, stop.side, r.cap, qty).last_price})
-      if (price > reserved && (covers || !refuse_more(s, stop, {0, i128{qty} * (price - reserved)}, price)))
+      if (price > reserved && (covers || !refuse_extension(s, stop, {0, i128{qty} * (price - reserved)}, price)))
         return {price, price};
   }
   return {std::min(r.cap, reserved), std::min(r.cap, reserved)};

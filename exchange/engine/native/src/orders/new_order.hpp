@@ -32,7 +32,7 @@ namespace lockstep {
   if (is_plain) {
     s.reserve_plain(l, s.owner(o), o);
   } else {
-    if (!o->price) s.extras_of(o).set_reach(reach_of(s, l, c));
+    if (!o->price) s.extras_of(o).set_reach(order_protection(s, l, c));
     s.reserve(o, 0, 0);
   }
   return o;
@@ -43,7 +43,7 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   extras.set_terms(terms);
   OrderTerms& t = extras.terms;
   if (is_trailing(o->ord_type)) t.stop_price = first_stop_price(l, o->side, t);
-  if (!o->price) s.amend(o, [&] { extras.set_reach(reach_of(s, l, *o, t)); });
+  if (!o->price) s.amend(o, [&] { extras.set_reach(order_protection(s, l, *o, t)); });
   if (o->is_exit())
     suspend_exit(s, o);
   else if (!t.oco_cl_ord_id.empty())
@@ -55,7 +55,7 @@ inline void take_terms(State& s, Listing& l, Order* o, const OrderTerms& terms) 
   OrderState refused = rejected_state(c, origin);
   remember(s, nullptr, origin, EventKind::REJECTED_, reason, 0, "", &refused);
   count_rejection(s, c.member_id, c.account_id, reason);
-  out.emit(Rejected{static_cast<uint16_t>(reason), refused, explain(s, reason)});
+  out.emit(Rejected{static_cast<uint16_t>(reason), refused, risk_rejection_detail(s, reason)});
 }
 // `is_plain`: the order will be, as `Order::is_plain` has it.
 [[gnu::always_inline]] inline Order* acknowledge(State& s, Emitter& out, const NewOrder& c, const OrderTerms& terms,

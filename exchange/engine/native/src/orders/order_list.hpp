@@ -70,7 +70,7 @@ inline Fault register_all(State& s, const Legs& legs, std::vector<Order*>& order
   for (const auto& [c, terms, origin, reuses_id] : legs) {
     size_t number = orders.size();
     OrderVerdict verdict = judge_order(s, c, terms, origin, 0);
-    if (verdict.reason) return {number, verdict.reason, explain(s, verdict.reason)};
+    if (verdict.reason) return {number, verdict.reason, risk_rejection_detail(s, verdict.reason)};
     if (is_rate_exceeded(s, c.member_id, c.account_id, origin.session_id, number + 1))
       return {number, R::ORDER_RATE_EXCEEDED_};
     Listing& l = s.at(c.instrument_id);
@@ -82,7 +82,7 @@ inline Fault register_all(State& s, const Legs& legs, std::vector<Order*>& order
     s.open(orders[0]);
   }
   Reason reason = refuse_pair(s, orders[0], orders[1]);
-  return reason ? Fault{1, reason, explain(s, reason)} : Fault{};
+  return reason ? Fault{1, reason, risk_rejection_detail(s, reason)} : Fault{};
 }
 
 // Removes every trace of the newest order.

@@ -35,7 +35,7 @@ inline bool is_ouch_replace(const State& s, const ReplaceOrder& c) {
   std::string_view id = c.cl_ord_id;
   if (!id.starts_with(kProtocol)) return false;
   size_t colon = id.find(':', kProtocol.size()), token = colon == id.npos ? 0 : id.size() - colon - 1;
-  return token && token <= kTokenMax && trades_by_edition(s, kNasdaqReplaceEditions);
+  return token && token <= kTokenMax && has_trading_edition(s, kNasdaqReplaceEditions);
 }
 
 // Answers a replace of any protocol that cannot be carried out.

@@ -31,7 +31,7 @@ inline int64_t peg_price(const Listing& l, const Order* o, int64_t bid, int64_t 
   }
   i128 price = base + t.peg_offset;
   int64_t tick = l.instrument.tick_size;
-  int64_t cap = l.is_guarded ? tighter(o->side, o->cap_price(), protection_price(l, o->side)) : o->cap_price();
+  int64_t cap = l.is_guarded ? tighter_limit(o->side, o->cap_price(), protection_price(l, o->side)) : o->cap_price();
   if (buying) {
     if (ask && price >= ask) price = static_cast<i128>(ask) - tick;
     if (t.peg_limit) price = std::min<i128>(price, t.peg_limit);

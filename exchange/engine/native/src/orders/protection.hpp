@@ -38,7 +38,7 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
   i128 others = (!line ? 0 : o.side == Side::BUY_ ? line->buy_qty : line->sell_qty) - o.former_qty;
   i128 qty = others + o.qty, more = std::max<int64_t>(o.qty - o.former_qty, 0);
   return covers_loss(s, o.account_id, {l.id(), o.side, more, at_mark(more, o.price, l)}, qty,
-                     Int256(qty) * std::abs(o.price - l.quoted_mark()));
+                     Int256(qty) * std::abs(o.price - l.valuation_price()));
 }
 
 [[gnu::cold]] inline Reason price_refusal(State& s, const Listing& l, Reason reason, std::string problem,
@@ -47,8 +47,8 @@ inline bool opens_on_stale_price(State& s, const Listing& l, const Offer& o) {
       "",           "reference price", "trades and quotes", "supplied mark", "index price", "lapsed supplied mark",
       "guard price"};  // by PriceSource
   if (side) problem += (side == Side::BUY_ ? " buy above " : " sale below ") + price_text(l, protection_price(l, side));
-  s.perpetuals.refusal = problem + "; the valuation price is " + price_text(l, l.quoted_mark()) + ", from the " +
-                         sources[source_of(l).first];
+  s.perpetuals.refusal = problem + "; the valuation price is " + price_text(l, l.valuation_price()) + ", from the " +
+                         sources[valuation_source(l).first];
   return reason;
 }
 
@@ -104,7 +104,7 @@ inline bool protect_incoming(State& s, Emitter& out, Listing& l, Order* o) {
   int64_t bound = protection_price(l, o->side);
   if (!bound || o->in_dark_book() || o->ord_type == OrdType::PEGGED_) return true;
   if (!o->price) {
-    s.extras_of(o).cap_price = tighter(o->side, o->cap_price(), bound);
+    s.extras_of(o).cap_price = tighter_limit(o->side, o->cap_price(), bound);
   } else if (!is_in_reach(o->side, bound, o->price) &&
              (o->terms().stop_price || o->is_exit() || first_price(s, l, offer))) {
     if (is_parked(l, o) && s.rules_version >= kRules12) return true;

@@ -177,7 +177,7 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
     o->order_qty = r.order_qty;
     o->leaves_qty = r.order_qty - o->cum_qty;
     if (r.changes_terms && r.terms != o->terms()) s.extras_of(o).set_terms(r.terms);
-    if (!o->price || o->ord_type == OrdType::PEGGED_) s.extras_of(o).set_reach(reach_of(s, l, *o, o->terms()));
+    if (!o->price || o->ord_type == OrdType::PEGGED_) s.extras_of(o).set_reach(order_protection(s, l, *o, o->terms()));
   });
   out.emit(Replaced{0, o->state(), former});
   if (had_terms || o->has_terms()) out.emit(TermsChanged{o->state(), o->terms()});

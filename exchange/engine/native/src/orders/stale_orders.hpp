@@ -12,15 +12,15 @@ namespace lockstep {
 
 // How much an account can trade on a side without opening a position; it can be negative.
 inline i128 closable(State& s, uint32_t account_id, const Listing& l, int side) {
-  i128 held = opened_by(s, account_id, l, side);
+  i128 held = position_for_side(s, account_id, l, side);
   return side == Side::BUY_ ? -held : held;
 }
 
 // The margin that closing a quantity releases.
 inline Int256 freed_margin(const AccountLimits& limits, const Listing& l, int side, i128 qty) {
-  Int256 value = at_mark(qty, l.quoted_mark(), l);
+  Int256 value = at_mark(qty, l.valuation_price(), l);
   if (l.underlying || l.guard.valuation.is_stale) return value;
-  return l.is_pair && side == Side::SELL_ ? Int256() : outright(limits, l, kInitial, value, qty);
+  return l.is_pair && side == Side::SELL_ ? Int256() : outright_margin(limits, l, kInitial, value, qty);
 }
 
 // Whether its losses can fall on the venue: a margin account, or a cash account in debt.
@@ -36,29 +36,30 @@ inline Int256 freed_margin(const AccountLimits& limits, const Listing& l, int si
 }
 
 // Whether an account on credit, with a change to its orders, can trade `qty` at a loss.
-inline bool covers_loss(State& s, uint32_t account_id, const Change& c, i128 qty, const Int256& loss) {
+inline bool covers_loss(State& s, uint32_t account_id, const ExposureChange& c, i128 qty, const Int256& loss) {
   Listing& l = s.at(c.instrument_id);
   const AccountLimits& limits = s.account(account_id)->limits;
   if (limits.account_type == AccountType::CASH_) {
-    bool is_solvent = in_root(s, loss * l.scale, l.currency_id) <= collateral(s, account_id, l.currency_id).equity;
-    return is_solvent && !owes_elsewhere(s, account_id, l.currency_id);
+    bool is_solvent =
+        value_in_root(s, loss * l.scale, l.currency_id) <= value_collateral(s, account_id, l.currency_id).equity;
+    return is_solvent && !has_deficit_elsewhere(s, account_id, l.currency_id);
   }
-  Int256 lag = lag_of(s, limits, l.currency_id, c, &l).margin;
+  Int256 lag = price_lag_charge(s, limits, l.currency_id, c, &l).margin;
   auto is_covered = [&](const Int256& amount) {
-    Collateral worth = collateral(s, account_id, l.currency_id, c);
+    CollateralValuation worth = value_collateral(s, account_id, l.currency_id, c);
     Int256 funds = worth.spare(limits) - stale_margin(s, limits, l.currency_id);
     if (qty <= closable(s, account_id, l, c.side))
-      funds = min(funds + in_root(s, freed_margin(limits, l, c.side, qty), l.currency_id), worth.equity);
-    Int256 lost = in_root(s, amount * l.scale, l.currency_id);
+      funds = min(funds + value_in_root(s, freed_margin(limits, l, c.side, qty), l.currency_id), worth.equity);
+    Int256 lost = value_in_root(s, amount * l.scale, l.currency_id);
     return RateRange(s, l.currency_id, &l).highest(lost) <= funds - lag;
   };
-  int64_t mark = l.quoted_mark();
+  int64_t mark = l.valuation_price();
   Int256 bought(c.side == Side::BUY_ ? qty : -qty);
   auto [lowest, highest] = latest_prices(s, l);
   for (int64_t price : {lowest, highest, far_lending_price(s, l)}) {
     if (!price) continue;
-    PricedAt supposed(s, l, price);
-    Int256 loss_there = loss + bought * Int256(mark - l.quoted_mark());
+    AssumeMark supposed(s, l, price);
+    Int256 loss_there = loss + bought * Int256(mark - l.valuation_price());
     if (loss_there > Int256() && !is_covered(loss_there)) return false;
   }
   return is_covered(loss);
@@ -70,14 +71,15 @@ inline bool is_repriced(State& s, const Listing& l, const Order* o) {
     if (o->terms().stop_price && o->leaves_qty <= closable(s, o->account_id, l, o->side)) return true;
     if (!l.band().holds(protection_price(l, o->side))) return false;
   }
-  return o->flags & OrderFlag::REDUCE_ONLY_ || is_exit(s, o->account_id, {l.id(), o->side, 0, {}}, o->leaves_qty);
+  return o->flags & OrderFlag::REDUCE_ONLY_ || is_exit_order(s, o->account_id, {l.id(), o->side, 0, {}}, o->leaves_qty);
 }
 
 [[gnu::noinline]] inline void cap_market_orders(State& s, Listing& l, BookSide& side) {
   int64_t bound = protection_price(l, side.side);
   std::vector<Order*> far;
   for (Order* o = side.market.head; o; o = o->next)
-    if (tighter(side.side, o->cap_price(), bound) != o->cap_price() && is_on_credit(s, o->account_id)) far.push_back(o);
+    if (tighter_limit(side.side, o->cap_price(), bound) != o->cap_price() && is_on_credit(s, o->account_id))
+      far.push_back(o);
   for (Order* o : far) {
     s.withdraw(o);
     s.extras_of(o).cap_price = bound;
@@ -86,7 +88,7 @@ inline bool is_repriced(State& s, const Listing& l, const Order* o) {
 }
 
 [[gnu::noinline]] inline void drop_unfunded_far(State& s, Emitter& out, Listing& l, int side, int64_t limit) {
-  int64_t mark = l.quoted_mark(), width = l.width_at(mark);
+  int64_t mark = l.valuation_price(), width = l.protection_width(mark);
   const auto& rungs = l.book.opposite(side).rungs;
   std::vector<Order*> far;
   for (size_t i = rungs.size(); mark && i-- > 0;) {

@@ -11,7 +11,7 @@ inline constexpr int64_t kOutOfRange = INT64_MAX;
 
 // Where a trailing stop begins: as given, else away from its activation price or the mark.
 inline int64_t first_stop_price(const Listing& l, int side, const OrderTerms& t) {
-  int64_t price = t.activation_price ? t.activation_price : l.mark();
+  int64_t price = t.activation_price ? t.activation_price : l.last_or_reference_price();
   if (t.stop_price || !price) return t.stop_price;
   i128 found = trailed(side, l.instrument.tick_size, price, t.trail, t.trail_unit);
   if (found > INT64_MAX || found < INT64_MIN) return kOutOfRange;
@@ -48,7 +48,7 @@ inline void release(State& s, Emitter& out, Listing& l, Order* o, int64_t price)
   o->is_waiting = false;
   o->last_ts_ns = s.now_ns();
   if (!o->price) {
-    Reach r = release_reach(s, l, *o);
+    OrderProtection r = release_reach(s, l, *o);
     s.amend(o, [&] { s.extras_of(o).set_reach(r); });
   } else if (i128 on_table = on_tick_table(l.instrument, o->price, o->side); on_table <= kPriceMax) {
     s.set_price(o, static_cast<int64_t>(on_table));  // a trailing limit moves in the smallest tick
@@ -65,7 +65,7 @@ inline int64_t watched_price(const Listing& l, const Order* o) {
   const SuppliedMark& supplied = l.supplied.mark;
   if (o->flags & OrderFlag::TRIGGER_ON_INDEX_) return supplied.index_price;
   if (o->flags & OrderFlag::TRIGGER_ON_MARK_ && supplied.mark_price) return supplied.mark_price;
-  return l.last_price && heeds(l, o, l.mark()) ? l.mark() : 0;
+  return l.last_price && heeds(l, o, l.last_or_reference_price()) ? l.last_or_reference_price() : 0;
 }
 
 inline bool stop_waits(const Order* o, int64_t last) {
@@ -159,7 +159,7 @@ inline void show_supplied(Listing& l) {
   };
   show(OrderFlag::TRIGGER_ON_MARK_, l.supplied.mark.mark_price);
   show(OrderFlag::TRIGGER_ON_INDEX_, l.supplied.mark.index_price);
-  int64_t last = l.last_price && l.supplied.mark.mark_price ? l.mark() : 0;
+  int64_t last = l.last_price && l.supplied.mark.mark_price ? l.last_or_reference_price() : 0;
   if (!last) return;
   for (Order* o : l.stops.reached_by(last, 0)) {
     if (!o->terms().trigger_protect_bp || !heeds(l, o, last)) continue;

@@ -116,7 +116,8 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
     return misplaced("awaits_position needs a reduce-only stop in a perpetual, outside a bracket");
   if (trails && !t.trail) return R::TRAIL_REQUIRED_;
   if (!trails && (t.trail || t.trail_unit)) return R::TRAIL_NOT_ALLOWED_;
-  if (stops && !t.stop_price && !t.activation_price && (!trails || !l.mark())) return R::STOP_PRICE_REQUIRED_;
+  if (stops && !t.stop_price && !t.activation_price && (!trails || !l.last_or_reference_price()))
+    return R::STOP_PRICE_REQUIRED_;
   if (!stops && t.stop_price) return R::STOP_PRICE_NOT_ALLOWED_;
   if (t.stop_price && is_invalid_stop_price(i, t.stop_price)) return R::INVALID_STOP_PRICE_;
   if (t.activation_price && is_invalid_stop_price(i, t.activation_price)) return R::INVALID_STOP_PRICE_;

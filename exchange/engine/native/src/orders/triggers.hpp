@@ -57,7 +57,7 @@ inline bool follow_listing(State& s, Emitter& out, Listing& l) {
   for (auto [account_id, instrument_id] : s.moved) {
     s.at(instrument_id).forget_idle(account_id);
     trim(s, out, account_id, instrument_id);
-    fit_account(s, out, account_id, instrument_id);
+    trim_reduce_only_account(s, out, account_id, instrument_id);
     s.calls_touched.insert(instrument_id);
   }
 }
@@ -67,7 +67,7 @@ inline bool follow_listing(State& s, Emitter& out, Listing& l) {
 
 [[gnu::noinline]] inline void protect(State& s, Emitter& out) {
   pull_tripped_quotes(s, out);
-  review_touched(s, out);
+  review_runaway_counts(s, out);
   follow_underlyings(s, out);
   if (!s.perpetuals.touched.empty()) perp::review_pools(s, out);
 }

@@ -30,7 +30,7 @@ inline void shrink_by(State& s, Emitter& out, Order* o, const Int256& excess, in
   for (Order* o : orders) {
     if (!o->leaves_qty || o->is_suspended() || o->flags & OrderFlag::REDUCE_ONLY_) continue;
     const Listing& l = s.at(o);
-    i128 held = opened_by(s, o->account_id, l, o->side);
+    i128 held = position_for_side(s, o->account_id, l, o->side);
     i128 excess = open_qty(s, o->account_id, s.line(o->account_id, l.id()), o->side) -
                   std::max<i128>(o->is_buy() ? -held : held, 0);
     shrink_by(s, out, o, Int256(excess), reason);
@@ -40,12 +40,12 @@ inline void shrink_by(State& s, Emitter& out, Order* o, const Int256& excess, in
 inline bool is_unfunded(State& s, const Order* o) {
   const Listing& l = s.at(o);
   if (l.is_future()) return false;
-  Leg leg = leg_of(s, o->account_id, l);
+  MarginLeg leg = leg_of(s, o->account_id, l);
   if (!o->is_buy() && !l.is_pair) {
     if (l.underlying ? leg.low() >= 0 : l.options.empty()) return false;
-    if (!l.is_put_option()) return uncovered(s, o->account_id, l) > Int256();
+    if (!l.is_put_option()) return missing_call_cover(s, o->account_id, l) > Int256();
   }
-  Worth w = appraise(s, o->account_id, l.is_pair && !o->is_buy() ? l.base_id : l.currency_id);
+  AccountValuation w = value_account(s, o->account_id, l.is_pair && !o->is_buy() ? l.base_id : l.currency_id);
   bool buys_put_back = o->is_buy() && l.is_put_option() && leg.high() <= 0;
   return w.reserved() - (buys_put_back ? w.own.secured : Int256()) > w.cash;
 }

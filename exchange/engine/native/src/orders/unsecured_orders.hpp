@@ -10,8 +10,8 @@ namespace lockstep {
 inline bool is_secured(State& s, uint32_t account_id, const Listing& l) {
   const AccountLimits& limits = s.account(account_id)->limits;
   bool is_margin = limits.account_type == AccountType::MARGIN_;
-  Lag lag = lag_of(s, limits, l.currency_id, {}, nullptr, /*with_latest=*/false);
-  Collateral worth = collateral(s, account_id, l.currency_id);
+  PriceLagCharge lag = price_lag_charge(s, limits, l.currency_id, {}, nullptr, /*with_latest=*/false);
+  CollateralValuation worth = value_collateral(s, account_id, l.currency_id);
   if (is_margin && lag.margin > max(worth.spare(limits), 0)) return false;
   Int256 used = credit_used(worth) + lag.credit;
   auto [others, family_limit] = family_credit(s, account_id, l);
@@ -38,7 +38,7 @@ inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
   };
   auto add_losing_side = [&](const Listing& l) {
     if (int64_t price = l.is_pair ? 0 : far_lending_price(s, l))
-      add(l, price < l.quoted_mark() ? Side::BUY_ : Side::SELL_);
+      add(l, price < l.valuation_price() ? Side::BUY_ : Side::SELL_);
   };
   add_losing_side(moved);
   for (const auto& option : moved.options) add_losing_side(*option.second);
@@ -46,7 +46,7 @@ inline std::vector<Order*> exposed_orders(State& s, const Listing& moved) {
   for (auto& pair : s.listings) {
     if (!pair->is_pair) continue;
     bool shares_coin = moved.base_id == pair->base_id || moved.base_id == pair->currency_id;
-    if (shares_coin || is_valued_by(s, pair->base_id, moved) || is_valued_by(s, pair->currency_id, moved))
+    if (shares_coin || rate_depends_on(s, pair->base_id, moved) || rate_depends_on(s, pair->currency_id, moved))
       add(*pair, 0);
   }
   return orders;

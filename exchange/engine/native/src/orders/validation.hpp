@@ -30,7 +30,7 @@ template <class... Scopes>
 // a lower limit of a sale too.
 [[gnu::always_inline]] inline int64_t valued_at(const Listing& l, int side, int64_t price, int64_t stop_price) {
   if (price && side == Side::BUY_) return price;
-  return std::max({price, l.mark(), price ? 0 : stop_price});
+  return std::max({price, l.last_or_reference_price(), price ? 0 : stop_price});
 }
 // R8.6 fat finger.
 [[gnu::always_inline]] inline bool is_notional_too_large(const Listing& l, int64_t price, int64_t qty) {
@@ -102,7 +102,7 @@ template <class... Scopes>
   if (limits) {
     if (is_order_too_large(*limits, l, o.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
     if (limits->max_order_notional) {
-      int64_t price = reach_of(s, l, o, t).worst;
+      int64_t price = order_protection(s, l, o, t).worst;
       if (product(static_cast<i128>(price) * o.order_qty, l.scale64) > Int256(limits->max_order_notional))
         return R::ABOVE_MAX_ORDER_NOTIONAL_;
     }
@@ -134,7 +134,7 @@ template <class... Scopes>
   if (Reason r = refuse_size_and_price(s, l, o, t, origin, limits)) return r;
   if (l.is_guarded && !t.stop_price && t.parent_cl_ord_id.empty() && !awaits_regular_hours(l, o, t))
     if (Reason r = refuse_by_price(s, l, offer_of(o, o.order_qty, o.price))) return r;
-  if (Reason r = limits ? refuse_new(s, l, o, t) : 0) return r;
+  if (Reason r = limits ? refuse_new_exposure(s, l, o, t) : 0) return r;
   return l.perpetual ? perp::refuse_order(s, l, o, t) : 0;
 }
 
@@ -145,7 +145,7 @@ template <class... Scopes>
     return refuse_by_mark(s, l, o, t, origin);
   const AccountLimits* limits = limits_of(s, o.account_id);
   if (Reason r = refuse_size_and_price(s, l, o, t, origin, limits)) return r;
-  return limits ? refuse_new(s, l, o, t) : 0;
+  return limits ? refuse_new_exposure(s, l, o, t) : 0;
 }
 [[gnu::noinline]] inline Reason refuse_trailing_stop(State& s, Listing& l, const NewOrder& o, const OrderTerms& t,
                                                      const Origin& origin) {

@@ -145,7 +145,7 @@ inline bool deleverage(State& s, Emitter& out, const PositionEntry& p, const Poo
       accept_forced(s, out, other.account_id, l, {-sign * qty, "ADL", "adl", OrderFlag::DARK_BOOK_, other.side});
   cross_forced(s, out, p.pool(), own, met, price);
   note_forced(s, out, other, others);
-  fit_account(s, out, other.account_id, l.id());
+  trim_reduce_only_account(s, out, other.account_id, l.id());
   return true;
 }
 

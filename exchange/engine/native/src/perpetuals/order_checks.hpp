@@ -59,7 +59,7 @@ inline Int256 of_relatives(State& s, uint32_t account_id, const Listing& l) {
 // Why one owner's pools would need much less maintenance margin than a single one, or "".
 [[gnu::noinline]] inline std::string splits_tiers(State& s, const PositionEntry& p, bool is_isolated,
                                                   const Int256& value, Int256 others) {
-  if (others && !trades_by_edition(s, kUnsplitTiersEditions)) others = {};
+  if (others && !has_trading_edition(s, kUnsplitTiersEditions)) others = {};
   if (!value || !(others || (p.side && is_isolated))) return "";
   const Listing& l = *p.listing;
   const PerpetualTerms& terms = l.perpetual->terms;

@@ -15,7 +15,7 @@ namespace lockstep {
 
 // Whether the venue's edition, or else a simulation's, is one of `values`. It selects trading rules of rules version
 // 12, and is false before that version.
-[[gnu::cold]] inline bool trades_by_edition(const State& s, const auto& values) {
+[[gnu::cold]] inline bool has_trading_edition(const State& s, const auto& values) {
   auto record = s.records.find(kPolicies, kEditionKey);
   if (!record) record = s.records.find(kSettings, kSimEditionKey);
   return record && s.rules_version >= kRules12 && std::ranges::count(values, record->value) > 0;

@@ -30,10 +30,10 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   if (limits->account_type == AccountType::CASH_)
     return s.balance(id, l.currency_id).negative() && (position || has_orders) ? "is in debt; fund it" : nullptr;
   if (l.is_pair) {
-    for (auto& [asset, amount] : s.account(id)->cash) has_orders |= amount && is_valued_by(s, asset, l);
+    for (auto& [asset, amount] : s.account(id)->cash) has_orders |= amount && rate_depends_on(s, asset, l);
     return has_orders ? "needs the pair for its margin" : nullptr;
   }
-  bool is_short = (position || has_orders) && collateral(s, id, l.currency_id).spare(*limits).negative();
+  bool is_short = (position || has_orders) && value_collateral(s, id, l.currency_id).spare(*limits).negative();
   return is_short ? "is below its initial margin; fund it" : nullptr;
 }
 
@@ -171,7 +171,7 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
   p.used_ids = used_ids(s, l.id());
   if (s.rules_version >= kRules10) p.earlier_ids = earlier_ids(s, l, orders);
   if (l.supplied.mark.mark_price && s.rules_version >= kRules11)
-    p.valuations.push_back(lapsed(l, l.supplied.mark.mark_price));
+    p.valuations.push_back(lapsed_guard(l, l.supplied.mark.mark_price));
   else if (l.guard.valuation != ValuationChanged{l.id()})
     p.valuations.push_back(l.guard.valuation);
   if (l.has_margin_terms()) p.margins.push_back(l.margin);
@@ -188,7 +188,7 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
 
 // Takes out a holding, and the funds that it and the canceled orders needed.
 [[gnu::cold]] inline MovedAccount take_account(State& s, Emitter& out, const ExportSymbol& c, AccountEntry& a,
-                                               const std::vector<Worth>& before, bool takes_base) {
+                                               const std::vector<AccountValuation>& before, bool takes_base) {
   Listing& l = s.at(c.instrument_id);
   uint32_t id = a.row.account_id, assets[] = {l.currency_id, l.base_id};
   MovedAccount row{id, a.row.member_id};
@@ -198,7 +198,8 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
     row.cost = std::exchange(held->cost, {});
     row.realised = std::exchange(held->realised, {});
     row.opened_qty = std::exchange(held->opened_qty, 0);
-    if (row.qty) out.emit(PositionAdjusted{id, l.id(), -row.qty, l.mark(), {}, kShardOperator, c.reason});
+    if (row.qty)
+      out.emit(PositionAdjusted{id, l.id(), -row.qty, l.last_or_reference_price(), {}, kShardOperator, c.reason});
   }
   Int256* amounts[] = {&row.cash, &row.base};
   for (size_t at = 0; at < before.size(); ++at) *amounts[at] = backing(s, id, assets[at], before[at], row.qty >= 0);
@@ -237,17 +238,17 @@ inline std::vector<bool> owners_of(State& s, const std::vector<Order*>& orders) 
 [[gnu::cold]] inline void effect(State& s, Emitter& out, const ExportSymbol& c) {
   Listing& l = s.at(c.instrument_id);
   cancel_all(s, out, session_orders(s, ended_by(s, c)), CancelReason::CANCEL_ON_DISCONNECT_);
-  set_aside(s, l);
+  remove_from_runaway_pnl(s, l);
   std::vector<Order*> orders = ended_by(s, c);
   Parcel p = parcel_of(s, l, orders);  // it points into names and terms, which outlast a cancel
   std::vector<bool> trading = owners_of(s, orders);
-  std::vector<std::vector<Worth>> before(trading.size());
+  std::vector<std::vector<AccountValuation>> before(trading.size());
   s.stakes.forget();
   for (uint32_t id = 1; id < trading.size(); ++id) {
     Line* held = s.account(id)->find(l.id());
     if (!trading[id] && !(held && (held->qty || held->cost || held->realised || held->opened_qty))) continue;
-    before[id].push_back(appraise(s, id, l.currency_id));
-    if (l.is_pair) before[id].push_back(appraise(s, id, l.base_id));
+    before[id].push_back(value_account(s, id, l.currency_id));
+    if (l.is_pair) before[id].push_back(value_account(s, id, l.base_id));
   }
   s.stakes.forget();
   cancel_all(s, out, orders, CancelReason::MOVED_);

@@ -66,8 +66,8 @@ class Import {
     take_settings();
     take_terms();
     take_session();
-    for (const ValuationChanged& row : p.valuations) publish(s, out, l, own(row));
-    take_edition(s, out, l);
+    for (const ValuationChanged& row : p.valuations) publish_guard(s, out, l, own(row));
+    apply_default_protection(s, out, l);
     take_annex();
     set_step_timer(s, l);
     take_accounts();
@@ -186,7 +186,9 @@ class Import {
         held.realised += row.realised;
         held.opened_qty += static_cast<i128>(row.opened_qty.low());
         s.move_position(id, held, row.qty);
-        if (row.qty) out.emit(PositionAdjusted{id, l.id(), row.qty, l.mark(), held.qty, kShardOperator, c.reason});
+        if (row.qty)
+          out.emit(
+              PositionAdjusted{id, l.id(), row.qty, l.last_or_reference_price(), held.qty, kShardOperator, c.reason});
       }
       if (row.cash) book_cash(s, out, id, l.currency_id, row.cash, {kShardOperator, c.reason});
       if (row.base) book_cash(s, out, id, l.base_id, row.base, {kShardOperator, c.reason});

@@ -11,18 +11,18 @@ namespace lockstep {
 
 // The figures of a limited account whose holding, orders and funds have just been taken out.
 [[gnu::cold]] inline std::optional<MovedAccount> moved_credit(State& s, const Listing& l, const MovedAccount& row,
-                                                              const std::vector<Worth>& before) {
+                                                              const std::vector<AccountValuation>& before) {
   const AccountEntry& a = *s.account(row.account_id);
-  bool is_divided = s.shares > 1 && s.rules_version >= kRules12;
+  bool is_divided = s.shard_count > 1 && s.rules_version >= kRules12;
   if (!is_divided || before.empty() || !a.has_limits || !a.limits.credit_limit) return {};
-  Worth after = appraise(s, row.account_id, l.currency_id);
+  AccountValuation after = value_account(s, row.account_id, l.currency_id);
   MovedAccount figures{row.account_id, row.member_id};
   figures.cost = before[0].worst - after.worst;
   figures.cash = before[0].equity - after.equity;
   if (l.is_pair) {  // orders in a pair use credit for what their funds do not cover
-    Int256 coins = before[1].reserved() - appraise(s, row.account_id, l.base_id).reserved();
+    Int256 coins = before[1].reserved() - value_account(s, row.account_id, l.base_id).reserved();
     figures.cost += max(before[0].reserved() - after.reserved() - row.cash, 0);
-    figures.cost += to_root(max(coins - row.base, 0), whole_price(l));
+    figures.cost += to_root(max(coins - row.base, 0), display_unit_price(l));
   }
   if (figures.cost <= Int256() && !figures.cash.negative()) return {};
   return figures;
@@ -35,15 +35,16 @@ namespace lockstep {
   uint32_t currency = s.currency_id(i.currency);
   Int256 worst = row ? row->cost : Int256(), equity = row ? row->cash : Int256();
   if (!i.base_asset.empty() || a.limits.account_type == AccountType::MARGIN_) {
-    Collateral pool = collateral(s, account_id, currency, Change{});
-    worst = pool.worst + in_root(s, worst, currency);
-    equity = pool.equity + in_root(s, equity, currency);
+    CollateralValuation pool = value_collateral(s, account_id, currency, ExposureChange{});
+    worst = pool.worst + value_in_root(s, worst, currency);
+    equity = pool.equity + value_in_root(s, equity, currency);
   } else {
-    Worth w = appraise(s, account_id, currency);
+    AccountValuation w = value_account(s, account_id, currency);
     worst += w.worst;
     equity += w.equity;
   }
-  return worst + max(-equity, 0) + (a.has_limits ? lag_of(s, a.limits, currency, Change{}).credit : Int256());
+  return worst + max(-equity, 0) +
+         (a.has_limits ? price_lag_charge(s, a.limits, currency, ExposureChange{}).credit : Int256());
 }
 
 // Why these figures would take an account or its family above its credit share, or "".

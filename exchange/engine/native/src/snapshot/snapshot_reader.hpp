@@ -322,9 +322,9 @@ class SnapshotReader {
     });
     if (!has_trades) s.trades.begin(s.head.last_trade_id + 1);
     section<BucketRow>([&](const BucketRow& r) {
-      Bucket& b = r.of_session > 1 ? known(s.account(r.target_id), "account").bucket
-                  : r.of_session   ? known(s.session(r.target_id), "session").bucket
-                                   : known(s.member(r.target_id), "member").bucket;
+      TokenBucket& b = r.of_session > 1 ? known(s.account(r.target_id), "account").bucket
+                       : r.of_session   ? known(s.session(r.target_id), "session").bucket
+                                        : known(s.member(r.target_id), "member").bucket;
       b = {true, r.level, r.ts_ns};
     });
     section<DayTradeRow>(

@@ -20,7 +20,7 @@ inline uint64_t closing_qty(i128 position, int64_t qty) {
 }
 
 // Applies an execution to what was opened today. Returns whether it closes some of that.
-[[gnu::always_inline]] inline bool move_opened(Line& held, int64_t qty) {
+[[gnu::always_inline]] inline bool update_opened_qty(Line& held, int64_t qty) {
   if (opens(held.qty, qty)) {
     held.opened_qty += qty;
     return false;
@@ -54,7 +54,7 @@ inline void add_day_trade(State& s, uint32_t account_id) {
 
 // Counts one side of a new trade, before it is booked. `qty` is signed. Returns whether it made a day trade.
 [[gnu::always_inline]] inline bool count_day_trade(State& s, Line& held, int64_t qty, Order* o) {
-  if (!move_opened(held, qty)) return false;
+  if (!update_opened_qty(held, qty)) return false;
   auto traded = static_cast<int64_t>(magnitude(qty));
   if (o->is_day_trade && busted_qty_of(s, o) != o->cum_qty - traded) return false;
   o->is_day_trade = true;
@@ -70,13 +70,14 @@ void each_side(State& s, const TradeRecord& r, F&& f) {
 }
 
 // Applies a corrected trade to what was opened today. Call it before booking the new terms.
-inline void take_again(State& s, const TradeRecord& r) {
+inline void reapply_opened_qty(State& s, const TradeRecord& r) {
   if (r.trade_id < s.window.day_first_trade_id) return;
-  each_side(s, r, [&](uint8_t, Order* o, int64_t qty) { move_opened(s.holding(o->account_id, r.instrument_id), qty); });
+  each_side(s, r,
+            [&](uint8_t, Order* o, int64_t qty) { update_opened_qty(s.holding(o->account_id, r.instrument_id), qty); });
 }
 
 // Undoes a trade's effect on what was opened today. Call it after its booking is reversed.
-inline void give_back_opened(State& s, const TradeRecord& r) {
+inline void reverse_opened_qty(State& s, const TradeRecord& r) {
   each_side(s, r, [&](uint8_t, Order* o, int64_t qty) {
     Line& held = s.holding(o->account_id, r.instrument_id);
     // A quantity that returns to the position counts as opened today if the order had closed such a quantity.

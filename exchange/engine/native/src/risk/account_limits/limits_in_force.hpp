@@ -28,7 +28,7 @@ inline i128 position_limit(const AccountEntry& a, const Listing& l) {
 // One shard's share of a limit. It is at least 1, because 0 means no limit.
 template <class T>
 T shard_share(const State& s, T limit) {
-  return limit && s.shares > 1 ? std::max<T>(limit / s.shares, 1) : limit;
+  return limit && s.shard_count > 1 ? std::max<T>(limit / s.shard_count, 1) : limit;
 }
 
 // A sub-account's limits, tightened by its main account's. Position limits, and order quantities in different units,
@@ -58,9 +58,9 @@ inline AccountLimits within_main(AccountLimits own, const AccountLimits& main) {
   a.is_disabled = a.row.standing == Standing::DISABLED_ || main.row.standing == Standing::DISABLED_;
   a.rate_bucket = main.row.independent ? &main.bucket : &s.member(a.row.member_id)->bucket;
   if (a.row.reduce_only || main.row.reduce_only)
-    s.reducing.insert(a.row.account_id);
+    s.reduce_only_accounts.insert(a.row.account_id);
   else
-    s.reducing.erase(a.row.account_id);
+    s.reduce_only_accounts.erase(a.row.account_id);
   s.stakes.forget(a);
 }
 
@@ -80,7 +80,7 @@ inline void derive_rates(const State& s, MemberEntry& m) {
 [[gnu::cold]] inline void derive_all_limits(State& s) {
   uint32_t count = 0;
   if (has_edition(s, kDividingEditions)) s.records.each(kShardMap, "", 0, [&](const StoredRecord&) { ++count; });
-  s.shares = std::max(count, 1u);
+  s.shard_count = std::max(count, 1u);
   for (auto& a : s.accounts) derive_account(s, *a);
   for (auto& m : s.members) derive_rates(s, *m);
 }

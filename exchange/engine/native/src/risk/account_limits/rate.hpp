@@ -8,7 +8,7 @@ namespace lockstep {
 inline constexpr uint64_t kToken = 1'000'000'000;
 
 // A bucket's tokens times 1e9 at `now_ns`. A bucket that does not exist yet is full.
-inline i128 bucket_level(const Bucket& b, uint64_t rate, uint64_t burst, uint64_t now_ns) {
+inline i128 bucket_level(const TokenBucket& b, uint64_t rate, uint64_t burst, uint64_t now_ns) {
   i128 full = static_cast<i128>(burst ? burst : rate) * kToken;
   if (!b.exists) return full;
   i128 level = static_cast<i128>(b.level) + static_cast<i128>(now_ns - b.ts_ns) * rate;
@@ -31,7 +31,7 @@ inline i128 bucket_level(const Bucket& b, uint64_t rate, uint64_t burst, uint64_
     return true;
   if (!l.session_rate || !session_id) return false;
   SessionEntry* session = s.session(session_id);
-  Bucket none;
+  TokenBucket none;
   return bucket_level(session ? session->bucket : none, l.session_rate, l.session_burst, s.now_ns()) <
          level_needed(count, l.session_rate, l.session_burst);
 }
@@ -41,7 +41,7 @@ inline i128 bucket_level(const Bucket& b, uint64_t rate, uint64_t burst, uint64_
   MemberEntry* m = s.members[member_id - 1].get();
   if (!m->has_limits) return;
   const MemberLimits& l = m->limits;
-  auto take = [&](Bucket& b, uint64_t rate, uint64_t burst) {
+  auto take = [&](TokenBucket& b, uint64_t rate, uint64_t burst) {
     i128 level = bucket_level(b, rate, burst, s.now_ns());
     b = {true, level > kToken ? static_cast<uint64_t>(level - kToken) : 0, s.now_ns()};
   };

@@ -11,14 +11,14 @@
 namespace lockstep {
 
 // The extra margin and credit that an account needs at latest and lending prices.
-struct Lag {
+struct PriceLagCharge {
   Int256 margin, credit;
   const Listing* listing = nullptr;  // this instrument at `price` causes the largest part
   int64_t price = 0;
 };
 
 // What counts against a credit limit: the exposure, plus losses beyond the account's money.
-inline Int256 credit_used(const Collateral& worth) { return worth.worst + max(-worth.equity, 0); }
+inline Int256 credit_used(const CollateralValuation& worth) { return worth.worst + max(-worth.equity, 0); }
 
 // Whether an instrument has latest prices or a far lending price. If not, it is removed from `State::lagging`.
 inline bool still_lags(State& s, Listing& l) {
@@ -30,7 +30,7 @@ inline bool still_lags(State& s, Listing& l) {
 }
 
 // The lagging instruments whose prices can enter an account's valuation.
-inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t currency, const Change& c) {
+inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t currency, const ExposureChange& c) {
   std::set<uint32_t> found;
   auto add = [&](Listing* l) {
     if (l && still_lags(s, *l)) found.insert(l->id());
@@ -79,18 +79,19 @@ inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t curren
 
 // The extra margin and credit in a currency's pool, after a change to the open orders. The instrument `skipped` is left
 // out. Without `with_latest`, only lending prices count.
-[[gnu::noinline]] inline Lag lag_of(State& s, const AccountLimits& limits, uint32_t currency, const Change& c = {},
-                                    const Listing* skipped = nullptr, bool with_latest = true) {
-  Lag lag;
+[[gnu::noinline]] inline PriceLagCharge price_lag_charge(State& s, const AccountLimits& limits, uint32_t currency,
+                                                         const ExposureChange& c = {}, const Listing* skipped = nullptr,
+                                                         bool with_latest = true) {
+  PriceLagCharge lag;
   if (s.lagging.empty()) return lag;
   std::set<uint32_t> lagging = lagging_for(s, *s.account(limits.account_id), currency, c);
   if (skipped) lagging.erase(skipped->id());
   if (lagging.empty()) return lag;
-  Collateral confirmed = collateral(s, limits.account_id, currency, c);
+  CollateralValuation confirmed = value_collateral(s, limits.account_id, currency, c);
   // Offsets, or a lack of equity, leave less margin than the sum over the instruments.
   Int256 unused_margin = min(confirmed.initial(limits), confirmed.equity);
   Int256 unused_equity = confirmed.equity;  // a loss uses credit only beyond this
-  std::optional<PoolLosses> in_pairs;
+  std::optional<PoolLendingLosses> in_pairs;
   Int256 largest;
   for (uint32_t id : lagging) {
     Listing& l = s.at(id);
@@ -105,13 +106,14 @@ inline std::set<uint32_t> lagging_for(State& s, AccountEntry& a, uint32_t curren
     };
     for (int64_t price : with_latest ? latest_prices(s, l) : LatestPrices{}) {
       if (!price) continue;
-      PricedAt supposed(s, l, price);
-      Collateral worth = collateral(s, limits.account_id, currency, c);
+      AssumeMark supposed(s, l, price);
+      CollateralValuation worth = value_collateral(s, limits.account_id, currency, c);
       weigh(confirmed.spare(limits) - worth.spare(limits), credit_used(worth) - credit_used(confirmed), price);
     }
-    if (int64_t price = far_lending_price(s, l); price && root_of(s, l.currency_id) == root_of(s, currency)) {
-      if (l.is_pair && !in_pairs) in_pairs = pool_losses(s, limits, root_of(s, currency), c, skipped);
-      LendingLoss loss = l.is_pair ? (*in_pairs)[id] : lending_loss(s, limits, l, price, c);
+    if (int64_t price = far_lending_price(s, l);
+        price && root_currency(s, l.currency_id) == root_currency(s, currency)) {
+      if (l.is_pair && !in_pairs) in_pairs = pool_lending_losses(s, limits, root_currency(s, currency), c, skipped);
+      LendingPriceLoss loss = l.is_pair ? (*in_pairs)[id] : lending_price_loss(s, limits, l, price, c);
       Int256 covered = max(min(min(loss.amount, loss.margin), unused_margin), 0);
       unused_margin -= covered;
       Int256 absorbed = max(min(loss.amount - loss.exposure, unused_equity), 0);

@@ -11,7 +11,7 @@ namespace lockstep {
 // An option's spot at both ends of its underlying's corridor.
 inline std::pair<int64_t, int64_t> spot_range(const Listing& option) {
   const Corridor& c = option.underlying->corridor;
-  return {spot_by(option, c.low), spot_by(option, c.high)};
+  return {spot_with_prices(option, c.low), spot_with_prices(option, c.high)};
 }
 
 // The highest mark that a move of the underlying inside its corridor can give an option.
@@ -32,7 +32,7 @@ inline Int256 short_charge(const AccountLimits& limits, const Listing& option, i
   auto [low, high] = spot_range(option);
   i128 margin = 0;
   for (int64_t spot : {low, high, std::clamp(option.strike(), low, high)})
-    margin = std::max(margin, naked_price(limits, option, spot, kInitial));
+    margin = std::max(margin, naked_option_margin(limits, option, spot, kInitial));
   return product(margin + option.corridor.high, option.scale64) * Int256(qty);
 }
 

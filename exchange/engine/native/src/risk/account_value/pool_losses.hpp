@@ -10,24 +10,25 @@ namespace lockstep {
 
 // The loss of an account's open buys or sells in a spot pair at the lending prices. `cause` is the pair whose far
 // lending price causes it, and `closes` says whether the orders together only close.
-struct PairLoss {
+struct PairOrderLoss {
   Int256 amount;
   const Listing* cause = nullptr;
   bool closes = false;
 };
 
 // How much more of an asset the orders would buy than is owed, or sell than is owned.
-[[gnu::cold]] inline Int256 asset_excess(State& s, uint32_t account_id, uint32_t asset, int side, const Change& c) {
-  Worth worth = appraise(s, account_id, asset);
+[[gnu::cold]] inline Int256 asset_excess(State& s, uint32_t account_id, uint32_t asset, int side,
+                                         const ExposureChange& c) {
+  AccountValuation worth = value_account(s, account_id, asset);
   Flow flow = flow_with(s, account_id, asset, c);
   return side == Side::BUY_ ? flow.incoming + max(worth.cash, worth.equity)
                             : flow.outgoing - min(worth.cash, worth.equity);
 }
 
 // How far a side's orders take the position past zero. A coin's orders in all pairs count.
-inline Int256 opening_qty(State& s, uint32_t account_id, const Listing& l, int side, const Change& c = {}) {
+inline Int256 opening_qty(State& s, uint32_t account_id, const Listing& l, int side, const ExposureChange& c = {}) {
   if (l.is_pair) return floor_div(asset_excess(s, account_id, l.base_id, side, c), l.base_scale);
-  Leg leg = leg_of(s, account_id, l, c);
+  MarginLeg leg = leg_of(s, account_id, l, c);
   return Int256(side == Side::BUY_ ? leg.high() : -leg.low());
 }
 
@@ -41,16 +42,16 @@ inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing
 
 // The loss of one side's open orders in a spot pair, filled a width worse than the mark. Orders that only close are
 // exempt if they would lose nothing a width better than the mark.
-[[gnu::cold]] inline PairLoss pair_loss(State& s, uint32_t account_id, const Listing& pair, int side,
-                                        const Change& c = {}, const Listing* skipped = nullptr) {
+[[gnu::cold]] inline PairOrderLoss pair_order_loss(State& s, uint32_t account_id, const Listing& pair, int side,
+                                                   const ExposureChange& c = {}, const Listing* skipped = nullptr) {
   const Listing* cause = lagging_cause(s, pair, skipped);
-  if (!cause || !pair.quoted_mark()) return {};
-  Leg leg = leg_of(s, account_id, pair, c);
-  PriceRange near = width_around(pair, leg.mark);
+  if (!cause || !pair.valuation_price()) return {};
+  MarginLeg leg = leg_of(s, account_id, pair, c);
+  PriceRange near = protection_range(pair, leg.mark);
   bool closes = opening_qty(s, account_id, pair, side, c) <= Int256();
   auto value = [&](uint32_t asset, const Int256& amount, bool is_owed) {
     RateRange rates(s, asset, skipped);
-    Int256 present = in_root(s, amount, asset);
+    Int256 present = value_in_root(s, amount, asset);
     return is_owed ? rates.highest(present) : rates.lowest(present);
   };
   auto partly_owed = [&](const Int256& amount, Int256 owed) {
@@ -79,18 +80,18 @@ inline const Listing* lagging_cause(State& s, const Listing& pair, const Listing
 }
 
 // The losses on a pool's assets and orders in pairs, by the id of the pair that causes them.
-// `collateral` must have listed the account's assets, with the same change.
-using PoolLosses = std::map<uint32_t, LendingLoss>;
-[[gnu::cold]] inline PoolLosses pool_losses(State& s, const AccountLimits& limits, uint32_t root, const Change& c,
-                                            const Listing* skipped) {
+// `value_collateral` must have listed the account's assets, with the same change.
+using PoolLendingLosses = std::map<uint32_t, LendingPriceLoss>;
+[[gnu::cold]] inline PoolLendingLosses pool_lending_losses(State& s, const AccountLimits& limits, uint32_t root,
+                                                           const ExposureChange& c, const Listing* skipped) {
   uint32_t account_id = limits.account_id;
   AccountEntry& a = valued(s, account_id);
-  PoolLosses losses;
+  PoolLendingLosses losses;
   for (auto& [asset, sums] : a.totals) {
     RateRange rates(s, asset, skipped);
-    if (!rates.cause || root_of(s, asset) != root) continue;
-    Collateral part;
-    add_in_root(s, part, account_id, asset, c, Offsets::applied);
+    if (!rates.cause || root_currency(s, asset) != root) continue;
+    CollateralValuation part;
+    add_pooled_asset(s, part, account_id, asset, c, Offsets::applied);
     Int256 held = max(part.equity, 0), owed = max(-part.equity, 0) + part.fees + part.initial(limits);
     losses[rates.cause->id()].amount += held - rates.lowest(held) + max(rates.highest(owed) - owed, 0);
   }
@@ -99,11 +100,11 @@ using PoolLosses = std::map<uint32_t, LendingLoss>;
   for (const Line* line : a.lines())
     if (is_involved(*line)) involved.insert(line->instrument_id);
   for (uint32_t id : involved) {
-    if (root_of(s, s.at(id).currency_id) != root) continue;
+    if (root_currency(s, s.at(id).currency_id) != root) continue;
     for (int side : {Side::BUY_, Side::SELL_}) {
-      PairLoss loss = pair_loss(s, account_id, s.at(id), side, c, skipped);
+      PairOrderLoss loss = pair_order_loss(s, account_id, s.at(id), side, c, skipped);
       if (!loss.cause) continue;
-      LendingLoss& total = losses[loss.cause->id()];
+      LendingPriceLoss& total = losses[loss.cause->id()];
       total.amount += loss.amount;
       if (loss.closes) total.margin += loss.amount;  // a close may use the margin that it frees
     }
@@ -112,9 +113,9 @@ using PoolLosses = std::map<uint32_t, LendingLoss>;
 }
 
 // Whether the orders on the side of a change together only close, without a lending loss.
-[[gnu::cold]] inline bool only_closes(State& s, uint32_t account_id, const Change& c) {
+[[gnu::cold]] inline bool side_only_closes(State& s, uint32_t account_id, const ExposureChange& c) {
   const Listing& l = s.at(c.instrument_id);
-  return opening_qty(s, account_id, l, c.side, c) <= Int256() && !pair_loss(s, account_id, l, c.side, c).amount;
+  return opening_qty(s, account_id, l, c.side, c) <= Int256() && !pair_order_loss(s, account_id, l, c.side, c).amount;
 }
 
 }  // namespace lockstep

@@ -14,17 +14,17 @@ inline constexpr int64_t kDistanceScale = 1'000'000, kDistanceMax = 1'000'000'00
 // Whether a market-wide move shocks an instrument's own price. An option follows its underlying instead, and a cross
 // rate stays if both its assets move.
 inline bool moves_with_market(State& s, const Listing& l) {
-  return !l.instrument.option.underlying_id && !(l.is_pair && root_of(s, l.currency_id) != l.currency_id);
+  return !l.instrument.option.underlying_id && !(l.is_pair && root_currency(s, l.currency_id) != l.currency_id);
 }
 
 // The query's prices. A row without a price moves by `move_bp`, as all instruments do if there is no row.
-inline std::vector<SuppliedMark> supposed_marks(State& s, const StressQuery& query) {
+inline std::vector<SuppliedMark> stressed_marks(State& s, const StressQuery& query) {
   std::vector<SuppliedMark> found;
   auto add = [&](const SuppliedMark& row) {
     const Listing* l = s.listing(row.instrument_id);
     if (!l || l->is_retired()) return;
     if (row.mark_price || row.index_price) return found.push_back(row);
-    int64_t mark = l->quoted_mark();
+    int64_t mark = l->valuation_price();
     if (!query.move_bp || !mark) return;
     Int256 move = floor_div(abs(Int256(mark) - l->instrument.price_offset) * Int256(query.move_bp), kBasisPoints);
     int64_t price = perp::as_price(move + mark);
@@ -38,9 +38,9 @@ inline std::vector<SuppliedMark> supposed_marks(State& s, const StressQuery& que
 }
 
 // A scope guard that prices an instrument as if these prices had been supplied. Use it only to value accounts.
-class SupposedMark {
+class StressedMark {
  public:
-  SupposedMark(State& s, const SuppliedMark& row)
+  StressedMark(State& s, const SuppliedMark& row)
       : s_(s), l_(s.at(row.instrument_id)), supplied_(l_.supplied), valuation_(l_.guard.valuation) {
     if (l_.perpetual) {
       contract_ = *l_.perpetual;
@@ -48,14 +48,14 @@ class SupposedMark {
       return;
     }
     s.put_supplied({supplied_.until_ts_ns, row});
-    int64_t price = valuation_.protection_bp ? near_index(l_, valuation_.price) : 0;
-    if (!(valuation_.low < price && price < valuation_.high)) l_.guard.valuation = centered(l_, price);
+    int64_t price = valuation_.protection_bp ? clamp_to_index(l_, valuation_.price) : 0;
+    if (!(valuation_.low < price && price < valuation_.high)) l_.guard.valuation = centered_guard(l_, price);
     l_.derive_flags();
     s.stakes.hold_corridors(true);
   }
-  SupposedMark(const SupposedMark&) = delete;
-  SupposedMark& operator=(const SupposedMark&) = delete;
-  ~SupposedMark() {
+  StressedMark(const StressedMark&) = delete;
+  StressedMark& operator=(const StressedMark&) = delete;
+  ~StressedMark() {
     if (l_.perpetual) {
       static_cast<Contract&>(*l_.perpetual) = std::move(contract_);
       return;
@@ -101,13 +101,13 @@ inline void show_pools(State& s, Out& rows, uint32_t account_id, int64_t within)
 inline void show_margin_account(State& s, Out& rows, AccountEntry& a, int64_t within) {
   if (a.limits.account_type != AccountType::MARGIN_) return;
   std::set<std::string> currencies;
-  auto add = [&](uint32_t asset) { currencies.insert(s.currencies[root_of(s, asset)]); };
+  auto add = [&](uint32_t asset) { currencies.insert(s.currencies[root_currency(s, asset)]); };
   for (const Line* line : a.lines())
     if (line->qty) add(s.at(line->instrument_id).currency_id);
   for (auto& [asset, amount] : a.cash) add(asset);
   for (auto& [asset, dues] : a.dues) add(asset);
   for (const std::string& currency : currencies) {
-    Collateral w = collateral(s, a.row.account_id, s.currency_id(currency));
+    CollateralValuation w = value_collateral(s, a.row.account_id, s.currency_id(currency));
     Int256 required = w.maintenance(a.limits);
     if (required > Int256())
       show_if_near(rows, {0, a.row.account_id, 0, 0, w.equity, required, w.gross, currency}, within);
@@ -116,9 +116,9 @@ inline void show_margin_account(State& s, Out& rows, AccountEntry& a, int64_t wi
 
 // Writes the next page of margin pools and margin accounts near liquidation. Returns the `after` of the next query; 0 =
 // there is none.
-[[gnu::cold]] inline uint32_t show_page(State& s, Out& rows, const StressQuery& query) {
-  std::forward_list<SupposedMark> supposed;  // undone last to first
-  for (const SuppliedMark& row : supposed_marks(s, query)) supposed.emplace_front(s, row);
+[[gnu::cold]] inline uint32_t run_stress_query(State& s, Out& rows, const StressQuery& query) {
+  std::forward_list<StressedMark> supposed;  // undone last to first
+  for (const SuppliedMark& row : stressed_marks(s, query)) supposed.emplace_front(s, row);
   uint32_t account_id = query.after;
   for (int64_t budget = query.budget; budget > 0 && account_id < s.accounts.size(); --budget) {
     AccountEntry& a = *s.account(++account_id);

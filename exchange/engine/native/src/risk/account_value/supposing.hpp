@@ -13,9 +13,9 @@ struct Purchase {
 };
 
 // A scope guard that changes an account as if it had made these purchases. Use it only to value the account.
-class Supposing {
+class AssumeTrades {
  public:
-  Supposing(State& s, uint32_t account_id, const std::vector<Purchase>& purchases)
+  AssumeTrades(State& s, uint32_t account_id, const std::vector<Purchase>& purchases)
       : s_(s), account_id_(account_id), moved_(s.moved.size()) {
     for (auto [l, qty, price] : purchases) {
       Line& line = s.line(account_id, l->id());
@@ -29,9 +29,9 @@ class Supposing {
     }
     apply(1);
   }
-  Supposing(const Supposing&) = delete;
-  Supposing& operator=(const Supposing&) = delete;
-  ~Supposing() {
+  AssumeTrades(const AssumeTrades&) = delete;
+  AssumeTrades& operator=(const AssumeTrades&) = delete;
+  ~AssumeTrades() {
     apply(-1);
     s_.moved.resize(moved_);
   }

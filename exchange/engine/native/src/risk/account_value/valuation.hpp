@@ -12,7 +12,7 @@ namespace lockstep {
 
 // An account's cash, equity, exposure and reservations in one currency. Its equity includes cash and obligations.
 // `owed` includes its payables and the cover that its short calls lack.
-struct Worth : Sums {
+struct AccountValuation : Sums {
   Int256 cash;
   OwnSums own;
   Int256 reserved() const { return buys + buy_fees + own.secured; }  // `buys` includes what pairs would spend
@@ -25,7 +25,7 @@ enum class Offsets { applied, initial_only, ignored };
 inline Int256 value_at(int64_t mark, const Listing& l, const Line& line) {
   return mark ? at_mark(line.qty, mark, l) : line.cost;
 }
-inline Int256 position_value(const Listing& l, const Line& line) { return value_at(l.quoted_mark(), l, line); }
+inline Int256 position_value(const Listing& l, const Line& line) { return value_at(l.valuation_price(), l, line); }
 
 // A position's value as collateral. Delisted holdings have none, but short positions in them remain owed.
 inline Int256 securing_value(int64_t mark, const Listing& l, const Line& line) {
@@ -47,14 +47,14 @@ inline i128 held_qty(State& s, uint32_t account_id, const Listing& l) {
 
 // The signed position that an order of a side changes, unless the order is reduce-only. In hedge mode (R18.13) that is
 // the long for a buy and the short for a sale.
-inline i128 opened_by(State& s, uint32_t account_id, const Listing& l, int side) {
+inline i128 position_for_side(State& s, uint32_t account_id, const Listing& l, int side) {
   if (!s.is_hedged(account_id, l.id())) return held_qty(s, account_id, l);
   return s.side_qty(account_id, l.id(), position_side_of(side, 0));
 }
 
 // The open quantity of a side's reduce-only orders. An OCO counts with its larger order, and only if both of its orders
 // are reduce-only.
-[[gnu::noinline]] inline i128 reducing_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
+[[gnu::noinline]] inline i128 reduce_only_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
   i128 qty = 0;
   for (auto at = s.reduce_only.lower_bound({line.instrument_id, account_id, 0, nullptr});
        at != s.reduce_only.end() && at->is_of(account_id, line.instrument_id); ++at) {
@@ -67,15 +67,15 @@ inline i128 opened_by(State& s, uint32_t account_id, const Listing& l, int side)
 }
 
 // The size of a position less its reduce-only orders. It is negative if they exceed it.
-inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) {
-  return (line.qty < 0 ? -line.qty : line.qty) - reducing_qty(s, account_id, line, line.qty <= 0);
+inline i128 position_less_reduce_only(const State& s, uint32_t account_id, const Line& line) {
+  return (line.qty < 0 ? -line.qty : line.qty) - reduce_only_qty(s, account_id, line, line.qty <= 0);
 }
 
 // The part of a side's reduce-only orders that `open_qty` leaves out.
 [[gnu::noinline]] inline i128 uncounted_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
-  if (s.is_hedged(account_id, line.instrument_id)) return reducing_qty(s, account_id, line, is_buy);
+  if (s.is_hedged(account_id, line.instrument_id)) return reduce_only_qty(s, account_id, line, is_buy);
   if (is_buy == (line.qty > 0) || s.rules_version < kRules9) return 0;
-  return std::max<i128>(-unexited_qty(s, account_id, line), 0);
+  return std::max<i128>(-position_less_reduce_only(s, account_id, line), 0);
 }
 
 // How much the open orders of a side can execute. Reduce-only orders count up to the position. In hedge mode only
@@ -89,17 +89,17 @@ inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) 
 }
 
 // A line's position and open orders at a given mark, as they would be after a change.
-[[gnu::always_inline]] inline Leg leg_at(const State& s, uint32_t account_id, const Listing& l, const Line& line,
-                                         int64_t mark, const Change* change) {
-  Leg leg{&l,
-          line.qty,
-          line.buy_qty,
-          line.sell_qty,
-          mark,
-          kNoSpot,
-          line.qty ? securing_value(mark, l, line) : Int256(),
-          line.buy_value,
-          line.sell_value};
+[[gnu::always_inline]] inline MarginLeg leg_at(const State& s, uint32_t account_id, const Listing& l, const Line& line,
+                                               int64_t mark, const ExposureChange* change) {
+  MarginLeg leg{&l,
+                line.qty,
+                line.buy_qty,
+                line.sell_qty,
+                mark,
+                kNoSpot,
+                line.qty ? securing_value(mark, l, line) : Int256(),
+                line.buy_value,
+                line.sell_value};
   if (line.has_reducers) [[unlikely]] {
     leg.buy_qty = open_qty(s, account_id, line, Side::BUY_);
     leg.sell_qty = open_qty(s, account_id, line, Side::SELL_);
@@ -115,10 +115,12 @@ inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) 
 }
 
 // An account's position and open orders in one instrument at its valuation price, as they would be after a change.
-[[gnu::noinline]] inline Leg leg_of(const State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
+[[gnu::noinline]] inline MarginLeg leg_of(const State& s, uint32_t account_id, const Listing& l,
+                                          const ExposureChange& c = {}) {
   static const Line none;
   const Line* line = s.account(account_id)->find(l.id());
-  Leg leg = leg_at(s, account_id, l, line ? *line : none, l.quoted_mark(), c.instrument_id == l.id() ? &c : nullptr);
+  MarginLeg leg =
+      leg_at(s, account_id, l, line ? *line : none, l.valuation_price(), c.instrument_id == l.id() ? &c : nullptr);
   leg.spot = spot_of(l);
   return leg;
 }
@@ -139,7 +141,7 @@ inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || l
 
 // The most that the open buys of a stake can cost in fees and accrued interest.
 [[gnu::always_inline]] inline Int256 worst_buy_fee(const Stake& stake, const Listing& l, const Int256& value, i128 qty,
-                                                   const Change* c) {
+                                                   const ExposureChange* c) {
   Int256 fee = fee_of(value, stake.fee_ppm);
   if (!stake.fixed) [[likely]]
     return fee;
@@ -149,7 +151,7 @@ inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || l
 }
 
 // How much of both assets the open orders in a spot pair would spend and receive after a change.
-inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
+inline PairFlows flows_of(State& s, Stake& stake, const ExposureChange& c = {}) {
   const Line& line = *stake.line;
   const Listing& l = s.at(line.instrument_id);
   if (stake.fee_ppm == Stakes::kFeeUnknown) learn_fees(s, stake, l);
@@ -182,9 +184,9 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
 }
 
 // What a leg that has its own margin adds to its account's totals, before offsets.
-[[gnu::noinline]] inline OwnSums own_sums_of(const AccountLimits& limits, Leg leg, const Int256& worst) {
+[[gnu::noinline]] inline OwnSums own_sums_of(const AccountLimits& limits, MarginLeg leg, const Int256& worst) {
   const Listing& l = *leg.listing;
-  if (l.underlying) leg.spot = spot_by(l, l.underlying->kept_mark);
+  if (l.underlying) leg.spot = spot_with_prices(l, l.underlying->kept_mark);
   if (limits.account_type == AccountType::MARGIN_)
     return {abs(leg.value), worst, own_margin(limits, leg, kInitial), own_margin(limits, leg, kMaintenance), {}, 1, 0};
   return {{}, {}, {}, {}, secured_cash(leg), 1, l.underlying && l.is_call_option() && leg.low() < 0};
@@ -192,11 +194,11 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
 
 // What a line adds to its account's valuation, after `change` if there is one. If the instrument has its own margin, it
 // also sets `*own`.
-[[gnu::flatten]] inline Sums sums_of(State& s, Stake& stake, Listing& l, const Change* change, OwnSums* own) {
+[[gnu::flatten]] inline Sums sums_of(State& s, Stake& stake, Listing& l, const ExposureChange* change, OwnSums* own) {
   const Line& line = *stake.line;
   if (!is_involved(line) && !change) return {};
   if (stake.fee_ppm == Stakes::kFeeUnknown) learn_fees(s, stake, l);
-  Leg leg = leg_at(s, stake.owner->row.account_id, l, line, s.stakes.mark_for(stake, l), change);
+  MarginLeg leg = leg_at(s, stake.owner->row.account_id, l, line, s.stakes.mark_for(stake, l), change);
   const Int256 &value = leg.value, &buys = leg.buy_value;
   Int256 sold = leg.sold(), worst = leg.worst_case(sold);
   if (line.has_reducers) [[unlikely]]
@@ -263,8 +265,9 @@ inline AccountEntry& valued(State& s, uint32_t account_id) {
 }
 
 // The legs of a risk group that have their own margin, sorted by instrument id.
-inline std::vector<Leg> legs_of(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c) {
-  std::vector<Leg> legs;
+inline std::vector<MarginLeg> legs_of(const State& s, uint32_t account_id, const RiskGroup& group,
+                                      const ExposureChange& c) {
+  std::vector<MarginLeg> legs;
   legs.reserve(group.lines.size());
   for (const Line* line : group.lines)
     if (const Listing& l = s.at(line->instrument_id);
@@ -274,19 +277,21 @@ inline std::vector<Leg> legs_of(const State& s, uint32_t account_id, const RiskG
 }
 
 // The value of the cover that short calls lack in one risk group.
-inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c = {}) {
-  return uncovered_calls(legs_of(s, account_id, group, c),
-                         [&](const Listing& l) { return leg_of(s, account_id, l, c); });
+inline Int256 missing_cover_in(const State& s, uint32_t account_id, const RiskGroup& group,
+                               const ExposureChange& c = {}) {
+  return uncovered_call_value(legs_of(s, account_id, group, c),
+                              [&](const Listing& l) { return leg_of(s, account_id, l, c); });
 }
 
 // The value of the cover that a cash account's short calls lack, in the risk groups that use an instrument.
-[[gnu::noinline]] inline Int256 uncovered(State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
+[[gnu::noinline]] inline Int256 missing_call_cover(State& s, uint32_t account_id, const Listing& l,
+                                                   const ExposureChange& c = {}) {
   AccountEntry& a = valued(s, account_id);
   if (const Listing* changed = s.listing(c.instrument_id); changed && changed->underlying)
     join_group(s.stakes.of(a, s.line_of(a, changed->id())), *changed);
   auto in_group = [&](uint32_t id) {
     auto found = a.groups.find({l.currency_id, id});
-    return found == a.groups.end() ? Int256() : uncovered_in(s, account_id, found->second, c);
+    return found == a.groups.end() ? Int256() : missing_cover_in(s, account_id, found->second, c);
   };
   Int256 cost = in_group(risk_group_of(l));
   std::set<uint32_t> others;
@@ -297,7 +302,7 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
 
 // Takes the offsets between hedges off an account's own margin. `changed` is the risk group of the change, if any.
 [[gnu::noinline]] inline void apply_offsets(State& s, AccountEntry& a, uint32_t currency, OwnSums& own, Offsets offsets,
-                                            const RiskGroup* changed = nullptr, const Change& change = {}) {
+                                            const RiskGroup* changed = nullptr, const ExposureChange& change = {}) {
   if (a.limits.account_type != AccountType::MARGIN_) return;
   uint32_t account_id = a.row.account_id;
   for (auto at = a.groups.lower_bound({currency, 0}); at != a.groups.end() && at->first.first == currency; ++at) {
@@ -305,8 +310,8 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
     for (MarginLevel level : {kInitial, kMaintenance}) {
       if (level == kMaintenance && offsets == Offsets::initial_only) break;
       bool is_changed = (&group == changed || group.has_extras) && level == kInitial;  // maintenance ignores orders
-      auto compute = [&](const Change& c) {
-        return relief(
+      auto compute = [&](const ExposureChange& c) {
+        return margin_offset(
             a.limits, s.at(at->first.second), legs_of(s, account_id, group, c),
             [&](const Listing& l) { return leg_of(s, account_id, l, c); }, level);
       };
@@ -317,7 +322,7 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
 }
 
 // Adds an account's obligations, its own margin totals and the cover that its short calls lack to a valuation.
-[[gnu::noinline]] inline void add_dues_and_groups(State& s, AccountEntry& a, uint32_t currency, Worth& w) {
+[[gnu::noinline]] inline void add_dues_and_groups(State& s, AccountEntry& a, uint32_t currency, AccountValuation& w) {
   if (auto dues = a.dues.find(currency); dues != a.dues.end()) {
     w.equity += dues->second.receivable - dues->second.payable;
     w.owed += dues->second.payable;
@@ -326,15 +331,16 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
   if (!w.own.short_calls) return;
   for (auto at = a.groups.lower_bound({currency, 0}); at != a.groups.end() && at->first.first == currency; ++at) {
     RiskGroup& group = at->second;
-    if (!group.uncovered || group.has_extras) group.uncovered = uncovered_in(s, a.row.account_id, group);
+    if (!group.uncovered || group.has_extras) group.uncovered = missing_cover_in(s, a.row.account_id, group);
     w.owed += *group.uncovered;
   }
 }
 
 // Values an account in one currency.
-inline Worth appraise(State& s, uint32_t account_id, uint32_t currency, Offsets offsets = Offsets::applied) {
+inline AccountValuation value_account(State& s, uint32_t account_id, uint32_t currency,
+                                      Offsets offsets = Offsets::applied) {
   AccountEntry& a = valued(s, account_id);
-  Worth w{a.total(currency), s.balance(account_id, currency), {}};
+  AccountValuation w{a.total(currency), s.balance(account_id, currency), {}};
   w.equity += w.cash;
   if (s.has_cross_margin) add_dues_and_groups(s, a, currency, w);
   if (w.own.legs && offsets != Offsets::ignored) apply_offsets(s, a, currency, w.own, offsets);
@@ -342,16 +348,17 @@ inline Worth appraise(State& s, uint32_t account_id, uint32_t currency, Offsets 
 }
 
 // An account's valuation as it would be after a change to its open orders, in the currency of that change.
-struct Prospect : Worth {
-  Int256 worst_of_one;  // the worst-case exposure in the instrument of the change
+struct ProspectiveValuation : AccountValuation {
+  Int256 instrument_exposure;  // the worst-case exposure in the instrument of the change
   bool is_worse;  // whether the change raises that exposure
 };
 
 // Values an account as it would be after a change to its open orders, in the currency of that change.
-inline Prospect appraise(State& s, uint32_t account_id, const Change& change, Offsets offsets = Offsets::applied) {
+inline ProspectiveValuation value_account(State& s, uint32_t account_id, const ExposureChange& change,
+                                          Offsets offsets = Offsets::applied) {
   Listing& l = s.at(change.instrument_id);
   AccountEntry& a = *s.account(account_id);
-  Prospect then{appraise(s, account_id, l.currency_id, Offsets::ignored), {}, false};
+  ProspectiveValuation then{value_account(s, account_id, l.currency_id, Offsets::ignored), {}, false};
   Stake& stake = s.stakes.of(a, s.line_of(a, l.id()));
   const RiskGroup* group = l.is_grouped && a.limits.account_type ? &join_group(stake, l) : nullptr;
   OwnSums own;
@@ -360,7 +367,7 @@ inline Prospect appraise(State& s, uint32_t account_id, const Change& change, Of
   if (group) then.own.exchange(stake.own, own);
   if (then.own.legs && offsets != Offsets::ignored)
     apply_offsets(s, a, l.currency_id, then.own, offsets, group, change);
-  then.worst_of_one = changed.worst;
+  then.instrument_exposure = changed.worst;
   then.is_worse = changed.worst > stake.sums.worst;
   return then;
 }

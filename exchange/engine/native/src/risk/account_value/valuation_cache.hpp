@@ -169,7 +169,7 @@ class Stakes {
   // An instrument's mark, during or after `refresh`. The stake becomes outdated when that mark moves.
   int64_t mark_for(Stake& stake, Listing& l) {
     if (l.marked_in != era_) [[unlikely]]
-      keep_mark(l, l.quoted_mark());
+      keep_mark(l, l.valuation_price());
     if (!std::exchange(stake.is_marked, true)) l.marked.push_back(&stake);
     if (stake.line->watched_in != era_) [[unlikely]]
       watch(stake, l);
@@ -228,7 +228,7 @@ class Stakes {
   }
 
   static Corridor corridor_of(const Listing& l) {
-    return l.underlying ? option_corridor(l) : Corridor::around(l.quoted_mark());
+    return l.underlying ? option_corridor(l) : Corridor::around(l.valuation_price());
   }
 
   static bool is_in_corridor(const Listing& l) {
@@ -237,9 +237,10 @@ class Stakes {
     // Quotes move the mark no further than up to the bid or down to the ask.
     const Bbo& best = l.book.shown();
     bool is_held_inside = !l.is_guarded || (l.guard.valuation.low <= c.high && l.guard.valuation.high >= c.low);
-    if (!l.is_modelled && is_held_inside && c.holds(l.mark()) && best.bid <= c.high && (!best.ask || best.ask >= c.low))
+    if (!l.is_modelled && is_held_inside && c.holds(l.last_or_reference_price()) && best.bid <= c.high &&
+        (!best.ask || best.ask >= c.low))
       return true;
-    return c.holds(l.quoted_mark());
+    return c.holds(l.valuation_price());
   }
 
   // Moves the corridor of each instrument whose mark has left it.
@@ -297,7 +298,7 @@ class Stakes {
   // Outdates the stakes in an instrument and its options if its mark has moved. Only stakes that were valued since the
   // last move are listed, so a move costs no more than their valuation did.
   void look_at_mark(Listing& l) {
-    int64_t mark = l.quoted_mark();
+    int64_t mark = l.valuation_price();
     if (mark != l.kept_mark) {
       outdate_marked(l);
       for (Listing* option : l.followers) {
@@ -324,9 +325,9 @@ class Stakes {
 
   [[gnu::noinline]] void follow_underlying(Listing& option) const {
     Listing& l = *option.underlying;
-    if (l.marked_in != era_) keep_mark(l, l.quoted_mark());
+    if (l.marked_in != era_) keep_mark(l, l.valuation_price());
     for (const Extra& one : option.extras)
-      if (one.share->marked_in != era_) keep_mark(*one.share, one.share->quoted_mark());
+      if (one.share->marked_in != era_) keep_mark(*one.share, one.share->valuation_price());
     if (std::exchange(option.follows, &l) != &l) l.followers.push_back(&option);
   }
 

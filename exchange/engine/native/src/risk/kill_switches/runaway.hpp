@@ -46,13 +46,13 @@ inline void review(State& s, Emitter& out, RunawayGuard& guard) {
 }
 
 // Checks the runaway limits whose counters the running command has changed.
-[[gnu::noinline]] inline void review_touched(State& s, Emitter& out) {
+[[gnu::noinline]] inline void review_runaway_counts(State& s, Emitter& out) {
   for (auto target : std::exchange(s.runaway.touched, {}))
     s.runaway.each_of(target, [&](RunawayGuard& guard) { review(s, out, guard); });
 }
 
 // Checks all loss limits. The margin sweep calls this, since other accounts' trades move the marks.
-inline void review_losses(State& s, Emitter& out) {
+inline void review_runaway_losses(State& s, Emitter& out) {
   s.runaway.each([&](RunawayGuard& guard) {
     if (!guard.counts.limits.max_loss) return;
     review(s, out, guard);

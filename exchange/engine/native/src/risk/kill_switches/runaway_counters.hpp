@@ -5,7 +5,7 @@
 
 namespace lockstep {
 
-inline Int256 marked_value(const Listing& l, const Int256& qty) { return qty * at_mark(1, l.quoted_mark(), l); }
+inline Int256 marked_value(const Listing& l, const Int256& qty) { return qty * at_mark(1, l.valuation_price(), l); }
 
 // Records in a guard's P&L the purchase of a signed quantity for `paid` cash units.
 inline void hold(RunawayGuard& guard, uint32_t instrument_id, const Int256& qty, const Int256& paid) {
@@ -14,11 +14,12 @@ inline void hold(RunawayGuard& guard, uint32_t instrument_id, const Int256& qty,
 }
 
 // Adds an account's positions to a guard's P&L, as if they were bought at their marks now.
-inline void hold_positions(State& s, RunawayGuard& guard, uint32_t account_id) {
+inline void add_positions_to_pnl(State& s, RunawayGuard& guard, uint32_t account_id) {
   const RunawayLimits& limits = guard.counts.limits;
   if (limits.max_loss)
     for (const Line* line : s.account(account_id)->lines())
-      if (const Listing& l = s.at(line->instrument_id); line->qty && l.currency == limits.currency && l.quoted_mark())
+      if (const Listing& l = s.at(line->instrument_id);
+          line->qty && l.currency == limits.currency && l.valuation_price())
         hold(guard, l.id(), line->qty, marked_value(l, line->qty));
 }
 
@@ -29,7 +30,7 @@ inline void hold_positions(State& s, RunawayGuard& guard, uint32_t account_id) {
   if (!limits.max_loss) return;
   bool is_member = limits.scope == KillScope::MEMBER_;
   for (uint32_t account_id : is_member ? s.member(limits.target_id)->accounts : s.covered_by(limits.target_id))
-    hold_positions(s, guard, account_id);
+    add_positions_to_pnl(s, guard, account_id);
 }
 
 // Calls `f` with each guard of an account (0 = none), of its main account and of its member.
@@ -43,7 +44,7 @@ void each_guard(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
 
 // Calls `f` with the counters of each guard of an account and member, in a running window and marked for review.
 template <class F>
-void each_current(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
+void touch_guards(State& s, uint32_t account_id, uint32_t member_id, F&& f) {
   each_guard(s, account_id, member_id, [&](RunawayGuard& guard) {
     if (guard.counts.window_end_ns <= s.now_ns()) start_window(s, guard);
     s.runaway.touched.insert({guard.counts.limits.scope, guard.counts.limits.target_id});
@@ -67,7 +68,7 @@ inline void count_pnl(State& s, const TradeRecord& r, int sign) {
 [[gnu::noinline]] inline void count_execution(State& s, const TradeRecord& r) {
   Int256 value = s.at(r.instrument_id).traded_value(r.price, r.qty);
   for (uint32_t account_id : {r.buy_account_id, r.sell_account_id})
-    each_current(s, account_id, 0, [&](RunawayCounts& counts) {
+    touch_guards(s, account_id, 0, [&](RunawayCounts& counts) {
       ++counts.executions;
       if (counts.limits.currency == r.currency) counts.notional += value;
     });
@@ -78,15 +79,15 @@ inline void count_pnl(State& s, const TradeRecord& r, int sign) {
 inline void count_rejection(State& s, uint32_t member_id, uint32_t account_id, Reason reason) {
   if (s.runaway.guards.empty() || reason == R::KILL_SWITCH_ENGAGED_) return;
   bool is_own = s.account(account_id) && s.account(account_id)->row.member_id == member_id;
-  each_current(s, is_own ? account_id : 0, member_id, [](RunawayCounts& counts) { ++counts.rejections; });
+  touch_guards(s, is_own ? account_id : 0, member_id, [](RunawayCounts& counts) { ++counts.rejections; });
 }
 
 // The guards from whose P&L an instrument was removed, each with its quantity.
-using SetAside = std::vector<std::pair<RunawayGuard*, Int256>>;
+using RemovedFromPnl = std::vector<std::pair<RunawayGuard*, Int256>>;
 
 // Takes an instrument out of every guard's P&L at its mark, before its units change.
-inline SetAside set_aside(State& s, const Listing& l) {
-  SetAside found;
+inline RemovedFromPnl remove_from_runaway_pnl(State& s, const Listing& l) {
+  RemovedFromPnl found;
   s.runaway.each([&](RunawayGuard& guard) {
     if (auto held = guard.held.find(l.id()); held != guard.held.end()) found.push_back({&guard, held->second});
   });
@@ -96,7 +97,7 @@ inline SetAside set_aside(State& s, const Listing& l) {
 
 // Puts removed quantities back at the new mark, so that a change of units is no gain or loss. A split multiplies them
 // by `num` / `den`.
-inline void take_back(const Listing& l, const SetAside& aside, uint64_t num = 1, uint64_t den = 1) {
+inline void restore_to_runaway_pnl(const Listing& l, const RemovedFromPnl& aside, uint64_t num = 1, uint64_t den = 1) {
   for (auto& [guard, former] : aside) {
     Int256 qty = floor_div(times(former, num), den);
     hold(*guard, l.id(), qty, marked_value(l, qty));

@@ -7,23 +7,23 @@
 namespace lockstep {
 
 // Whether a margin call in a currency covers an instrument: one in its pool that is no perpetual.
-inline bool is_called(State& s, const std::string& currency, const Listing& l) {
+inline bool is_under_margin_call(State& s, const std::string& currency, const Listing& l) {
   if (l.perpetual) return false;
-  return l.currency == currency || root_of(s, l.currency_id) == root_of(s, s.currency_id(currency));
+  return l.currency == currency || root_currency(s, l.currency_id) == root_currency(s, s.currency_id(currency));
 }
 
 // Calls `f` with the spot pairs and signed quantities to sell that turn an account's assets into the root currency. The
 // asset farthest from the root comes first. Each balance is read only when its turn comes, so it includes what the
 // earlier conversions brought.
 template <class F>
-void each_conversion(State& s, uint32_t account_id, const std::string& currency, F&& f) {
+void each_asset_conversion(State& s, uint32_t account_id, const std::string& currency, F&& f) {
   const std::vector<uint32_t>& assets = asset_links(s).order;
   for (auto asset = assets.rbegin(); asset != assets.rend(); ++asset) {
     Listing* pair = link_of(s, *asset)->pair;
     Int256 balance = s.balance(account_id, *asset);
-    if (!pair || !balance || !is_called(s, currency, *pair)) continue;
+    if (!pair || !balance || !is_under_margin_call(s, currency, *pair)) continue;
     bool is_base = *asset == pair->base_id;
-    u128 unit = is_base ? pair->base_scale : static_cast<u128>(pair->mark()) * pair->scale64;
+    u128 unit = is_base ? pair->base_scale : static_cast<u128>(pair->last_or_reference_price()) * pair->scale64;
     i128 qty = unit ? min(floor_div(abs(balance), unit), kLargeQtyMax).w[0] : 0;
     if (qty >= pair->instrument.lot_size) f(*pair, is_base != balance.negative() ? qty : -qty);
   }
@@ -37,7 +37,7 @@ inline int64_t forced_qty(const Listing& l, i128 position) {
 
 // The quantity and labels of an order that the venue enters to liquidate or deleverage. `qty` is negative for a sale,
 // and `prefix` starts its client order id.
-struct Forced {
+struct ForcedOrder {
   int64_t qty;
   std::string prefix = "LIQ";
   std::string_view source{};
@@ -47,7 +47,7 @@ struct Forced {
 
 // Accepts and reports a forced order. The caller executes it.
 [[gnu::noinline]] inline Order* accept_forced(State& s, Emitter& out, uint32_t account_id, Listing& l,
-                                              const Forced& forced) {
+                                              const ForcedOrder& forced) {
   int side = forced.qty > 0 ? Side::BUY_ : Side::SELL_;
   uint32_t member_id = s.account(account_id)->row.member_id;
   std::string name = forced.prefix + "-" + std::to_string(s.head.last_order_id + 1);
@@ -66,7 +66,7 @@ struct Forced {
   c.source = forced.source;
   c.cl_ord_id = name;
   Order* o = accept(s, l, c, 0);
-  s.extras_of(o).cap_price = reach_of_forced(l, side);
+  s.extras_of(o).cap_price = forced_order_limit(l, side);
   remember(s, const_cast<Remembered*>(o->name), {CommandKind::NEW_ORDER_, 0, 0, NameKey(member_id, name)},
            EventKind::ACCEPTED_, 0, o->order_id, "", nullptr);
   out.emit(Accepted{o->state()});
@@ -81,7 +81,7 @@ struct Forced {
 }
 
 // Enters and matches a forced order that closes a signed quantity. Returns how much it closed.
-inline int64_t force(State& s, Emitter& out, uint32_t account_id, Listing& l, i128 position) {
+inline int64_t send_forced_order(State& s, Emitter& out, uint32_t account_id, Listing& l, i128 position) {
   int64_t qty = forced_qty(l, position);
   if (!qty) return 0;
   Order* o = accept_forced(s, out, account_id, l,

@@ -10,16 +10,17 @@ namespace lockstep {
 // A liquidation uses it to close a position only as far as the worst loss below the mark, the worst loss above it, and
 // the slope beyond a far price get no worse. The P&L is linear between zero, the mark, the strikes and that far price,
 // so only those points are stored. The further shares that an option delivers stay at their marks.
-class Payoff {
+class ExpiryPayoff {
  public:
-  Payoff(const Listing& underlying, const std::vector<std::pair<Listing*, int64_t>>& positions)
+  ExpiryPayoff(const Listing& underlying, const std::vector<std::pair<Listing*, int64_t>>& positions)
       : underlying_(underlying) {
-    int64_t spot = std::max<int64_t>(underlying.quoted_mark() - underlying.instrument.price_offset, 0);
+    int64_t spot = std::max<int64_t>(underlying.valuation_price() - underlying.instrument.price_offset, 0);
     std::set<int64_t> prices{0, spot};
     for (auto [l, qty] : positions) {
-      marks_[l->id()] = l->quoted_mark();
+      marks_[l->id()] = l->valuation_price();
       int64_t extras = extras_[l->id()] = with_extras(*l, 0);
-      if (l->underlying) prices.insert(static_cast<int64_t>(min(strike_of(*l, underlying, extras), kPriceMax).w[0]));
+      if (l->underlying)
+        prices.insert(static_cast<int64_t>(min(strike_in_underlying(*l, underlying, extras), kPriceMax).w[0]));
     }
     prices_.assign(prices.begin(), prices.end());
     prices_.push_back(static_cast<int64_t>(std::min<i128>(i128{prices_.back()} * kFar + 1, kPriceMax)));
@@ -61,14 +62,15 @@ class Payoff {
     for (int64_t price : prices_) {
       i128 value =
           l.underlying
-              ? intrinsic(l, std::min<i128>(i128{spot_at(l, underlying_, price)} + extras_.at(l.id()), kPriceMax))
+              ? intrinsic_value(
+                    l, std::min<i128>(i128{to_option_units(l, underlying_, price)} + extras_.at(l.id()), kPriceMax))
               : i128{price} + underlying_.instrument.price_offset;
       gains.push_back((value - mark) * l.scale64);
     }
     return gains;
   }
 
-  static u128 slope_of(const Listing& l) { return l.is_put_option() ? 0 : weight_of(l); }
+  static u128 slope_of(const Listing& l) { return l.is_put_option() ? 0 : underlying_weight(l); }
 
   const Listing& underlying_;
   std::map<uint32_t, int64_t> marks_, extras_;

@@ -28,7 +28,7 @@ inline int64_t parts_needed(int64_t whole, const Int256& gap, const Int256& savi
 }
 
 // Rounds a quantity up to whole lots.
-inline int64_t in_lots(const Listing& l, int64_t qty) {
+inline int64_t round_up_to_lots(const Listing& l, int64_t qty) {
   return static_cast<int64_t>(ceil_div(i128{qty}, i128{l.instrument.lot_size})) * l.instrument.lot_size;
 }
 
@@ -45,7 +45,7 @@ class Liquidation {
     find_payoffs(listings);
     for (Listing* l : listings)
       if (!l->is_pair && is_open(*l) && is_deficient()) close_alone(*l, listings);
-    each_conversion(s, account_id_, currency_, [&](Listing& pair, i128 qty) {
+    each_asset_conversion(s, account_id_, currency_, [&](Listing& pair, i128 qty) {
       if (is_open(pair) && is_deficient()) convert(pair, static_cast<int64_t>(qty));
     });
     std::set<uint32_t> seen;
@@ -77,9 +77,9 @@ class Liquidation {
     Int256 equity, required, target;
   };
   Figures figures() {
-    Collateral whole = collateral(s, account_id_, s.currency_id(currency_));
+    CollateralValuation whole = value_collateral(s, account_id_, s.currency_id(currency_));
     Int256 required = whole.maintenance(limits_);
-    return {whole.equity, required, required + share(required, kBufferBp)};
+    return {whole.equity, required, required + bp_rounded_up(required, kBufferBp)};
   }
   bool is_deficient() {
     Figures f = figures();
@@ -94,9 +94,9 @@ class Liquidation {
   // By how much closing these signed quantities `count` times at their marks would narrow the gap.
   Int256 saving(const Steps& steps, int64_t count = 1) {
     std::vector<Purchase> purchases;
-    for (auto [l, qty] : steps) purchases.push_back({l, -qty * count, l->quoted_mark()});
+    for (auto [l, qty] : steps) purchases.push_back({l, -qty * count, l->valuation_price()});
     Int256 before = gap();
-    Supposing closed(s, account_id_, purchases);
+    AssumeTrades closed(s, account_id_, purchases);
     return before - gap();
   }
 
@@ -129,7 +129,7 @@ class Liquidation {
     };
     for (const Line* line : s.account(account_id_)->lines()) {
       const Listing& l = s.at(line->instrument_id);
-      if (!line->qty || !is_called(s, currency_, l)) continue;
+      if (!line->qty || !is_under_margin_call(s, currency_, l)) continue;
       add(l);
       if (l.underlying && l.underlying->is_pair) add(*l.underlying);
     }
@@ -146,18 +146,18 @@ class Liquidation {
     for (Listing* l : listings) legs[underlying_id(*l)].push_back({l, held(*l)});
     payoffs_.clear();
     for (auto& [id, members] : legs) {
-      if (members.size() < 2 || !s.at(id).quoted_mark()) continue;
-      auto payoff = std::make_shared<Payoff>(s.at(id), members);
+      if (members.size() < 2 || !s.at(id).valuation_price()) continue;
+      auto payoff = std::make_shared<ExpiryPayoff>(s.at(id), members);
       for (auto [l, qty] : members) payoffs_[l->id()] = payoff;
     }
   }
-  Payoff* payoff_of(const Listing& l) const {
+  ExpiryPayoff* payoff_of(const Listing& l) const {
     auto found = payoffs_.find(l.id());
     return found == payoffs_.end() ? nullptr : found->second.get();
   }
   // How much of a position one order can close without raising the worst loss at expiry.
   int64_t closable(const Listing& l, int64_t position) const {
-    const Payoff* payoff = payoff_of(l);
+    const ExpiryPayoff* payoff = payoff_of(l);
     return forced_qty(l, payoff ? payoff->closable(l, position) : position);
   }
 
@@ -172,19 +172,19 @@ class Liquidation {
     }
     int64_t qty = position ? closable(l, position) : 0;
     if (!qty) return;
-    if (!l.quoted_mark())
+    if (!l.valuation_price())
       close(l, sign * qty);
     else if (Int256 saved = saving({{&l, sign * qty}}); saved > Int256())
-      close(l, sign * in_lots(l, parts_needed(qty, gap(), saved)));
+      close(l, sign * round_up_to_lots(l, parts_needed(qty, gap(), saved)));
   }
 
   // Converts an asset towards the root currency in a spot pair. What that saves can show only after the next
   // conversion, so it is estimated from the value.
   void convert(Listing& pair, int64_t position) {
     int64_t qty = closable(pair, position);
-    Int256 value = to_root(at_mark(qty, pair.quoted_mark(), pair), rate_of(s, pair.currency_id));
+    Int256 value = to_root(at_mark(qty, pair.valuation_price(), pair), asset_rate(s, pair.currency_id));
     int64_t bp = margin_bp(limits_, kMaintenance) + (position > 0 ? pair.instrument.haircut_bp : 0);
-    qty = in_lots(pair, parts_needed(qty, gap(), floor_div(value * Int256(bp), u128{kBasisPoints})));
+    qty = round_up_to_lots(pair, parts_needed(qty, gap(), floor_div(value * Int256(bp), u128{kBasisPoints})));
     close(pair, position > 0 ? qty : -qty);
   }
 
@@ -201,7 +201,7 @@ class Liquidation {
     int64_t count = parts_needed(whole, gap(), saved);
     for (auto [l, qty] : steps) {
       int side = qty > 0 ? Side::SELL_ : Side::BUY_;
-      int64_t found = market_cost(*l, side, reach_of_forced(*l, side), forced_qty(*l, qty * count)).qty;
+      int64_t found = market_cost(*l, side, forced_order_limit(*l, side), forced_qty(*l, qty * count)).qty;
       count = std::min(count, found / std::abs(qty));
     }
     std::ranges::stable_sort(steps, {}, [](auto& one) { return !one.first->underlying ? 1 : one.second > 0 ? 2 : 0; });
@@ -218,9 +218,9 @@ class Liquidation {
     Figures f = figures();
     out.emit(LiquidationOrdered{account_id_, l.id(), s.head.last_order_id + 1, -sign * qty, f.equity, f.required,
                                 f.target, is_strategy, currency_});
-    int64_t closed = force(s, out, account_id_, l, sign * qty);
+    int64_t closed = send_forced_order(s, out, account_id_, l, sign * qty);
     if (closed < qty) exhausted_.insert(l.id());
-    if (Payoff* payoff = payoff_of(l)) payoff->add(l, -sign * closed);
+    if (ExpiryPayoff* payoff = payoff_of(l)) payoff->add(l, -sign * closed);
     fit_to_position(s, out, orders, kReason);
     return closed;
   }
@@ -231,13 +231,13 @@ class Liquidation {
   const std::string& currency_;
   const AccountLimits& limits_;
   std::set<uint32_t> exhausted_;
-  std::map<uint32_t, std::shared_ptr<Payoff>> payoffs_;  // by instrument, where options are involved
+  std::map<uint32_t, std::shared_ptr<ExpiryPayoff>> payoffs_;  // by instrument, where options are involved
 };
 
 // Cancels an account's opening orders, and then closes positions while it lacks margin.
 [[gnu::cold]] inline void restore_margin(State& s, Emitter& out, uint32_t account_id, const std::string& currency) {
   std::vector<Order*> orders = s.select(0, account_id, 0, 0);
-  std::erase_if(orders, [&](Order* o) { return !is_called(s, currency, s.at(o)) || o->is_suspended(); });
+  std::erase_if(orders, [&](Order* o) { return !is_under_margin_call(s, currency, s.at(o)) || o->is_suspended(); });
   for (Order* o : orders)
     if (held_qty(s, account_id, s.at(o)) * (o->is_buy() ? 1 : -1) >= 0)
       cancel(s, out, o, CancelReason::FORCED_LIQUIDATION_);

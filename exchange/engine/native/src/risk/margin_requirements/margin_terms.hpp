@@ -49,7 +49,7 @@ Verdict judge_rows(const State& s, const std::string& name, const std::vector<Ro
 
 // The first field of an instrument's terms that suits neither it nor its spread group, or null.
 template <class TermsOf>
-const char* misfit(const State& s, const Listing& l, TermsOf&& terms_of) {
+const char* unsuitable_field(const State& s, const Listing& l, TermsOf&& terms_of) {
   const MarginTerms& t = terms_of(l);
   const Listing* root = t.spread_group_id ? s.listing(t.spread_group_id) : &l;
   bool is_option = l.instrument.option.underlying_id;
@@ -75,7 +75,7 @@ const char* misfit(const State& s, const Listing& l, TermsOf&& terms_of) {
   };
   for (auto& l : s.listings) {
     if (l->is_retired() || !(changed.contains(l->id()) || changed.contains(l->margin.spread_group_id))) continue;
-    if (const char* fault = misfit(s, *l, terms_of))
+    if (const char* fault = unsuitable_field(s, *l, terms_of))
       return refuse(R::INVALID_FIELD_, "terms[" + l->symbol + "]." + fault);
   }
   bool is_same = std::ranges::all_of(c.terms, [&](auto& row) { return row == s.at(row.instrument_id).margin; });
@@ -114,7 +114,7 @@ inline void effect(State& s, Emitter& out, const SetMarks& c) {
       s.timers.insert({until_ns, TimerKind::MARK_EXPIRY, l.id()});
     }
     out.emit(l.supplied);
-    take_supplied(s, out, l);
+    follow_supplied_prices(s, out, l);
     show_supplied(l);
     if (!l.perpetual || !s.runaway.guards.empty()) schedule_sweep(s);
     if (!l.perpetual) continue;

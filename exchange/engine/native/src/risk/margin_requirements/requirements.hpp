@@ -27,7 +27,7 @@ inline Int256 at_mark(i128 qty, int64_t mark, const Listing& l) {
 inline Int256 ceil_div(const Int256& value, u128 d) { return -floor_div(-value, d); }
 
 // `bp` basis points of an amount. It is rounded up, so a requirement is never too low.
-inline Int256 share(const Int256& value, int64_t bp) {
+inline Int256 bp_rounded_up(const Int256& value, int64_t bp) {
   return ceil_div(times(value, static_cast<uint64_t>(bp)), static_cast<u128>(kBasisPoints));
 }
 
@@ -62,7 +62,7 @@ inline bool counts_slippage(const Listing& l) { return l.has_own_margin && (l.un
 
 // An account's position and open orders in one instrument, as the input of margin formulas. `value` is the signed
 // position at the mark. `spot` is set only for an option.
-struct Leg {
+struct MarginLeg {
   const Listing* listing;
   i128 position, buy_qty, sell_qty;
   int64_t mark, spot;
@@ -93,14 +93,15 @@ struct Leg {
 };
 
 // The margin of an unhedged position in anything but an option (R16.2).
-inline Int256 outright(const AccountLimits& limits, const Listing& l, MarginLevel level, const Int256& value,
-                       const Int256& qty) {
+inline Int256 outright_margin(const AccountLimits& limits, const Listing& l, MarginLevel level, const Int256& value,
+                              const Int256& qty) {
   const MarginTerms& t = l.margin;
-  if (!has_requirement(t)) return share(value, margin_bp(limits, level));
+  if (!has_requirement(t)) return bp_rounded_up(value, margin_bp(limits, level));
   Int256 amount(level == kInitial ? t.initial_amount : t.maintenance_amount);
-  Int256 own = share(value, rate_bp(t, level)) + ceil_div(amount * qty, power_of_ten(l.instrument.qty_decimals));
-  if (limits.flags & AccountFlag::HOUSE_ADD_ON_) return own + share(value, add_on_bp(limits, level));
-  return max(own, share(value, floor_bp(limits, level)));
+  Int256 own =
+      bp_rounded_up(value, rate_bp(t, level)) + ceil_div(amount * qty, power_of_ten(l.instrument.qty_decimals));
+  if (limits.flags & AccountFlag::HOUSE_ADD_ON_) return own + bp_rounded_up(value, add_on_bp(limits, level));
+  return max(own, bp_rounded_up(value, floor_bp(limits, level)));
 }
 
 // The outright margin as one rate, for an instrument without amounts per unit. Rounding adds at most 2 cash units.
@@ -115,7 +116,7 @@ inline i128 part_of_price(int64_t price, int64_t bp) {
 }
 
 // The margin of an uncovered short option beyond its premium, in its price units.
-inline i128 naked_price(const AccountLimits& limits, const Listing& option, int64_t spot, MarginLevel level) {
+inline i128 naked_option_margin(const AccountLimits& limits, const Listing& option, int64_t spot, MarginLevel level) {
   const MarginTerms& t = option.underlying->margin;
   int64_t strike = option.strike(), more = add_on_bp(limits, level);
   if (spot <= 0) spot = strike;
@@ -123,25 +124,25 @@ inline i128 naked_price(const AccountLimits& limits, const Listing& option, int6
   return std::max(part_of_price(spot, option_bp(t) + more) - out_of_the_money,
                   part_of_price(option.is_call_option() ? spot : strike, option_floor_bp(t) + more));
 }
-inline i128 naked_price(const AccountLimits& limits, const Leg& leg, MarginLevel level) {
-  return naked_price(limits, *leg.listing, leg.spot, level);
+inline i128 naked_option_margin(const AccountLimits& limits, const MarginLeg& leg, MarginLevel level) {
+  return naked_option_margin(limits, *leg.listing, leg.spot, level);
 }
 
 // What open buys would lose against the mark. Buys that only close count nothing, except beyond the closing range of a
 // written option.
-inline Int256 buy_slippage(const Leg& leg) {
+inline Int256 buy_slippage(const MarginLeg& leg) {
   if (leg.high() > 0) return leg.mark ? max(leg.buy_value - leg.at_mark(leg.buy_qty), 0) : Int256();
   if (!leg.listing->underlying || !(leg.buy_qty || leg.buy_value)) return {};
   return max(leg.buy_value - leg.at_price(leg.buy_qty, i128{leg.mark} + closing_range(*leg.listing, leg.mark)), 0);
 }
 
 // What open sells that go short would lose against the mark.
-inline Int256 sell_slippage(const Leg& leg) {
+inline Int256 sell_slippage(const MarginLeg& leg) {
   return leg.low() < 0 ? max(leg.at_mark(leg.sell_qty) - leg.sell_value, 0) : Int256();
 }
 
 // The initial margin of a leg that is no option: that of its worse side, plus slippage.
-inline Int256 linear_initial(const AccountLimits& limits, const Leg& leg) {
+inline Int256 linear_initial_margin(const AccountLimits& limits, const MarginLeg& leg) {
   const Listing& l = *leg.listing;
   Int256 buys = leg.buy_value, slippage;
   if (l.is_future()) {
@@ -150,34 +151,34 @@ inline Int256 linear_initial(const AccountLimits& limits, const Leg& leg) {
   }
   i128 long_qty = leg.high() > 0 ? std::max(leg.high(), leg.buy_qty) : 0;
   i128 short_qty = leg.low() < 0 ? std::max(-leg.low(), leg.sell_qty) : 0;
-  return slippage + max(outright(limits, l, kInitial, max(leg.long_case(buys), 0), long_qty),
-                        outright(limits, l, kInitial, max(leg.short_case(leg.sold()), 0), short_qty));
+  return slippage + max(outright_margin(limits, l, kInitial, max(leg.long_case(buys), 0), long_qty),
+                        outright_margin(limits, l, kInitial, max(leg.short_case(leg.sold()), 0), short_qty));
 }
 
 // The margin of a leg in an option, or in an instrument with margin terms.
-inline Int256 own_margin(const AccountLimits& limits, const Leg& leg, MarginLevel level) {
+inline Int256 own_margin(const AccountLimits& limits, const MarginLeg& leg, MarginLevel level) {
   Int256 margin;
   if (leg.listing->underlying) {
     margin = max(leg.value, 0);
-    if (leg.low(level) < 0) margin += leg.at_price(-leg.low(level), naked_price(limits, leg, level));
+    if (leg.low(level) < 0) margin += leg.at_price(-leg.low(level), naked_option_margin(limits, leg, level));
     if (level == kMaintenance) return margin;
     margin += sell_slippage(leg) + (leg.high() > 0 ? leg.buy_value : buy_slippage(leg));
   } else if (level == kMaintenance) {
-    return outright(limits, *leg.listing, level, abs(leg.value), abs(Int256(leg.position)));
+    return outright_margin(limits, *leg.listing, level, abs(leg.value), abs(Int256(leg.position)));
   } else {
-    margin = linear_initial(limits, leg);
+    margin = linear_initial_margin(limits, leg);
   }
   return leg.worst_case() >= kUnknownValue ? margin + kUnknownValue : margin;
 }
 
 // The margin of a leg before offsets, by its instrument's terms or the account's rates.
-inline Int256 margin_of(const AccountLimits& limits, const Leg& leg, MarginLevel level) {
+inline Int256 margin_of(const AccountLimits& limits, const MarginLeg& leg, MarginLevel level) {
   if (leg.listing->has_own_margin) return own_margin(limits, leg, level);
-  return share(level == kInitial ? leg.worst_case() : abs(leg.value), margin_bp(limits, level));
+  return bp_rounded_up(level == kInitial ? leg.worst_case() : abs(leg.value), margin_bp(limits, level));
 }
 
 // The cash that secures a cash account's short puts: their strikes, less the buys that close them.
-inline Int256 secured_cash(const Leg& leg) {
+inline Int256 secured_cash(const MarginLeg& leg) {
   if (!leg.listing->is_put_option() || leg.low() >= 0) return {};
   auto at_strike = [&](i128 qty) { return at_mark(qty, leg.listing->strike(), *leg.listing); };
   Int256 closing = leg.high() <= 0 ? min(leg.buy_value, at_strike(-leg.position)) : Int256();

@@ -27,12 +27,12 @@ namespace lockstep {
   std::string remedy = "give a limit within it";
   if (l.guard.valuation.protection_bp && !limits.collar_bp && !is_stop) {
     int64_t indicated = l.session.indicated.price, shown = indicated ? indicated : l.book.opposite(side).best_price();
-    bool is_near = shown && is_in_reach(side, beyond(side, shown, collar), price);
+    bool is_near = shown && is_in_reach(side, collar_limit(side, shown, collar), price);
     if (is_near && (indicated || is_in_reach(side, price, shown))) return false;
     if (shown) remedy += ", or at the market's price " + price_text(l, shown);
   }
   std::string text = "the account's collar around " + price_text(l, anchor) + " allows no ";
-  text += (side == Side::BUY_ ? "buy above " : "sale below ") + price_text(l, beyond(side, anchor, collar));
+  text += (side == Side::BUY_ ? "buy above " : "sale below ") + price_text(l, collar_limit(side, anchor, collar));
   s.perpetuals.refusal = (text + "; " + remedy).substr(0, kTextMax);
   return true;
 }
@@ -42,7 +42,7 @@ namespace lockstep {
 inline bool breaks_collar(State& s, const AccountLimits& limits, Listing& l, int side, int64_t price,
                           int64_t stop_price) {
   if (!collar_bp(limits)) return false;
-  int64_t mark = l.anchor();
+  int64_t mark = l.collar_reference();
   bool is_later = !mark || (side == Side::BUY_ ? stop_price > mark : stop_price < mark);
   int64_t anchor = stop_price && is_later ? stop_price : mark;
   if (!anchor || !price) return false;

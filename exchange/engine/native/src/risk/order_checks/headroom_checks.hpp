@@ -29,7 +29,7 @@ inline bool has_used_day_trades(const AccountEntry& a) {
   for (auto& [currency, dues] : a.dues) a.total(currency);
   for (auto& [currency, sums] : a.totals) {
     if (sums.unbounded) return;
-    if (root_of(s, currency) != currency) {
+    if (root_currency(s, currency) != currency) {
       if (sums.exposure || sums.equity || a.dues.contains(currency)) return;
       continue;
     }
@@ -86,7 +86,8 @@ inline bool is_clear_of_margin_call(State& s, AccountEntry& a) {
 }
 
 // Whether headroom proves that an account can afford a change. The caller must exclude a cash account's short sale.
-[[gnu::always_inline]] inline bool fits_headroom(State& s, AccountEntry& a, Listing& l, Line& line, const Change& c) {
+[[gnu::always_inline]] inline bool fits_headroom(State& s, AccountEntry& a, Listing& l, Line& line,
+                                                 const ExposureChange& c) {
   if (!s.stakes.has_headroom(a)) return false;
   bool is_buy = c.side == Side::BUY_;
   const Bounds* b = s.stakes.bounds_for(a, l, line, is_buy);

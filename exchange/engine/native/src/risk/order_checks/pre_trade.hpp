@@ -20,12 +20,12 @@
 namespace lockstep {
 
 // A new order or replace as the pre-trade checks see it: what it adds to an account's risk.
-struct Ask {
+struct RiskRequest {
   uint32_t flags;  // those of a new or replaced order, and 0 when the engine extends an order
   uint32_t account_id;
   Listing& listing;
   int64_t order_qty;
-  Change change;
+  ExposureChange change;
   int64_t price;  // the price at which the order is reserved
   int64_t limit = 0;  // the order's own limit
   int64_t stop_price = 0;
@@ -34,7 +34,7 @@ struct Ask {
 
 // Whether an order is a stop to buy an option, with any limit near its stop price. It will trade near that price, so
 // its distance from today's mark is no loss.
-inline bool is_stop_loss(const Ask& ask) {
+inline bool is_stop_loss(const RiskRequest& ask) {
   return ask.listing.underlying && ask.stop_price && ask.change.side == Side::BUY_ &&
          ask.limit - ask.stop_price <= closing_range(ask.listing, ask.stop_price);
 }
@@ -44,14 +44,14 @@ inline bool counts_slippage(const AccountLimits& limits, const Listing& l) {
 }
 
 // Whether a request adds no risk. Where slippage needs margin, a sale's lower limit does add risk.
-inline bool adds_nothing(const AccountLimits& limits, const Ask& ask) {
-  const Change& c = ask.change;
+inline bool adds_nothing(const AccountLimits& limits, const RiskRequest& ask) {
+  const ExposureChange& c = ask.change;
   return c.qty <= 0 && c.value <= Int256() && (c.side == Side::BUY_ || !counts_slippage(limits, ask.listing));
 }
 
 // Whether a request adds quantity that, with the open orders of its side, exceeds the position that they close.
-[[gnu::always_inline]] inline bool opens(const State& s, const Ask& ask, const Line& line) {
-  const Change& c = ask.change;
+[[gnu::always_inline]] inline bool opens(const State& s, const RiskRequest& ask, const Line& line) {
+  const ExposureChange& c = ask.change;
   i128 closable = c.side == Side::BUY_ ? -line.qty : line.qty;
   return c.qty > 0 && open_qty(s, ask.account_id, line, c.side) + c.qty > closable;
 }
@@ -67,9 +67,9 @@ inline int64_t adv_of(const State& s, Listing& l) {
 }
 
 // Checks the position limit (R8.9), the share of the daily volume (R8.10), and that a cash account opens no future.
-[[gnu::always_inline]] inline Reason refuse_position(State& s, const AccountLimits& limits, const Ask& ask,
+[[gnu::always_inline]] inline Reason refuse_position(State& s, const AccountLimits& limits, const RiskRequest& ask,
                                                      const Line& line) {
-  const Change& c = ask.change;
+  const ExposureChange& c = ask.change;
   if (limits.max_position && c.qty > 0) {
     i128 held = ask.listing.is_pair ? held_qty(s, ask.account_id, ask.listing) : line.qty;
     i128 worst = open_qty(s, ask.account_id, line, c.side) + c.qty + (c.side == Side::BUY_ ? held : -held);
@@ -84,8 +84,8 @@ inline int64_t adv_of(const State& s, Listing& l) {
 }
 
 // Whether a cash account cannot pay for a buy, or cannot secure a put that it writes.
-inline bool is_cash_short(State& s, const Ask& ask, const Line& line, const Prospect& then) {
-  const Change& c = ask.change;
+inline bool lacks_cash(State& s, const RiskRequest& ask, const Line& line, const ProspectiveValuation& then) {
+  const ExposureChange& c = ask.change;
   const Listing& l = ask.listing;
   if (l.is_future() || !(c.side == Side::BUY_ ? c.value > Int256() : l.is_put_option() && opens(s, ask, line)))
     return false;
@@ -95,37 +95,37 @@ inline bool is_cash_short(State& s, const Ask& ask, const Line& line, const Pros
     return ask.price > l.strike() || then.reserved() - then.own.secured > then.cash;
   }
   // If a bust has left the account owing securities, the cash to buy them back buys nothing else.
-  return then.reserved() + then.owed > then.cash || owes_elsewhere(s, ask.account_id, l.currency_id);
+  return then.reserved() + then.owed > then.cash || has_deficit_elsewhere(s, ask.account_id, l.currency_id);
 }
 
 // Whether a cash account's sale would be short, or would leave a written call uncovered.
-inline bool is_position_short(State& s, const Ask& ask, const Line& line, const Prospect& then) {
+inline bool lacks_securities(State& s, const RiskRequest& ask, const Line& line, const ProspectiveValuation& then) {
   const Listing& l = ask.listing;
   bool is_opening = opens(s, ask, line);
   if (is_opening && !l.underlying) return true;
   bool needs_cover = l.underlying ? is_opening && l.is_call_option() : ask.change.qty > 0 && !l.options.empty();
-  return needs_cover && then.own.short_calls && uncovered(s, ask.account_id, l, ask.change) > Int256();
+  return needs_cover && then.own.short_calls && missing_call_cover(s, ask.account_id, l, ask.change) > Int256();
 }
 
 // Runs checks R8.11 to R8.13 on a valuation that includes the request. `initial` is a margin account's initial margin,
 // and `raises` says whether the request adds risk.
-inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask, const Prospect& then,
-                           const Int256& initial, bool raises) {
-  const Change& c = ask.change;
+inline Reason refuse_money(State& s, const AccountLimits& limits, const RiskRequest& ask,
+                           const ProspectiveValuation& then, const Int256& initial, bool raises) {
+  const ExposureChange& c = ask.change;
   bool cash = limits.account_type == AccountType::CASH_;
   bool is_margin = limits.account_type == AccountType::MARGIN_;
   Line& line = s.line(ask.account_id, c.instrument_id);
   bool is_called = is_in_margin_call(s, ask.account_id, ask.listing.currency_id);
-  if (raises && (is_called || (is_margin && owes_elsewhere(s, ask.account_id, ask.listing.currency_id))))
+  if (raises && (is_called || (is_margin && has_deficit_elsewhere(s, ask.account_id, ask.listing.currency_id))))
     return R::ACCOUNT_IN_MARGIN_CALL_;
   // Losses use credit too. Otherwise a colluding account could win the limit again and again.
   Int256 on_credit = then.worst + max(-then.equity, Int256());
   if (raises && limits.credit_limit && Int256(limits.credit_limit) < on_credit) return R::CREDIT_LIMIT_EXCEEDED_;
-  if (cash && is_cash_short(s, ask, line, then)) return R::INSUFFICIENT_CASH_;
-  if (cash && c.side != Side::BUY_ && is_position_short(s, ask, line, then)) return R::INSUFFICIENT_POSITION_;
+  if (cash && lacks_cash(s, ask, line, then)) return R::INSUFFICIENT_CASH_;
+  if (cash && c.side != Side::BUY_ && lacks_securities(s, ask, line, then)) return R::INSUFFICIENT_POSITION_;
   if (is_margin && raises && then.equity - then.fees < initial) return R::INSUFFICIENT_MARGIN_;
   if (limits.concentration_bp && raises &&
-      times(then.worst_of_one, kBasisPoints) > times(then.equity, limits.concentration_bp))
+      times(then.instrument_exposure, kBasisPoints) > times(then.equity, limits.concentration_bp))
     return R::CONCENTRATION_EXCEEDED_;
   if ((limits.flags & AccountFlag::PATTERN_DAY_TRADER_) && raises &&
       (s.rules_version < kRules9 || ask.listing.currency == "USD")) {
@@ -135,47 +135,47 @@ inline Reason refuse_money(State& s, const AccountLimits& limits, const Ask& ask
   return 0;
 }
 
-inline Int256 initial_of(const Worth& w, const AccountLimits& limits) {
-  return share(w.worst - w.own.worst, margin_bp(limits, kInitial)) + w.own.initial;
+inline Int256 initial_of(const AccountValuation& w, const AccountLimits& limits) {
+  return bp_rounded_up(w.worst - w.own.worst, margin_bp(limits, kInitial)) + w.own.initial;
 }
 
 // Checks a margin account on its whole pool of assets. `then` is its valuation in the request's currency.
-inline Reason refuse_on_margin(State& s, const AccountLimits& limits, const Ask& ask, Prospect& then, bool raises,
-                               Offsets offsets) {
+inline Reason refuse_on_margin(State& s, const AccountLimits& limits, const RiskRequest& ask,
+                               ProspectiveValuation& then, bool raises, Offsets offsets) {
   uint32_t account_id = ask.account_id, currency = ask.listing.currency_id;
   if (!s.has_cross_margin) return refuse_money(s, limits, ask, then, initial_of(then, limits), raises);
-  Collateral whole = link_of(s, currency) ? collateral(s, account_id, currency, ask.change, offsets)
-                                          : own_collateral(s, account_id, currency, then, ask.change);
+  CollateralValuation whole = link_of(s, currency) ? value_collateral(s, account_id, currency, ask.change, offsets)
+                                                   : own_collateral(s, account_id, currency, then, ask.change);
   then.equity = whole.equity;
   then.worst = whole.worst;
-  then.worst_of_one = whole.worst_of_one;
+  then.instrument_exposure = whole.instrument_exposure;
   then.fees = whole.fees;
   return refuse_money(s, limits, ask, then, whole.initial(limits), raises);
 }
 
 // Checks a margin account again with the offsets between its hedges, after it has failed without them.
-[[gnu::noinline]] inline Reason refuse_with_offsets(State& s, const AccountLimits& limits, const Ask& ask,
+[[gnu::noinline]] inline Reason refuse_with_offsets(State& s, const AccountLimits& limits, const RiskRequest& ask,
                                                     bool raises) {
   constexpr Offsets offsets = Offsets::initial_only;
-  Prospect then = appraise(s, ask.account_id, ask.change, offsets);
+  ProspectiveValuation then = value_account(s, ask.account_id, ask.change, offsets);
   Int256 initial = initial_of(then, limits);
   Reason reason = refuse_on_margin(s, limits, ask, then, true, offsets);
   if (!reason || raises) return reason;
   if (is_stop_loss(ask)) return 0;
   // A margin account's request passes if it does not raise the margin.
-  return initial > initial_of(appraise(s, ask.account_id, ask.listing.currency_id, offsets), limits) ? reason : 0;
+  return initial > initial_of(value_account(s, ask.account_id, ask.listing.currency_id, offsets), limits) ? reason : 0;
 }
 
 // Remembers a rejected change, from which the rejection's detail is written (shortfall.hpp).
-inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
+inline Reason note_refusal(State& s, const RiskRequest& ask, Reason reason) {
   if (reason && s.rules_version >= kRules10) s.refused = {ask.account_id, ask.change};
   return reason;
 }
 
 // Runs checks R8.11 to R8.13 on an exact valuation, and renews the account's headroom if they pass.
-[[gnu::noinline]] inline Reason refuse_by_valuation(State& s, const AccountLimits* limits, const Ask& ask) {
+[[gnu::noinline]] inline Reason refuse_by_valuation(State& s, const AccountLimits* limits, const RiskRequest& ask) {
   AccountEntry& a = *s.account(ask.account_id);
-  Prospect then = appraise(s, ask.account_id, ask.change, Offsets::ignored);
+  ProspectiveValuation then = value_account(s, ask.account_id, ask.change, Offsets::ignored);
   bool raises = then.is_worse || opens(s, ask, s.line_of(a, ask.change.instrument_id));
   Reason reason;
   if (limits->account_type != AccountType::MARGIN_) {
@@ -192,8 +192,8 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
 
 // Rejects an order of an account that waits for clearing to book an event (R20.3). Perpetuals are exempt, because they
 // have their own wallets, which no such event touches.
-[[gnu::cold]] inline Reason refuse_fenced(State& s, const AccountLimits& limits, const Ask& ask) {
-  const Change& c = ask.change;
+[[gnu::cold]] inline Reason refuse_fenced(State& s, const AccountLimits& limits, const RiskRequest& ask) {
+  const ExposureChange& c = ask.change;
   if (ask.listing.perpetual || !ask.is_request) return 0;
   bool is_buy = c.side == Side::BUY_, spends_cash = is_buy && limits.account_type == AccountType::CASH_;
   i128 held = held_qty(s, ask.account_id, ask.listing);
@@ -207,13 +207,13 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
 
 // Rejects a cash account's buy that leaves too little cash for commissions (R20.7). A buy that lacks cash even without
 // commissions is left to the later checks.
-[[gnu::noinline]] inline Reason refuse_commission(State& s, const AccountLimits& limits, const Ask& ask) {
-  const Change& c = ask.change;
+[[gnu::noinline]] inline Reason refuse_commission(State& s, const AccountLimits& limits, const RiskRequest& ask) {
+  const ExposureChange& c = ask.change;
   const Listing& l = ask.listing;
   if (limits.account_type != AccountType::CASH_ || c.side != Side::BUY_ || l.is_future()) return 0;
   Int256 commission = commission_reserve(s, ask.account_id, l.currency_id, c);
   if (!commission) return 0;
-  Worth then = appraise_with(s, ask.account_id, l.currency_id, c, Offsets::applied);
+  AccountValuation then = value_account_with(s, ask.account_id, l.currency_id, c, Offsets::applied);
   then.buys +=
       flow_with(s, ask.account_id, l.currency_id, c).outgoing - flow_with(s, ask.account_id, l.currency_id).outgoing;
   Int256 left = then.cash - then.reserved() - then.owed;
@@ -227,8 +227,8 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
 
 // Runs the checks that only some accounts have. Those accounts are fenced or pay commissions (R20), or are frozen
 // (R16.10), reduce-only (R9.6), in a family (R8.14) or in hedge mode (R18.13).
-[[gnu::noinline]] inline Reason refuse_owner(State& s, const AccountEntry& a, const Ask& ask) {
-  const Change& c = ask.change;
+[[gnu::noinline]] inline Reason refuse_by_account_status(State& s, const AccountEntry& a, const RiskRequest& ask) {
+  const ExposureChange& c = ask.change;
   uint32_t id = ask.account_id;
   if (Reason r = s.fences.of_account.contains(id) ? refuse_fenced(s, a.limits, ask) : 0) return r;
   if (Reason r = s.has_commissions ? refuse_commission(s, a.limits, ask) : 0) return r;
@@ -240,30 +240,30 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
   };
   i128 more = std::max<i128>(c.qty, 0) * (c.side == Side::BUY_ ? 1 : -1);
   if (ask.flags & OrderFlag::REDUCE_ONLY_) {
-    if (s.reducing.contains(id))
+    if (s.reduce_only_accounts.contains(id))
       s.moved.push_back({id, c.instrument_id});  // its other orders make room after this command
-  } else if (is_refused(would_open(s, id, ask.listing, more))) {
+  } else if (is_refused(reduce_only_breach(s, id, ask.listing, more))) {
     return R::ACCOUNT_REDUCE_ONLY_;
   }
-  if (more && is_above_main_qty(s, id, ask.listing, ask.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
-  if (is_refused(above_family_position(s, id, ask.listing, more)) ||
-      is_refused(above_side_limit(s, a, ask.listing, more)))
+  if (more && exceeds_main_order_qty(s, id, ask.listing, ask.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
+  if (is_refused(family_position_breach(s, id, ask.listing, more)) ||
+      is_refused(hedge_side_breach(s, a, ask.listing, more)))
     return R::POSITION_LIMIT_EXCEEDED_;
   return is_over_family_credit(s, id, ask.listing, c) ? R::CREDIT_LIMIT_EXCEEDED_ : 0;
 }
 
 // Runs checks R8.9 to R8.13. Returns the reject reason, or 0 if they pass.
-[[gnu::hot]] inline Reason refuse_exposure(State& s, const Ask& ask) {
+[[gnu::hot]] inline Reason refuse_exposure(State& s, const RiskRequest& ask) {
   const AccountLimits* limits = limits_of(s, ask.account_id);
   if (!limits || adds_nothing(*limits, ask)) return 0;
   AccountEntry& a = *s.account(ask.account_id);
   if (a.has_owner_checks) [[unlikely]]
-    if (Reason r = refuse_owner(s, a, ask)) return note_refusal(s, ask, r);
+    if (Reason r = refuse_by_account_status(s, a, ask)) return note_refusal(s, ask, r);
   Line& line = s.line_of(a, ask.change.instrument_id);
   if (Reason r = refuse_position(s, *limits, ask, line)) return r;
   if (ask.listing.perpetual) return 0;
   if (s.stale_count || !s.lagging.empty()) [[unlikely]]
-    if (Reason r = refuse_doubtful(s, *limits, ask.change, ask.order_qty)) return note_refusal(s, ask, r);
+    if (Reason r = refuse_at_worst_prices(s, *limits, ask.change, ask.order_qty)) return note_refusal(s, ask, r);
   if (ask.listing.is_pair) return note_refusal(s, ask, refuse_pair_funds(s, *limits, ask.change));
   bool is_uncovered =
       limits->account_type == AccountType::CASH_ && ask.change.side != Side::BUY_ && opens(s, ask, line);
@@ -273,23 +273,23 @@ inline Reason note_refusal(State& s, const Ask& ask, Reason reason) {
 }
 
 // An order's open quantity and its notional, in price units.
-struct Open {
+struct OpenAmount {
   i128 qty, value;
 };
 
 // What an order adds to the reservations when it goes from `former` to `now`. Only one order of an OCO on one side can
 // execute, so what it shares with its `twin` is reserved only once.
-inline Open added(Open now, Open former, const Order* twin) {
-  Open other = twin ? Open{twin->leaves_qty, twin->open_value()} : Open{0, 0};
+inline OpenAmount added_exposure(OpenAmount now, OpenAmount former, const Order* twin) {
+  OpenAmount other = twin ? OpenAmount{twin->leaves_qty, twin->open_value()} : OpenAmount{0, 0};
   return {std::max(now.qty, other.qty) - std::max(former.qty, other.qty),
           std::max(now.value, other.value) - std::max(former.value, other.value)};
 }
 
 // Runs checks R8.9 to R8.13 when the engine extends a NewOrder or an Order by a quantity and notional, up to a price.
 template <class AnyOrder>
-Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
+Reason refuse_extension(State& s, const AnyOrder& o, OpenAmount more, int64_t price) {
   Listing& l = s.at(o.instrument_id);
-  Change change{l.id(), o.side, more.qty, product(more.value, l.scale64), 1};
+  ExposureChange change{l.id(), o.side, more.qty, product(more.value, l.scale64), 1};
   int64_t stop_price = 0;
   if constexpr (std::is_same_v<AnyOrder, Order>) {
     change.orders = o.is_suspended();
@@ -305,19 +305,19 @@ Reason refuse_more(State& s, const AnyOrder& o, Open more, int64_t price) {
 // Caps what a reduce-only order adds at the position that other such orders leave. In hedge mode it adds nothing,
 // because `open_qty` does not count it.
 template <class AnyOrder>
-i128 within_position(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
+i128 cap_reduce_only(State& s, const AnyOrder& o, const Order* twin, i128 qty) {
   if (!(o.flags & OrderFlag::REDUCE_ONLY_) || s.rules_version < kRules9) [[likely]]
     return qty;
   if (twin && !(twin->flags & OrderFlag::REDUCE_ONLY_)) return qty;
   if (s.is_hedged(o.account_id, o.instrument_id)) return 0;
-  i128 left = unexited_qty(s, o.account_id, s.line(o.account_id, o.instrument_id));
+  i128 left = position_less_reduce_only(s, o.account_id, s.line(o.account_id, o.instrument_id));
   return std::min(qty, left) - std::min<i128>(left, 0);
 }
 
 // Runs checks R8.9 to R8.13 on a new order. Returns the reject reason or 0.
-inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
+inline Reason refuse_new_exposure(State& s, Listing& l, const NewOrder& o, const OrderTerms& t) {
   if (!t.parent_cl_ord_id.empty()) return 0;  // an exit is checked when it starts to work
-  int64_t worst = reach_of(s, l, o, t).worst;
+  int64_t worst = order_protection(s, l, o, t).worst;
   if (l.has_own_margin && o.price && counts_slippage(s.account(o.account_id)->limits, l)) [[unlikely]]
     worst = o.price;
   Order* twin = nullptr;
@@ -325,9 +325,9 @@ inline Reason refuse_new(State& s, Listing& l, const NewOrder& o, const OrderTer
     twin = linked_order(s, o, t.oco_cl_ord_id);
     if (twin->side != o.side) twin = nullptr;
   }
-  Open more = added({o.order_qty, static_cast<i128>(worst) * o.order_qty}, {0, 0}, twin);
+  OpenAmount more = added_exposure({o.order_qty, static_cast<i128>(worst) * o.order_qty}, {0, 0}, twin);
   Int256 value = worst ? product(more.value, l.scale64) : kUnknownValue;
-  Change change{o.instrument_id, o.side, within_position(s, o, twin, more.qty), value, 1};
+  ExposureChange change{o.instrument_id, o.side, cap_reduce_only(s, o, twin, more.qty), value, 1};
   return refuse_exposure(s, {o.flags, o.account_id, l, o.order_qty, change, worst, o.price, t.stop_price});
 }
 
@@ -345,8 +345,9 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
   if (!limits) return 0;
   if (order_qty > o->order_qty && is_order_too_large(*limits, l, order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
   bool has_limit = price && o->ord_type != OrdType::PEGGED_;
-  int64_t worst = has_limit ? judged_at(l, o->side, price)
-                            : (converted ? reach_of(s, l, *converted, terms) : reach_of(s, l, *o, terms)).worst;
+  int64_t worst =
+      has_limit ? risk_check_price(l, o->side, price)
+                : (converted ? order_protection(s, l, *converted, terms) : order_protection(s, l, *o, terms)).worst;
   i128 whole = static_cast<i128>(worst) * order_qty;
   if (limits->max_order_notional && Int256(limits->max_order_notional) < product(whole, l.scale64) &&
       whole > static_cast<i128>(o->reserved_price()) * o->order_qty)
@@ -357,9 +358,10 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
   if (o->is_suspended()) return 0;
   if (has_limit && counts_slippage(*limits, l)) worst = price;
   int64_t qty = std::max<int64_t>(order_qty - o->cum_qty, 0);
-  Open more = added({qty, static_cast<i128>(qty) * worst}, {o->leaves_qty, o->open_value()}, s.twin_of(o));
+  OpenAmount more =
+      added_exposure({qty, static_cast<i128>(qty) * worst}, {o->leaves_qty, o->open_value()}, s.twin_of(o));
   Int256 value = more.qty > 0 && !worst ? kUnknownValue : product(more.value, l.scale64);
-  Change change{o->instrument_id, o->side, within_position(s, *o, s.twin_of(o), more.qty), value};
+  ExposureChange change{o->instrument_id, o->side, cap_reduce_only(s, *o, s.twin_of(o), more.qty), value};
   return refuse_exposure(s, {o->flags, o->account_id, l, order_qty, change, worst, price, terms.stop_price});
 }
 

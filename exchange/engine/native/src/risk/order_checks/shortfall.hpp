@@ -24,7 +24,7 @@ inline std::string cash_text(const Int256& amount) { return number_text(floor_di
 
 // How much of the account's funds in a currency an instrument uses. It serves only to rank instruments.
 inline Int256 funds_used(const State& s, const AccountLimits& limits, const Listing& l, uint32_t currency) {
-  Leg leg = leg_of(s, limits.account_id, l);
+  MarginLeg leg = leg_of(s, limits.account_id, l);
   if (l.is_pair && l.base_id == currency) return leg.sell_value;
   if (l.currency_id != currency || l.perpetual) return {};
   if (l.is_pair) return leg.buy_value;
@@ -60,8 +60,8 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   } else {
     limit = limits.credit_limit;
   }
-  if (s.shares > 1) what += " on this shard (1/" + std::to_string(s.shares) + " of the limit)";
-  return cash_shortfall(s, limits, what + " " + when, used, limit, root_of(s, l.currency_id));
+  if (s.shard_count > 1) what += " on this shard (1/" + std::to_string(s.shard_count) + " of the limit)";
+  return cash_shortfall(s, limits, what + " " + when, used, limit, root_currency(s, l.currency_id));
 }
 
 // Writes a detail such as "the order needs 100 ABC, 40 available".
@@ -75,14 +75,14 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
 // Writes the detail for uncovered calls: the shares they need, and those not offered for sale. If `listing` is an
 // option, the detail names the first share it delivers that is lacking.
 [[gnu::cold]] inline std::string cover_shortfall(const State& s, uint32_t account_id, const Listing& listing,
-                                                 const Change& c = {}) {
+                                                 const ExposureChange& c = {}) {
   std::string first;
   for (const Listing* one : listing.underlying ? delivered_by(listing) : std::vector{&listing}) {
     Int256 weight;
     for (const Line* line : s.account(account_id)->lines())
       if (const Listing& l = s.at(line->instrument_id); l.is_call_option() && one->options.contains(l.id()))
-        weight += Int256(std::max<i128>(-leg_of(s, account_id, l, c).low(), 0)) * Int256(weight_in(l, *one));
-    Int256 needed = ceil_div(weight, weight_of(*one)), available(leg_of(s, account_id, *one, c).low());
+        weight += Int256(std::max<i128>(-leg_of(s, account_id, l, c).low(), 0)) * Int256(delivery_weight(l, *one));
+    Int256 needed = ceil_div(weight, underlying_weight(*one)), available(leg_of(s, account_id, *one, c).low());
     std::string text = qty_shortfall("covering calls", *one, needed, available);
     if (needed > available) return text;
     if (first.empty()) first = text;
@@ -91,7 +91,8 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
 }
 
 // The detail for a cash account's lack of cash or securities.
-[[gnu::cold]] inline std::string explain_cash(State& s, const AccountLimits& limits, const Change& c, Reason reason) {
+[[gnu::cold]] inline std::string cash_account_detail(State& s, const AccountLimits& limits, const ExposureChange& c,
+                                                     Reason reason) {
   uint32_t account_id = limits.account_id;
   const Listing& l = s.at(c.instrument_id);
   if (reason == R::INSUFFICIENT_POSITION_ && !l.is_pair) {
@@ -100,7 +101,8 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
     return qty_shortfall("the order", l, c.qty, low);
   }
   uint32_t asset = l.is_pair && c.side == Side::SELL_ ? l.base_id : l.currency_id;
-  Worth now = appraise(s, account_id, asset), then = appraise_with(s, account_id, asset, c, Offsets::applied);
+  AccountValuation now = value_account(s, account_id, asset),
+                   then = value_account_with(s, account_id, asset, c, Offsets::applied);
   then.buys += flow_with(s, account_id, asset, c).outgoing - flow_with(s, account_id, asset).outgoing;
   if (then.reserved() + then.owed <= then.cash) return l.underlying ? "" : "the account is in debt in another currency";
   Int256 free = max(now.cash - now.reserved() - now.owed, 0);
@@ -109,10 +111,10 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
 
 // The detail of the rejection that the pre-trade checks have just given; "" if it has none. A check that writes its own
 // detail leaves it in `s.perpetuals.refusal`, whatever the instrument.
-[[gnu::noinline]] inline std::string explain(State& s, Reason reason) {
+[[gnu::noinline]] inline std::string risk_rejection_detail(State& s, Reason reason) {
   if (!s.perpetuals.refusal.empty()) return std::exchange(s.perpetuals.refusal, {});
-  if (reason == R::ORDER_RATE_EXCEEDED_ && s.shares > 1)
-    return "too many orders; each shard allows 1/" + std::to_string(s.shares) + " of the member's rate";
+  if (reason == R::ORDER_RATE_EXCEEDED_ && s.shard_count > 1)
+    return "too many orders; each shard allows 1/" + std::to_string(s.shard_count) + " of the member's rate";
   bool is_cash = reason == R::INSUFFICIENT_CASH_ || reason == R::INSUFFICIENT_POSITION_;
   bool is_pooled = reason == R::INSUFFICIENT_MARGIN_ || reason == R::CREDIT_LIMIT_EXCEEDED_ ||
                    reason == R::ACCOUNT_IN_MARGIN_CALL_ || reason == R::STALE_PRICE_;
@@ -122,9 +124,9 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   const AccountLimits& limits = s.account(account_id)->limits;
   if (c.value == kUnknownValue && reason != R::INSUFFICIENT_POSITION_)
     return "the instrument has no price to value the order at; give a limit";
-  if (is_cash) return explain_cash(s, limits, c, reason);
-  uint32_t root = root_of(s, s.at(c.instrument_id).currency_id);
-  Collateral then = collateral(s, account_id, root, c);
+  if (is_cash) return cash_account_detail(s, limits, c, reason);
+  uint32_t root = root_currency(s, s.at(c.instrument_id).currency_id);
+  CollateralValuation then = value_collateral(s, account_id, root, c);
   if (reason == R::INSUFFICIENT_MARGIN_)
     return cash_shortfall(s, limits, "initial margin with this order", then.initial(limits) + then.fees, then.equity,
                           root);

@@ -53,14 +53,14 @@ inline const AssetLink* link_of(State& s, uint32_t asset) {
 }
 
 // The currency in which an asset's margin is computed: its pool's root, or else itself.
-inline uint32_t root_of(State& s, uint32_t asset) {
+inline uint32_t root_currency(State& s, uint32_t asset) {
   const AssetLink* link = link_of(s, asset);
   return link ? link->root : asset;
 }
 
 // The valuation price in cash units per displayed unit; 0 if it is missing or not positive.
-inline u128 whole_price(const Listing& l) {
-  int64_t mark = std::max<int64_t>(l.quoted_mark() - l.instrument.price_offset, 0);
+inline u128 display_unit_price(const Listing& l) {
+  int64_t mark = std::max<int64_t>(l.valuation_price() - l.instrument.price_offset, 0);
   return static_cast<u128>(mark) * power_of_ten(18 - l.instrument.price_decimals);
 }
 
@@ -78,10 +78,10 @@ inline Int256 from_root(const Int256& amount, u128 rate) {
 }
 
 // A pooled asset's exchange rate, in the root's cash units per whole unit; 0 = it has none.
-inline u128 rate_of(State& s, uint32_t asset) {
+inline u128 asset_rate(State& s, uint32_t asset) {
   Int256 rate(kCashScale);
   for (const AssetLink* link; (link = link_of(s, asset))->pair; asset = link->parent) {
-    u128 price = whole_price(*link->pair);
+    u128 price = display_unit_price(*link->pair);
     rate = asset == link->pair->base_id ? to_root(price, rate.low()) : from_root(rate, price);
     if (rate > kAssetRateMax) return 0;
   }
@@ -89,12 +89,12 @@ inline u128 rate_of(State& s, uint32_t asset) {
 }
 
 // Converts an amount to the currency in which its margin is computed, at the current rate.
-inline Int256 in_root(State& s, const Int256& amount, uint32_t currency) {
-  return link_of(s, currency) ? to_root(amount, rate_of(s, currency)) : bounded(amount);
+inline Int256 value_in_root(State& s, const Int256& amount, uint32_t currency) {
+  return link_of(s, currency) ? to_root(amount, asset_rate(s, currency)) : bounded(amount);
 }
 
 // Whether an asset's exchange rate depends on a pair's price.
-inline bool is_valued_by(State& s, uint32_t asset, const Listing& pair) {
+inline bool rate_depends_on(State& s, uint32_t asset, const Listing& pair) {
   for (const AssetLink* link = link_of(s, asset); link && link->pair; link = link_of(s, link->parent))
     if (link->pair == &pair) return true;
   return false;

@@ -28,20 +28,20 @@ inline constexpr int64_t kWidthsMax = 50;  // an auction more protection widths 
     for (const AccountEntry* a : s.holders(l.id()))
       if (a->limits.account_type == AccountType::MARGIN_) leveraged += abs(Int256(held_qty(s, a->row.account_id, l)));
   }
-  for (auto [id, option] : l.options) weight += open_interest_of(s, *option) * Int256(weight_in(*option, l));
-  leveraged += floor_div(weight, weight_of(l));
+  for (auto [id, option] : l.options) weight += open_interest_of(s, *option) * Int256(delivery_weight(*option, l));
+  leveraged += floor_div(weight, underlying_weight(l));
   return (static_cast<int64_t>(min(leveraged, kPositionMax).w[0]) + kThinVolume - 1) / kThinVolume;
 }
 
 // Whether a volume reaches the confirming volume and is more than one lot.
-[[gnu::cold]] inline bool is_confirming(State& s, const Listing& l, i128 volume) {
+[[gnu::cold]] inline bool is_confirming_volume(State& s, const Listing& l, i128 volume) {
   return volume > l.instrument.lot_size && volume >= confirming_qty(s, l);
 }
 
 // Whether each side of the book displays `qty` within a protection width of its best price.
 [[gnu::cold]] inline bool has_depth(const Listing& l, int64_t qty) {
   for (const BookSide* side : {&l.book.bids, &l.book.asks}) {
-    int64_t best = side->best_price(), width = l.width_at(best);
+    int64_t best = side->best_price(), width = l.protection_width(best);
     i128 depth = 0;
     for (size_t n = 1; n <= std::min(side->rungs.size(), kDepthLevelsMax); ++n) {
       const Level& level = *side->rungs[side->rungs.size() - n].level;
@@ -53,11 +53,11 @@ inline constexpr int64_t kWidthsMax = 50;  // an auction more protection widths 
 }
 
 // Whether an auction has the confirming volume for each protection width that it moved.
-[[gnu::cold]] inline bool is_broad(State& s, const Listing& l, int64_t price, i128 volume) {
+[[gnu::cold]] inline bool auction_confirms_price(State& s, const Listing& l, int64_t price, i128 volume) {
   if (volume <= l.instrument.lot_size || volume < l.session.rules.min_closing_qty) return false;
-  int64_t confirmed = l.guard.valuation.price ? l.guard.valuation.price : l.quoted_mark();
+  int64_t confirmed = l.guard.valuation.price ? l.guard.valuation.price : l.valuation_price();
   if (!confirmed) confirmed = price;
-  int64_t widths = std::abs(price - confirmed) / l.width_at(std::min(price, confirmed));
+  int64_t widths = std::abs(price - confirmed) / l.protection_width(std::min(price, confirmed));
   return volume >= i128{confirming_qty(s, l)} * std::clamp<int64_t>(widths, 1, kWidthsMax);
 }
 

@@ -19,7 +19,7 @@ inline void forget_far_trades(Listing& l) {
 }
 
 // Counts a trade as evidence for or against the valuation price.
-[[gnu::noinline]] inline void weigh_trade(State& s, Listing& l, int64_t price, int64_t qty) {
+[[gnu::noinline]] inline void record_price_evidence(State& s, Listing& l, int64_t price, int64_t qty) {
   PriceRange range = l.confirmed_range();
   if (!range.high || s.rules_version < kRules12) return;
   PriceDiscovery& seen = l.discovery;
@@ -49,7 +49,7 @@ inline void forget_far_trades(Listing& l) {
 }
 
 // Stops counting a busted or corrected trade against the valuation price.
-inline void take_back_far_trade(Listing& l, int64_t price, int64_t qty) {
+inline void reverse_far_trade(Listing& l, int64_t price, int64_t qty) {
   if (l.confirmed_range().holds(price)) return;
   PriceDiscovery& seen = l.discovery;
   seen.run_price = seen.run_qty = 0;
@@ -68,7 +68,7 @@ inline void forget_reached_trades(Listing& l) {
 }
 
 // Drops the far trades, the run and the last thin auction, once a price is confirmed.
-inline void forget_evidence(Listing& l) {
+inline void reset_price_evidence(Listing& l) {
   forget_far_trades(l);
   l.discovery.run_price = l.discovery.run_qty = l.discovery.collar_price = 0;
 }
@@ -81,7 +81,7 @@ inline int64_t former_price(const State& s, const Listing& l) {
 
 // Starts or resets the expiry of the pre-auction price after a change of phase or session. Only unbroken continuous
 // trading in the regular session lets it expire.
-inline void time_former_price(const State& s, Listing& l) {
+inline void update_former_price_expiry(const State& s, Listing& l) {
   PriceDiscovery& seen = l.discovery;
   if (!former_price(s, l)) return;
   if (l.phase != Phase::CONTINUOUS_ || l.hours.extended_from)

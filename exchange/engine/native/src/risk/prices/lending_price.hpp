@@ -17,7 +17,7 @@ inline uint64_t lending_days_passed(const State& s, const Listing& l) {
 inline int64_t lending_price(const State& s, const Listing& l) {
   int64_t stored = l.discovery.lending_price, guard_price = l.guard.valuation.price;
   if (!stored || !guard_price || !l.guard.valuation.protection_bp) return guard_price;
-  i128 distance = i128{lending_days_passed(s, l)} * (l.width_at(stored) / 2);
+  i128 distance = i128{lending_days_passed(s, l)} * (l.protection_width(stored) / 2);
   return static_cast<int64_t>(std::clamp<i128>(guard_price, stored - distance, stored + distance));
 }
 
@@ -34,7 +34,7 @@ inline void store_lending_price(const State& s, Listing& l) {
 
 inline int64_t lending_price_beyond_width(const State& s, const Listing& l) {
   int64_t price = lending_price(s, l), distance = std::abs(l.guard.valuation.price - price);
-  return distance && distance > l.width_at(price) ? price : 0;
+  return distance && distance > l.protection_width(price) ? price : 0;
 }
 
 // The lending price if it is more than a protection width from the guard price; else 0. Long options are paid in full,
@@ -46,12 +46,12 @@ inline int64_t lending_price_beyond_width(const State& s, const Listing& l) {
   if (l.delivers_any([&](const Listing& one) { return far_lending_price(s, one) != 0; })) {
     auto price_of = [&](const Listing& one) {
       int64_t far = far_lending_price(s, one);
-      return far ? far : one.quoted_mark();
+      return far ? far : one.valuation_price();
     };
-    int64_t spot = spot_by(l, price_of(*l.underlying), price_of);
-    if (spot != kNoSpot) price = std::max(price, static_cast<int64_t>(intrinsic(l, spot)));
+    int64_t spot = spot_with_prices(l, price_of(*l.underlying), price_of);
+    if (spot != kNoSpot) price = std::max(price, static_cast<int64_t>(intrinsic_value(l, spot)));
   }
-  return price > l.quoted_mark() ? price : 0;
+  return price > l.valuation_price() ? price : 0;
 }
 
 // The range of a pooled asset's exchange rate if its pairs may return to their lending prices. The pair `skipped`
@@ -60,7 +60,7 @@ class RateRange {
  public:
   [[gnu::noinline]] RateRange(State& s, uint32_t asset, const Listing* skipped = nullptr) {
     for (const AssetLink* link; (link = link_of(s, asset)) && link->pair; asset = link->parent) {
-      int64_t price = far_lending_price(s, *link->pair), mark = link->pair->quoted_mark();
+      int64_t price = far_lending_price(s, *link->pair), mark = link->pair->valuation_price();
       if (!price || !mark || link->pair == skipped) continue;
       if (!cause) cause = link->pair;
       ratios_.push_back(asset == link->pair->base_id ? std::pair(price, mark) : std::pair(mark, price));

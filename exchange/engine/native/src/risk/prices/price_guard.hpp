@@ -15,19 +15,19 @@
 namespace lockstep {
 
 // Has pegs, dark orders and orders that follow the band priced again after this command.
-inline void revisit_orders(State& s, Listing& l) {
+inline void schedule_repricing(State& s, Listing& l) {
   if (!l.pegs.empty()) l.peg_bid = l.peg_ask = -1;  // they are priced again after this command
   if (!l.pegs.empty() || !l.dark.is_empty()) l.book.mark();
   s.follow_band_soon(l);
 }
 
 // Stores and publishes an instrument's guard price and range, if they have changed.
-[[gnu::noinline]] inline void publish(State& s, Emitter& out, Listing& l, const ValuationChanged& v) {
+[[gnu::noinline]] inline void publish_guard(State& s, Emitter& out, Listing& l, const ValuationChanged& v) {
   if (v == l.guard.valuation) return;
   s.stale_count += v.is_stale - l.guard.valuation.is_stale;
   out.emit(l.guard.valuation = v);
   forget_reached_trades(l);
-  revisit_orders(s, l);
+  schedule_repricing(s, l);
   l.derive_flags();
   s.note_lag(l);
   s.stakes.mark_may_move(l);
@@ -41,7 +41,7 @@ inline int64_t within_of(int64_t price, int64_t center, int64_t distance) {
 }
 
 // A guard range of a single price, which holds until the market confirms another.
-inline ValuationChanged pinned(const Listing& l, int64_t price, bool is_stale) {
+inline ValuationChanged pinned_guard(const Listing& l, int64_t price, bool is_stale) {
   ValuationChanged v = l.guard.valuation;
   v.price = v.low = v.high = price;
   v.is_stale = is_stale;
@@ -49,32 +49,32 @@ inline ValuationChanged pinned(const Listing& l, int64_t price, bool is_stale) {
 }
 
 // A guard range of one step either side of a trusted price. A price of 0 means no guard.
-[[gnu::noinline]] inline ValuationChanged centered(const Listing& l, int64_t price) {
-  ValuationChanged v = pinned(l, price, false);
+[[gnu::noinline]] inline ValuationChanged centered_guard(const Listing& l, int64_t price) {
+  ValuationChanged v = pinned_guard(l, price, false);
   if (!price) return v;
-  int64_t step = std::max(l.width_at(price) / kGuardSteps, tick_at(l.instrument, price));
+  int64_t step = std::max(l.protection_width(price) / kGuardSteps, tick_at(l.instrument, price));
   v.low = within_of(1, price, step);
   v.high = within_of(kPriceMax, price, step);
   return v;
 }
 
 // A guard range with a trusted price inside it. Without price protection there is no guard.
-inline ValuationChanged covering(const Listing& l, int64_t price) {
+inline ValuationChanged covering_guard(const Listing& l, int64_t price) {
   const ValuationChanged& v = l.guard.valuation;
-  if (!v.protection_bp) return centered(l, 0);
-  return v.low < price && price < v.high ? v : centered(l, price);
+  if (!v.protection_bp) return centered_guard(l, 0);
+  return v.low < price && price < v.high ? v : centered_guard(l, price);
 }
 
 // Moves the guard range and the lending price to a price from outside the venue's book.
-inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
+inline void follow_external_price(State& s, Emitter& out, Listing& l, int64_t price) {
   l.discovery.lending_price = 0;
-  publish(s, out, l, covering(l, price));
+  publish_guard(s, out, l, covering_guard(l, price));
 }
 
 // Publishes a guard price that comes from the venue's own book. The lending price lags it.
-[[gnu::cold]] inline void follow_book(State& s, Emitter& out, Listing& l, const ValuationChanged& v) {
+[[gnu::cold]] inline void follow_book_price(State& s, Emitter& out, Listing& l, const ValuationChanged& v) {
   if (s.rules_version >= kRules12) store_lending_price(s, l);
-  publish(s, out, l, v);
+  publish_guard(s, out, l, v);
   trim_unsecured_orders(s, out, l);
 }
 
@@ -82,12 +82,12 @@ inline void follow_price(State& s, Emitter& out, Listing& l, int64_t price) {
 [[gnu::cold]] inline void restart_guard(State& s, Emitter& out, Listing& l, int64_t price) {
   l.guard.strays = 0;
   l.guard.scenarios.clear();
-  forget_evidence(l);
+  reset_price_evidence(l);
   l.discovery.former_price = l.discovery.lending_price = 0;
   s.stakes.prices_change(l);
-  ValuationChanged v = centered(l, l.guard.valuation.protection_bp ? price : 0);
+  ValuationChanged v = centered_guard(l, l.guard.valuation.protection_bp ? price : 0);
   v.withheld_price = 0;
-  publish(s, out, l, l.perpetual || l.is_retired() ? ValuationChanged{l.id()} : v);
+  publish_guard(s, out, l, l.perpetual || l.is_retired() ? ValuationChanged{l.id()} : v);
 }
 
 // Restates the guard price and the other remembered prices after a split or dividend. A stale price stays stale.
@@ -95,7 +95,7 @@ inline void convert_guard(State& s, Emitter& out, Listing& l, auto convert) {
   int64_t former = l.guard.valuation.price, price = convert(former);
   PriceDiscovery &seen = l.discovery, before = seen;
   if (l.guard.valuation.is_stale)
-    publish(s, out, l, pinned(l, price, true));
+    publish_guard(s, out, l, pinned_guard(l, price, true));
   else
     restart_guard(s, out, l, price);
   if (!former) return;
@@ -109,56 +109,56 @@ inline void convert_guard(State& s, Emitter& out, Listing& l, auto convert) {
 }
 
 // Whether continuous trading has a bid and an offer at most a protection width apart.
-inline bool is_quoted(Listing& l) {
+inline bool has_tight_quotes(Listing& l) {
   int64_t bid = l.book.bids.best_price(), ask = l.book.asks.best_price();
-  return l.phase == Phase::CONTINUOUS_ && bid && bid < ask && ask - bid <= l.width_at(bid);
+  return l.phase == Phase::CONTINUOUS_ && bid && bid < ask && ask - bid <= l.protection_width(bid);
 }
 
 // The guard pinned at a lapsed mark. It is stale in continuous trading without tight quotes.
-inline ValuationChanged lapsed(Listing& l, int64_t mark) {
-  return pinned(l, mark, l.phase == Phase::CONTINUOUS_ && !is_quoted(l));
+inline ValuationChanged lapsed_guard(Listing& l, int64_t mark) {
+  return pinned_guard(l, mark, l.phase == Phase::CONTINUOUS_ && !has_tight_quotes(l));
 }
 
 // Replaces a price by the current index price, if there is one. An option ignores the index. A future has a basis, so
 // its price is only clamped to within a protection width of the index.
-inline int64_t near_index(const Listing& l, int64_t price) {
+inline int64_t clamp_to_index(const Listing& l, int64_t price) {
   int64_t index = l.supplied.mark.index_price;
   if (!index || l.underlying) return price;
-  return within_of(price, index, l.is_future() && price ? l.width_at(index) : 0);
+  return within_of(price, index, l.is_future() && price ? l.protection_width(index) : 0);
 }
 
 // Moves the guard price to the price of an uncross, if that had enough volume.
-[[gnu::cold]] inline void take_auction(State& s, Emitter& out, Listing& l, int64_t price, i128 volume) {
+[[gnu::cold]] inline void follow_auction_price(State& s, Emitter& out, Listing& l, int64_t price, i128 volume) {
   PriceDiscovery& seen = l.discovery;
   int64_t confirmed = l.guard.valuation.price;
   seen.pause_price = seen.collar_price = 0;
   seen.called_id = 0;
   if (s.rules_version < kRules12 || !l.is_guarded) return;
-  bool is_supplied = l.supplied.mark.mark_price || near_index(l, price) != price;
-  if (std::abs(price - seen.run_price) <= l.width_at(price) / kGuardSteps)
+  bool is_supplied = l.supplied.mark.mark_price || clamp_to_index(l, price) != price;
+  if (std::abs(price - seen.run_price) <= l.protection_width(price) / kGuardSteps)
     volume = std::max<i128>(volume, seen.run_qty);
-  if (is_supplied || l.hours.extended_from || !is_broad(s, l, price, volume)) {
+  if (is_supplied || l.hours.extended_from || !auction_confirms_price(s, l, price, volume)) {
     seen.collar_price = price;
     return;
   }
-  if (std::abs(price - confirmed) > l.width_at(confirmed)) {
+  if (std::abs(price - confirmed) > l.protection_width(confirmed)) {
     if (!former_price(s, l)) seen.former_price = confirmed;
     seen.former_until_ns = 0;
   }
   l.guard.strays = 0;
-  forget_evidence(l);
-  follow_book(s, out, l, covering(l, price));
+  reset_price_evidence(l);
+  follow_book_price(s, out, l, covering_guard(l, price));
 }
 
 // Updates the guard and lending prices after a mark or index price was supplied or removed.
-inline void take_supplied(State& s, Emitter& out, Listing& l) {
-  if (s.rules_version >= kRules12) revisit_orders(s, l);
+inline void follow_supplied_prices(State& s, Emitter& out, Listing& l) {
+  if (s.rules_version >= kRules12) schedule_repricing(s, l);
   if (l.perpetual || s.rules_version < kRules11) return;
   l.guard.supplied_ns = s.now_ns();
   l.guard.scenarios.clear();
   l.derive_flags();
   int64_t mark = l.supplied.mark.mark_price;
-  publish(s, out, l, covering(l, mark ? mark : near_index(l, l.guard.valuation.price)));
+  publish_guard(s, out, l, covering_guard(l, mark ? mark : clamp_to_index(l, l.guard.valuation.price)));
   forget_reached_trades(l);
   if (l.supplied.until_ts_ns && s.now_ns() >= u128{l.discovery.traded_ns} + kFeedDelayNs) forget_far_trades(l);
   if (mark) l.discovery.former_price = 0;
@@ -166,7 +166,7 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
 }
 
 // Handles the timer MARK_EXPIRY: the last supplied mark becomes the guard price (R19.4).
-[[gnu::cold]] inline void lapse_supplied(State& s, Emitter& out, Listing& l) {
+[[gnu::cold]] inline void lapse_supplied_prices(State& s, Emitter& out, Listing& l) {
   bool is_settling = l.is_future() && l.is_expired(s.now_ns());
   if (is_settling && s.fences.accounts.contains(l.id())) return;  // it is settled at the mark of its due time
   SuppliedMark last = l.supplied.mark;
@@ -175,14 +175,14 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
   l.guard.strays = 0;
   l.guard.scenarios = last.scenarios;
   s.note_quotes(l);
-  if (last.mark_price) publish(s, out, l, lapsed(l, last.mark_price));
+  if (last.mark_price) publish_guard(s, out, l, lapsed_guard(l, last.mark_price));
 }
 
 // The price to which the trades and quotes lead; nothing if it is inside the guard range.
 [[gnu::cold]] inline std::optional<int64_t> guard_target(Listing& l, bool has_traded, bool has_quotes) {
   const ValuationChanged& v = l.guard.valuation;
   bool is_open = l.phase == Phase::CONTINUOUS_;
-  int64_t target = has_traded && l.mark() ? l.mark() : v.price;
+  int64_t target = has_traded && l.last_or_reference_price() ? l.last_or_reference_price() : v.price;
   int64_t bid = is_open ? l.book.bids.best_price() : 0, ask = is_open ? l.book.asks.best_price() : 0;
   if (has_quotes)
     target = std::clamp(target, bid, ask);
@@ -190,16 +190,16 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
     target = std::max(std::min(bid, v.price), std::min(target, std::max(ask ? ask : target, v.price)));
   else
     return {};
-  target = near_index(l, target);
+  target = clamp_to_index(l, target);
   if (v.low < target && target < v.high) return {};
   return target;
 }
 
 // The guard price that a review would set, and the volume needed for it; nothing = it stays.
-[[gnu::cold]] inline std::optional<std::pair<int64_t, int64_t>> next_step(State& s, Listing& l) {
+[[gnu::cold]] inline std::optional<std::pair<int64_t, int64_t>> next_guard_step(State& s, Listing& l) {
   const ValuationChanged& v = l.guard.valuation;
   if (!l.is_guarded || l.supplied.mark.mark_price) return {};
-  bool has_traded = l.guard.strays > (v.price ? 1 : 0) && !v.is_stale, has_quotes = is_quoted(l);
+  bool has_traded = l.guard.strays > (v.price ? 1 : 0) && !v.is_stale, has_quotes = has_tight_quotes(l);
   auto target = guard_target(l, has_traded, has_quotes);
   int64_t needed = 0;
   if (target && s.rules_version >= kRules12 && v.low < v.high) {
@@ -208,7 +208,7 @@ inline void take_supplied(State& s, Emitter& out, Listing& l) {
     target = guard_target(l, has_traded && l.discovery.run_qty >= needed, has_quotes && has_depth(l, needed));
   }
   if (!target) return {};
-  return std::pair(held_by(centered(l, v.price), *target), needed);
+  return std::pair(held_by(centered_guard(l, v.price), *target), needed);
 }
 
 inline constexpr uint64_t kThinStepNs = 60'000'000'000;
@@ -216,7 +216,7 @@ inline constexpr uint64_t kThinStepNs = 60'000'000'000;
 // The price to which tight quotes with a tenth of the confirming volume lead, if any.
 [[gnu::cold]] inline std::optional<int64_t> thin_target(State& s, Listing& l) {
   if (s.rules_version < kRules12 || l.hours.extended_from || !l.is_guarded || l.supplied.mark.mark_price) return {};
-  auto target = guard_target(l, false, is_quoted(l));
+  auto target = guard_target(l, false, has_tight_quotes(l));
   if (!target) return {};
   int64_t least = std::max<int64_t>(confirming_qty(s, l) / kGuardSteps, l.instrument.lot_size + 1);
   return has_depth(l, least) ? target : std::nullopt;
@@ -234,14 +234,14 @@ inline constexpr uint64_t kThinStepNs = 60'000'000'000;
     seen.thin_step_ns = later(s.now_ns(), kThinStepNs);
   } else if (seen.thin_step_ns <= s.now_ns()) {
     seen.thin_step_ns = 0;
-    follow_book(s, out, l, centered(l, held_by(l.guard.valuation, *target)));
+    follow_book_price(s, out, l, centered_guard(l, held_by(l.guard.valuation, *target)));
   }
   s.review_guard_soon(l);
 }
 
 // Handles the timer GUARD_REVIEW: moves one step towards repeated trades or tight quotes.
 [[gnu::cold]] inline void review_guard(State& s, Emitter& out, Listing& l) {
-  auto next = next_step(s, l);
+  auto next = next_guard_step(s, l);
   l.guard.review_ns = 0;
   l.guard.strays = l.guard.strays > 0;
   if (!next) return follow_thin_quotes(s, out, l);
@@ -250,7 +250,7 @@ inline constexpr uint64_t kThinStepNs = 60'000'000'000;
   seen.thin_step_ns = 0;
   seen.run_qty = std::max<int64_t>(seen.run_qty - needed / kGuardSteps, 0);
   seen.doubt_qty = std::min(seen.doubt_qty, std::max(needed, l.instrument.lot_size + 1));
-  follow_book(s, out, l, centered(l, price));
+  follow_book_price(s, out, l, centered_guard(l, price));
 }
 
 using Protection = std::pair<uint32_t, uint8_t>;  // basis points, and whether an operator set them
@@ -267,19 +267,19 @@ inline Protection protection_of(const Listing& l) {
   if (setting == protection_of(l)) return;
   ValuationChanged &own = l.guard.valuation, former = own;
   std::tie(own.protection_bp, own.is_explicit) = setting;  // the range follows from the new width
-  if (!own.is_stale) own = centered(l, !own.protection_bp ? 0 : own.price ? own.price : l.quoted_mark());
-  publish(s, out, l, std::exchange(own, former));
+  if (!own.is_stale) own = centered_guard(l, !own.protection_bp ? 0 : own.price ? own.price : l.valuation_price());
+  publish_guard(s, out, l, std::exchange(own, former));
 }
 
 // Gives an instrument the edition's price protection, unless an operator has set its own.
-inline void take_edition(State& s, Emitter& out, Listing& l) {
+inline void apply_default_protection(State& s, Emitter& out, Listing& l) {
   if (!l.is_retired() && !l.perpetual && !l.guard.valuation.is_explicit)
     set_protection(s, out, l, default_protection(s));
 }
 
 // Updates all instruments' price protection after the edition or the rules version has changed.
-[[gnu::cold]] inline void follow_edition(State& s, Emitter& out) {
-  for (auto& l : s.listings) take_edition(s, out, *l);
+[[gnu::cold]] inline void reapply_default_protection(State& s, Emitter& out) {
+  for (auto& l : s.listings) apply_default_protection(s, out, *l);
 }
 
 inline Protection protection_of(const State& s, const SetPriceProtection& c) {

@@ -9,13 +9,13 @@ namespace lockstep {
 
 // A dated future's daily settlement price, and whether it must be withheld. `doubted_by` is 0 if `price` can be paid.
 // Otherwise `price` is stale or too far from that one.
-struct Settlement {
+struct SettlementPrice {
   int64_t price, doubted_by = 0;
 };
 
 // The entry price of the largest position that was entered far from `price`. It is `price` itself unless such positions
 // make up a quarter of all contracts.
-[[gnu::cold]] inline int64_t far_entry(State& s, const Listing& l, int64_t price) {
+[[gnu::cold]] inline int64_t far_entry_price(State& s, const Listing& l, int64_t price) {
   Int256 total, far;
   std::pair<u128, int64_t> largest;
   for (AccountEntry* a : s.holders(l.id())) {
@@ -24,7 +24,7 @@ struct Settlement {
     Int256 qty = magnitude(line->qty);
     auto entry = static_cast<int64_t>(max(min(perp::quotient(abs(line->cost), qty * l.scale), kPriceMax), 1).w[0]);
     total += qty;
-    if (std::abs(price - entry) <= l.width_at(entry)) continue;
+    if (std::abs(price - entry) <= l.protection_width(entry)) continue;
     far += qty;
     largest = std::max(largest, {qty.low(), entry});
   }
@@ -40,21 +40,21 @@ struct Settlement {
     value += row->value;
     if (times(Int256(qty), kThinVolume) < interest) continue;
     auto latest = static_cast<int64_t>(floor_div(value, qty).low());
-    return std::abs(price - latest) > l.width_at(latest) / 2 ? latest : 0;
+    return std::abs(price - latest) > l.protection_width(latest) / 2 ? latest : 0;
   }
   return 0;
 }
 
 // The price at which a dated future would be settled now.
-[[gnu::cold]] inline Settlement settlement_of(State& s, const Listing& l) {
+[[gnu::cold]] inline SettlementPrice settlement_price_of(State& s, const Listing& l) {
   const ValuationChanged& v = l.guard.valuation;
   int64_t price = final_price(l), index = l.supplied.mark.index_price;
   if (s.rules_version < kRules11 || l.guard.is_stated) return {price};
   if (l.supplied.mark.mark_price) return {l.supplied.mark.mark_price};
   int64_t known = index ? index : v.price && v.low == v.high ? v.price : l.instrument.reference_price;
-  auto anchor_for = [&](int64_t at) { return known || !at ? known : far_entry(s, l, at); };
+  auto anchor_for = [&](int64_t at) { return known || !at ? known : far_entry_price(s, l, at); };
   int64_t anchor = anchor_for(price);
-  auto is_far = [&] { return std::abs(price - anchor) > l.width_at(anchor); };
+  auto is_far = [&] { return std::abs(price - anchor) > l.protection_width(anchor); };
   bool may_lag = !v.price && !l.session.auction_close && !l.session.late.empty();
   if (price == held_by(v, price) && !may_lag && !v.is_stale && !is_far())
     return {price};  // spares the walk over all accounts
@@ -70,37 +70,38 @@ struct Settlement {
 
 // Moves a future's guard price to its settlement price and returns that; 0 if it is withheld.
 inline int64_t close_future(State& s, Emitter& out, Listing& l) {
-  auto [price, doubted_by] = settlement_of(s, l);
+  auto [price, doubted_by] = settlement_price_of(s, l);
   l.guard.is_stated = 0;
-  ValuationChanged v = doubted_by && !l.guard.valuation.price ? pinned(l, doubted_by, true) : l.guard.valuation;
+  ValuationChanged v = doubted_by && !l.guard.valuation.price ? pinned_guard(l, doubted_by, true) : l.guard.valuation;
   v.withheld_price = doubted_by ? price : 0;
-  publish(s, out, l, v);
+  publish_guard(s, out, l, v);
   if (doubted_by) return 0;
-  follow_book(s, out, l, covering(l, price));
+  follow_book_price(s, out, l, covering_guard(l, price));
   return price;
 }
 
 // Goes from the guard price towards `target`, as far as a confirming run of trades has gone.
 inline int64_t supported_close(State& s, const Listing& l, int64_t target) {
-  int64_t confirmed = l.guard.valuation.price, volume = l.discovery.run_qty, last = l.mark() ? l.mark() : confirmed;
+  int64_t confirmed = l.guard.valuation.price, volume = l.discovery.run_qty,
+          last = l.last_or_reference_price() ? l.last_or_reference_price() : confirmed;
   if (target == confirmed || !volume || volume < confirming_qty(s, l)) return confirmed;
   return std::clamp(target, std::min(confirmed, last), std::max(confirmed, last));
 }
 
 // Moves the guard price at the day's end. Returns the next reference price; 0 = it stays.
-inline int64_t close_valuation(State& s, Emitter& out, Listing& l) {
+inline int64_t close_valuation_day(State& s, Emitter& out, Listing& l) {
   int64_t price = closing_price(l).first;
   if (s.rules_version < kRules11 || l.perpetual || l.is_retired()) return price;
   if (l.is_future()) return close_future(s, out, l);
   // An instrument that seldom trades would otherwise never catch up with its market.
   if (const ValuationChanged& v = l.guard.valuation; v.price && !v.is_stale && !l.supplied.until_ts_ns) {
-    int64_t target = within_of(price, v.price, l.session.has_traded ? l.width_at(v.price) / 2 : 0);
+    int64_t target = within_of(price, v.price, l.session.has_traded ? l.protection_width(v.price) / 2 : 0);
     if (s.rules_version >= kRules12) target = supported_close(s, l, target);
-    follow_book(s, out, l, covering(l, target));
+    follow_book_price(s, out, l, covering_guard(l, target));
   }
   return price;
 }
 
-inline bool is_settlement_doubted(State& s, const Listing& l) { return settlement_of(s, l).doubted_by; }
+inline bool is_settlement_doubted(State& s, const Listing& l) { return settlement_price_of(s, l).doubted_by; }
 
 }  // namespace lockstep
