@@ -1,21 +1,21 @@
-// An account as if it had traded: for checks and for sizing a liquidation.
+// Hypothetical trades, which value an account after a withdrawal, an exercise or a step of a liquidation.
 #pragma once
 
 #include "risk/account_value/valuation.hpp"
 
 namespace lockstep {
 
-// A signed quantity bought at a price.
+// A signed quantity of an instrument, bought at a price.
 struct Purchase {
   const Listing* listing;
   i128 qty;
   int64_t price;
 };
 
-// For valuation only: while it lives, the account is as if it had made these purchases.
-class Supposing {
+// A scope guard that changes an account as if it had made these purchases. Use it only to value the account.
+class AssumeTrades {
  public:
-  Supposing(State& s, uint32_t account_id, const std::vector<Purchase>& purchases)
+  AssumeTrades(State& s, uint32_t account_id, const std::vector<Purchase>& purchases)
       : s_(s), account_id_(account_id), moved_(s.moved.size()) {
     for (auto [l, qty, price] : purchases) {
       Line& line = s.line(account_id, l->id());
@@ -29,9 +29,9 @@ class Supposing {
     }
     apply(1);
   }
-  Supposing(const Supposing&) = delete;
-  Supposing& operator=(const Supposing&) = delete;
-  ~Supposing() {
+  AssumeTrades(const AssumeTrades&) = delete;
+  AssumeTrades& operator=(const AssumeTrades&) = delete;
+  ~AssumeTrades() {
     apply(-1);
     s_.moved.resize(moved_);
   }

@@ -1,5 +1,7 @@
-// What an account is worth and what it could come to: marks, equity, worst case, requirements (R8).
-// Of the lines of an account only those that changed are valued (valuation_cache.hpp).
+// Account valuation (R8): equity, worst-case exposure, reservations and margin in one currency.
+//
+// A line is an account's position and open orders in one instrument. Only the lines that have changed are valued again
+// (valuation_cache.hpp).
 #pragma once
 
 #include "accounts/accrued_interest.hpp"
@@ -8,27 +10,30 @@
 
 namespace lockstep {
 
-// An account in one currency; its equity has the cash and the obligations in it, `owed` what it must
-// pay and the cover that its short calls lack.
-struct Worth : Sums {
+// An account's cash, equity, exposure and reservations in one currency. Its equity includes cash and obligations.
+// `owed` includes its payables and the cover that its short calls lack.
+struct AccountValuation : Sums {
   Int256 cash;
   OwnSums own;
   Int256 reserved() const { return buys + buy_fees + own.secured; }  // `buys` includes what pairs would spend
 };
 
-// Whether hedges lower the margin. Ignoring them is cheap, and never gives less.
+// Whether a valuation takes offsets between hedges off the margin. Ignoring them is cheap, and never gives less margin.
 enum class Offsets { applied, initial_only, ignored };
 
+// The signed value of a position at a mark, or its cost if the mark is 0.
 inline Int256 value_at(int64_t mark, const Listing& l, const Line& line) {
   return mark ? at_mark(line.qty, mark, l) : line.cost;
 }
-inline Int256 position_value(const Listing& l, const Line& line) { return value_at(l.quoted_mark(), l, line); }
-// What is retired nobody can sell: it secures nothing.
+inline Int256 position_value(const Listing& l, const Line& line) { return value_at(l.valuation_price(), l, line); }
+
+// A position's value as collateral. Delisted holdings have none, but short positions in them remain owed.
 inline Int256 securing_value(int64_t mark, const Listing& l, const Line& line) {
   Int256 value = value_at(mark, l, line);
   return l.is_retired() ? min(value, Int256()) : value;
 }
-// Of a future: what it gained since it was last settled.
+
+// What a position adds to equity: its value, or for a future its P&L since it was last settled.
 inline Int256 equity_of(const Int256& value, const Listing& l, const Line& line) {
   return l.is_future() && value ? value - line.cost : value;
 }
@@ -40,13 +45,16 @@ inline i128 held_qty(State& s, uint32_t account_id, const Listing& l) {
   return static_cast<i128>(max(-most, min(qty, most)).low());
 }
 
-// The signed position that an order of a side works on, unless it is reduce-only.
-inline i128 opened_by(State& s, uint32_t account_id, const Listing& l, int side) {
+// The signed position that an order of a side changes, unless the order is reduce-only. In hedge mode (R18.13) that is
+// the long for a buy and the short for a sale.
+inline i128 position_for_side(State& s, uint32_t account_id, const Listing& l, int side) {
   if (!s.is_hedged(account_id, l.id())) return held_qty(s, account_id, l);
   return s.side_qty(account_id, l.id(), position_side_of(side, 0));
 }
 
-[[gnu::noinline]] inline i128 reducing_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
+// The open quantity of a side's reduce-only orders. An OCO counts with its larger order, and only if both of its orders
+// are reduce-only.
+[[gnu::noinline]] inline i128 reduce_only_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
   i128 qty = 0;
   for (auto at = s.reduce_only.lower_bound({line.instrument_id, account_id, 0, nullptr});
        at != s.reduce_only.end() && at->is_of(account_id, line.instrument_id); ++at) {
@@ -58,20 +66,20 @@ inline i128 opened_by(State& s, uint32_t account_id, const Listing& l, int side)
   return qty;
 }
 
-// The size of a position less its reduce-only orders; negative where they overlap.
-inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) {
-  return (line.qty < 0 ? -line.qty : line.qty) - reducing_qty(s, account_id, line, line.qty <= 0);
+// The size of a position less its reduce-only orders. It is negative if they exceed it.
+inline i128 position_less_reduce_only(const State& s, uint32_t account_id, const Line& line) {
+  return (line.qty < 0 ? -line.qty : line.qty) - reduce_only_qty(s, account_id, line, line.qty <= 0);
 }
 
-// How much of a side's reduce-only orders does not count.
+// The part of a side's reduce-only orders that `open_qty` leaves out.
 [[gnu::noinline]] inline i128 uncounted_qty(const State& s, uint32_t account_id, const Line& line, bool is_buy) {
-  if (s.is_hedged(account_id, line.instrument_id)) return reducing_qty(s, account_id, line, is_buy);
+  if (s.is_hedged(account_id, line.instrument_id)) return reduce_only_qty(s, account_id, line, is_buy);
   if (is_buy == (line.qty > 0) || s.rules_version < kRules9) return 0;
-  return std::max<i128>(-unexited_qty(s, account_id, line), 0);
+  return std::max<i128>(-position_less_reduce_only(s, account_id, line), 0);
 }
 
-// What the open orders of a side can execute: reduce-only orders no more than the position. In hedge
-// mode only those count that open, as the others work on the other position.
+// How much the open orders of a side can execute. Reduce-only orders count up to the position. In hedge mode only
+// opening orders count, because the others change the opposite position.
 [[gnu::always_inline]] inline i128 open_qty(const State& s, uint32_t account_id, const Line& line, int side) {
   bool is_buy = side == Side::BUY_;
   i128 qty = is_buy ? line.buy_qty : line.sell_qty;
@@ -80,18 +88,18 @@ inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) 
   return qty - uncounted_qty(s, account_id, line, is_buy);
 }
 
-// A line at given marks, as it would be with a change to its open orders.
-[[gnu::always_inline]] inline Leg leg_at(const State& s, uint32_t account_id, const Listing& l, const Line& line,
-                                         int64_t mark, const Change* change) {
-  Leg leg{&l,
-          line.qty,
-          line.buy_qty,
-          line.sell_qty,
-          mark,
-          kNoSpot,
-          line.qty ? securing_value(mark, l, line) : Int256(),
-          line.buy_value,
-          line.sell_value};
+// A line's position and open orders at a given mark, as they would be after a change.
+[[gnu::always_inline]] inline MarginLeg leg_at(const State& s, uint32_t account_id, const Listing& l, const Line& line,
+                                               int64_t mark, const ExposureChange* change) {
+  MarginLeg leg{&l,
+                line.qty,
+                line.buy_qty,
+                line.sell_qty,
+                mark,
+                kNoSpot,
+                line.qty ? securing_value(mark, l, line) : Int256(),
+                line.buy_value,
+                line.sell_value};
   if (line.has_reducers) [[unlikely]] {
     leg.buy_qty = open_qty(s, account_id, line, Side::BUY_);
     leg.sell_qty = open_qty(s, account_id, line, Side::SELL_);
@@ -106,18 +114,21 @@ inline i128 unexited_qty(const State& s, uint32_t account_id, const Line& line) 
   return leg;
 }
 
-// The same at the marks of now, in any instrument.
-[[gnu::noinline]] inline Leg leg_of(const State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
+// An account's position and open orders in one instrument at its valuation price, as they would be after a change.
+[[gnu::noinline]] inline MarginLeg leg_of(const State& s, uint32_t account_id, const Listing& l,
+                                          const ExposureChange& c = {}) {
   static const Line none;
   const Line* line = s.account(account_id)->find(l.id());
-  Leg leg = leg_at(s, account_id, l, line ? *line : none, l.quoted_mark(), c.instrument_id == l.id() ? &c : nullptr);
+  MarginLeg leg =
+      leg_at(s, account_id, l, line ? *line : none, l.valuation_price(), c.instrument_id == l.id() ? &c : nullptr);
   leg.spot = spot_of(l);
   return leg;
 }
 
+// Whether a line has a position or an open order.
 inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || line.sell_qty; }
 
-// Looks up the fees that the owner of a stake pays.
+// Looks up the fees that a stake's account pays in its instrument, and caches them in the stake.
 [[gnu::noinline]] inline void learn_fees(State& s, Stake& stake, const Listing& l) {
   const Account& owner = stake.owner->row;
   const FeeSchedule* f = schedule_of(s, l.id(), owner.member_id);
@@ -130,7 +141,7 @@ inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || l
 
 // The most that the open buys of a stake can cost in fees and accrued interest.
 [[gnu::always_inline]] inline Int256 worst_buy_fee(const Stake& stake, const Listing& l, const Int256& value, i128 qty,
-                                                   const Change* c) {
+                                                   const ExposureChange* c) {
   Int256 fee = fee_of(value, stake.fee_ppm);
   if (!stake.fixed) [[likely]]
     return fee;
@@ -139,7 +150,8 @@ inline bool is_involved(const Line& line) { return line.qty || line.buy_qty || l
          worst_fixed_fee(*stake.fixed, l, qty, stake.line->buy_orders + (c && c->side == Side::BUY_ ? c->orders : 0));
 }
 
-inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
+// How much of both assets the open orders in a spot pair would spend and receive after a change.
+inline PairFlows flows_of(State& s, Stake& stake, const ExposureChange& c = {}) {
   const Line& line = *stake.line;
   const Listing& l = s.at(line.instrument_id);
   if (stake.fee_ppm == Stakes::kFeeUnknown) learn_fees(s, stake, l);
@@ -155,7 +167,7 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   return {{product(sell_qty, l.base_scale), bought}, {buys, sells}};
 }
 
-// Brings an account's flows and unlinked written options up to date with a stake; true for a spot pair.
+// Updates an account's asset flows and its unlinked short options from a stake. Returns true for a spot pair.
 [[gnu::noinline]] inline bool renew_cross(State& s, AccountEntry& a, const Listing& l, Stake& stake) {
   const Line& line = *stake.line;
   if (l.instrument.option.underlying_id && !l.underlying && line.sell_qty > line.qty)
@@ -171,20 +183,22 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   return true;
 }
 
-[[gnu::noinline]] inline OwnSums own_sums_of(const AccountLimits& limits, Leg leg, const Int256& worst) {
+// What a leg that has its own margin adds to its account's totals, before offsets.
+[[gnu::noinline]] inline OwnSums own_sums_of(const AccountLimits& limits, MarginLeg leg, const Int256& worst) {
   const Listing& l = *leg.listing;
-  if (l.underlying) leg.spot = spot_by(l, l.underlying->kept_mark);
+  if (l.underlying) leg.spot = spot_with_prices(l, l.underlying->kept_mark);
   if (limits.account_type == AccountType::MARGIN_)
     return {abs(leg.value), worst, own_margin(limits, leg, kInitial), own_margin(limits, leg, kMaintenance), {}, 1, 0};
   return {{}, {}, {}, {}, secured_cash(leg), 1, l.underlying && l.is_call_option() && leg.low() < 0};
 }
 
-// What a line adds to the worth of its account, or would with a change. `own` is set where it has one.
-[[gnu::flatten]] inline Sums sums_of(State& s, Stake& stake, Listing& l, const Change* change, OwnSums* own) {
+// What a line adds to its account's valuation, after `change` if there is one. If the instrument has its own margin, it
+// also sets `*own`.
+[[gnu::flatten]] inline Sums sums_of(State& s, Stake& stake, Listing& l, const ExposureChange* change, OwnSums* own) {
   const Line& line = *stake.line;
   if (!is_involved(line) && !change) return {};
   if (stake.fee_ppm == Stakes::kFeeUnknown) learn_fees(s, stake, l);
-  Leg leg = leg_at(s, stake.owner->row.account_id, l, line, s.stakes.mark_for(stake, l), change);
+  MarginLeg leg = leg_at(s, stake.owner->row.account_id, l, line, s.stakes.mark_for(stake, l), change);
   const Int256 &value = leg.value, &buys = leg.buy_value;
   Int256 sold = leg.sold(), worst = leg.worst_case(sold);
   if (line.has_reducers) [[unlikely]]
@@ -210,6 +224,7 @@ inline PairFlows flows_of(State& s, Stake& stake, const Change& c = {}) {
   return sums;
 }
 
+// The risk group of a stake. The stake joins it on the first call.
 inline RiskGroup& join_group(Stake& stake, const Listing& l) {
   if (stake.group) return *stake.group;
   stake.group = &stake.owner->groups[{l.currency_id, risk_group_of(l)}];
@@ -219,7 +234,7 @@ inline RiskGroup& join_group(Stake& stake, const Listing& l) {
   return *stake.group;
 }
 
-// As `sums_of` without a change, for a stake in a risk group: it renews the own sums too.
+// Values a stake in a risk group again, updates its account's own margin totals, and drops the group's cached offsets.
 [[gnu::noinline]] inline Sums renew_grouped(State& s, AccountEntry& a, Stake& stake, Listing& l) {
   OwnSums own;
   Sums sums = sums_of(s, stake, l, nullptr, &own);
@@ -234,7 +249,7 @@ inline RiskGroup& join_group(Stake& stake, const Listing& l) {
   return sums;
 }
 
-// An account, with totals that are up to date.
+// An account's entry, after its cached totals have been brought up to date.
 inline AccountEntry& valued(State& s, uint32_t account_id) {
   AccountEntry& a = *s.account(account_id);
   s.stakes.refresh(a, [&](Stake& stake) {
@@ -249,9 +264,10 @@ inline AccountEntry& valued(State& s, uint32_t account_id) {
   return a;
 }
 
-// The legs of a group that have their own margin, by id.
-inline std::vector<Leg> legs_of(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c) {
-  std::vector<Leg> legs;
+// The legs of a risk group that have their own margin, sorted by instrument id.
+inline std::vector<MarginLeg> legs_of(const State& s, uint32_t account_id, const RiskGroup& group,
+                                      const ExposureChange& c) {
+  std::vector<MarginLeg> legs;
   legs.reserve(group.lines.size());
   for (const Line* line : group.lines)
     if (const Listing& l = s.at(line->instrument_id);
@@ -260,19 +276,22 @@ inline std::vector<Leg> legs_of(const State& s, uint32_t account_id, const RiskG
   return legs;
 }
 
-inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup& group, const Change& c = {}) {
-  return uncovered_calls(legs_of(s, account_id, group, c),
-                         [&](const Listing& l) { return leg_of(s, account_id, l, c); });
+// The value of the cover that short calls lack in one risk group.
+inline Int256 missing_cover_in(const State& s, uint32_t account_id, const RiskGroup& group,
+                               const ExposureChange& c = {}) {
+  return uncovered_call_value(legs_of(s, account_id, group, c),
+                              [&](const Listing& l) { return leg_of(s, account_id, l, c); });
 }
 
-// The value of the cover that a cash account's short calls lack in the risk groups that an instrument covers.
-[[gnu::noinline]] inline Int256 uncovered(State& s, uint32_t account_id, const Listing& l, const Change& c = {}) {
+// The value of the cover that a cash account's short calls lack, in the risk groups that use an instrument.
+[[gnu::noinline]] inline Int256 missing_call_cover(State& s, uint32_t account_id, const Listing& l,
+                                                   const ExposureChange& c = {}) {
   AccountEntry& a = valued(s, account_id);
   if (const Listing* changed = s.listing(c.instrument_id); changed && changed->underlying)
     join_group(s.stakes.of(a, s.line_of(a, changed->id())), *changed);
   auto in_group = [&](uint32_t id) {
     auto found = a.groups.find({l.currency_id, id});
-    return found == a.groups.end() ? Int256() : uncovered_in(s, account_id, found->second, c);
+    return found == a.groups.end() ? Int256() : missing_cover_in(s, account_id, found->second, c);
   };
   Int256 cost = in_group(risk_group_of(l));
   std::set<uint32_t> others;
@@ -281,9 +300,9 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
   return cost;
 }
 
-// Takes what hedges save off the own margin. `changed` is the group that the change is in, if any.
+// Takes the offsets between hedges off an account's own margin. `changed` is the risk group of the change, if any.
 [[gnu::noinline]] inline void apply_offsets(State& s, AccountEntry& a, uint32_t currency, OwnSums& own, Offsets offsets,
-                                            const RiskGroup* changed = nullptr, const Change& change = {}) {
+                                            const RiskGroup* changed = nullptr, const ExposureChange& change = {}) {
   if (a.limits.account_type != AccountType::MARGIN_) return;
   uint32_t account_id = a.row.account_id;
   for (auto at = a.groups.lower_bound({currency, 0}); at != a.groups.end() && at->first.first == currency; ++at) {
@@ -291,8 +310,8 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
     for (MarginLevel level : {kInitial, kMaintenance}) {
       if (level == kMaintenance && offsets == Offsets::initial_only) break;
       bool is_changed = (&group == changed || group.has_extras) && level == kInitial;  // maintenance ignores orders
-      auto compute = [&](const Change& c) {
-        return relief(
+      auto compute = [&](const ExposureChange& c) {
+        return margin_offset(
             a.limits, s.at(at->first.second), legs_of(s, account_id, group, c),
             [&](const Listing& l) { return leg_of(s, account_id, l, c); }, level);
       };
@@ -302,8 +321,8 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
   }
 }
 
-// Adds obligations and the sums of risk groups.
-[[gnu::noinline]] inline void add_dues_and_groups(State& s, AccountEntry& a, uint32_t currency, Worth& w) {
+// Adds an account's obligations, its own margin totals and the cover that its short calls lack to a valuation.
+[[gnu::noinline]] inline void add_dues_and_groups(State& s, AccountEntry& a, uint32_t currency, AccountValuation& w) {
   if (auto dues = a.dues.find(currency); dues != a.dues.end()) {
     w.equity += dues->second.receivable - dues->second.payable;
     w.owed += dues->second.payable;
@@ -312,30 +331,34 @@ inline Int256 uncovered_in(const State& s, uint32_t account_id, const RiskGroup&
   if (!w.own.short_calls) return;
   for (auto at = a.groups.lower_bound({currency, 0}); at != a.groups.end() && at->first.first == currency; ++at) {
     RiskGroup& group = at->second;
-    if (!group.uncovered || group.has_extras) group.uncovered = uncovered_in(s, a.row.account_id, group);
+    if (!group.uncovered || group.has_extras) group.uncovered = missing_cover_in(s, a.row.account_id, group);
     w.owed += *group.uncovered;
   }
 }
 
-inline Worth appraise(State& s, uint32_t account_id, uint32_t currency, Offsets offsets = Offsets::applied) {
+// Values an account in one currency.
+inline AccountValuation value_account(State& s, uint32_t account_id, uint32_t currency,
+                                      Offsets offsets = Offsets::applied) {
   AccountEntry& a = valued(s, account_id);
-  Worth w{a.total(currency), s.balance(account_id, currency), {}};
+  AccountValuation w{a.total(currency), s.balance(account_id, currency), {}};
   w.equity += w.cash;
   if (s.has_cross_margin) add_dues_and_groups(s, a, currency, w);
   if (w.own.legs && offsets != Offsets::ignored) apply_offsets(s, a, currency, w.own, offsets);
   return w;
 }
 
-// An account as it would be with a change, in the currency of that.
-struct Prospect : Worth {
-  Int256 worst_of_one;  // in the instrument of the change
-  bool is_worse;  // than the worst case without it
+// An account's valuation as it would be after a change to its open orders, in the currency of that change.
+struct ProspectiveValuation : AccountValuation {
+  Int256 instrument_exposure;  // the worst-case exposure in the instrument of the change
+  bool is_worse;  // whether the change raises that exposure
 };
 
-inline Prospect appraise(State& s, uint32_t account_id, const Change& change, Offsets offsets = Offsets::applied) {
+// Values an account as it would be after a change to its open orders, in the currency of that change.
+inline ProspectiveValuation value_account(State& s, uint32_t account_id, const ExposureChange& change,
+                                          Offsets offsets = Offsets::applied) {
   Listing& l = s.at(change.instrument_id);
   AccountEntry& a = *s.account(account_id);
-  Prospect then{appraise(s, account_id, l.currency_id, Offsets::ignored), {}, false};
+  ProspectiveValuation then{value_account(s, account_id, l.currency_id, Offsets::ignored), {}, false};
   Stake& stake = s.stakes.of(a, s.line_of(a, l.id()));
   const RiskGroup* group = l.is_grouped && a.limits.account_type ? &join_group(stake, l) : nullptr;
   OwnSums own;
@@ -344,7 +367,7 @@ inline Prospect appraise(State& s, uint32_t account_id, const Change& change, Of
   if (group) then.own.exchange(stake.own, own);
   if (then.own.legs && offsets != Offsets::ignored)
     apply_offsets(s, a, l.currency_id, then.own, offsets, group, change);
-  then.worst_of_one = changed.worst;
+  then.instrument_exposure = changed.worst;
   then.is_worse = changed.worst > stake.sums.worst;
   return then;
 }
